@@ -28,6 +28,8 @@ const IN_PROCESS = [
   'deadline',
   'defined-error',
   'drain',
+  'interceptors',
+  'stream-ownership',
   'streams',
 ]
 

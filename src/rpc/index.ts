@@ -21,6 +21,7 @@ export {
   CLIENT_DEFAULTS,
   type Client,
   type ClientCredentials,
+  type ClientInterceptor,
   type CloseOptions,
   createRpcClient,
   type DefinedServiceOptions,
@@ -29,6 +30,8 @@ export {
   type InstanceGovernance,
   type InvokeOptions,
   type MethodGovernance,
+  type OutgoingCall,
+  type OutgoingCallChanges,
   type PolicyChoices,
   type RpcClient,
   type RpcClientOptions,
@@ -76,6 +79,7 @@ export {
 export * from './deprecated.ts'
 export type { CorsOptions, HttpOptions } from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
+export type { CallResult, Interceptor } from './interceptor-chain.ts'
 export type { ProviderCertificates } from './provider-tls.ts'
 export {
   type Authenticate,
@@ -98,12 +102,15 @@ export {
   type HandlerFailure,
   HEALTH_SERVICE,
   type HealthService,
+  type IncomingCall,
+  type IncomingCallChanges,
   KEEPALIVE_DEFAULTS,
   type KeepaliveOptions,
   openDedupeLog,
   type PrincipalOf,
   type ProvidedMethodStatus,
   type ProvideOptions,
+  type ProviderInterceptor,
   REFLECTION_SERVICE,
   type ReflectionService,
   type RpcServer,

@@ -1,6 +1,7 @@
 // fenbu on both sides of Triple: discovery, governance and limits.
 import { execFile } from 'node:child_process'
 import { createServer } from 'node:http2'
+import { Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import {
@@ -40,6 +41,18 @@ async function setUp(options = {}) {
   }
   return { registry, client, traces, provide }
 }
+
+it('runs the interceptors of both sides, and destroys a stream that Triple cannot send', async () => {
+  const { registry, provide } = await setUp()
+  const stream = new Readable({ read() {} })
+  const receive = (call, next) => next({ args: [call.metadata.user] })
+  await provide('demo.Users', { name: (user) => user, all: () => stream }, {}, { interceptors: [receive] })
+  const send = (_call, next) => next({ metadata: { user: 'ann' } })
+  const client = kept(createDubboClient({ registry, timeoutMs: 60_000, interceptors: [send] }))
+  expect(await client.invoke('demo.Users', 'name')).toBe('ann')
+  await expect(client.invoke('demo.Users', 'all')).rejects.toThrow('only unary calls')
+  expect(stream.destroyed).toBe(true)
+})
 
 it('balances calls, traces them, and finishes those in flight when a provider drains', async () => {
   const { client, traces, provide } = await setUp()

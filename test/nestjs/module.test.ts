@@ -39,6 +39,23 @@ function gate() {
 }
 
 describe('FenbuModule', () => {
+  it('applies the interceptors of both sides', async () => {
+    class Users {
+      name = (user) => user
+    }
+    Provide('users', { methods: ['name'] })(Users)
+    const root = FenbuModule.forRoot({
+      url: 'embedded:',
+      consume: { timeoutMs: 50_000, interceptors: [(_call, next) => next({ metadata: { user: 'ann' } })] },
+      provide: { interceptors: [(call, next) => next({ args: [call.metadata.user] })] },
+    })
+    const nest = await boot(
+      { providers: [Users], imports: [FenbuModule.forFeature({ services: ['users'] })] },
+      root,
+    )
+    expect(await nest.get(serviceToken('users')).name()).toBe('ann')
+  })
+
   it('provides services, consumes, and injects proxies, queues, topics and locks', async () => {
     const prices = defineService('price', { methods: { of: { input: [z.string()], output: z.number() } } })
     class Stock {

@@ -21,6 +21,7 @@ const SHARED_OPTIONS = [
   'zone',
   'insecure',
   'authorize',
+  'interceptors',
   'onHandlerFailure',
   'maxConnections',
   'maxInFlight',

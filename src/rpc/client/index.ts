@@ -21,9 +21,12 @@ export type { InstanceGovernance, MethodGovernance } from './monitoring/governan
 export {
   type CallOptions,
   CLIENT_DEFAULTS,
+  type ClientInterceptor,
   FOREIGN_CLIENT_OPTIONS,
   type ForeignClientOptions,
   type InvokeOptions,
+  type OutgoingCall,
+  type OutgoingCallChanges,
   type RpcClientOptions,
   type ServiceOptions,
 } from './options.ts'

@@ -38,6 +38,7 @@ import {
   VersionRange,
 } from '../core/index.ts'
 import type { LocalServer } from '../in-process.ts'
+import { type Interceptor, interceptorsOption } from '../interceptor-chain.ts'
 import {
   type CompressionOptions,
   type ResolvedCompressionOptions,
@@ -93,6 +94,8 @@ export interface RpcClientOptions {
   readonly credentials?: ClientCredentials
   /** Compresses messages if the server also enables it. Default off. See the security note in docs/internals/rpc.md. */
   readonly compression?: CompressionOptions
+  /** Functions around every call, the first one outermost. Default none. */
+  readonly interceptors?: readonly ClientInterceptor[]
   /**
    * Receives the trace of every finished call. Without it no trace is built. Its first error becomes a process warning.
    */
@@ -112,6 +115,7 @@ export const FOREIGN_CLIENT_OPTIONS = [
   'maxQueued',
   'rules',
   'limitStore',
+  'interceptors',
   'onCallTrace',
 ] as const
 
@@ -132,13 +136,14 @@ export interface ResolvedClientOptions {
   readonly limitStore: LimitStore | undefined
   readonly credentials: ClientCredentials | undefined
   readonly compression: ResolvedCompressionOptions | undefined
+  readonly interceptors: readonly ClientInterceptor[]
   readonly onCallTrace: ((trace: CallTrace) => void) | undefined
 }
 
 /** Default values of `RpcClientOptions`. */
 export const CLIENT_DEFAULTS: Omit<
   ResolvedClientOptions,
-  'tls' | 'server' | 'rules' | 'limitStore' | 'credentials' | 'compression' | 'onCallTrace'
+  'tls' | 'server' | 'rules' | 'limitStore' | 'credentials' | 'compression' | 'interceptors' | 'onCallTrace'
 > = {
   timeoutMs: 1_000,
   streamTimeoutMs: STREAM_TIMEOUT_MS_DEFAULT,
@@ -161,6 +166,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
     'limitStore',
     'credentials',
     'compression',
+    'interceptors',
     'onCallTrace',
     'onJourney',
   ])
@@ -214,6 +220,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
     limitStore: limitStoreOption(where, options.limitStore),
     credentials: options.credentials,
     compression: resolveCompressionOptions(where, options.compression),
+    interceptors: interceptorsOption(where, options.interceptors),
     onCallTrace: options.onCallTrace ?? options.onJourney,
   }
 }
@@ -361,6 +368,29 @@ export interface CallOptions {
   readonly tag?: string | false
 }
 
+/** A call as a client's interceptor receives it. */
+export interface OutgoingCall {
+  readonly service: string
+  readonly group: string
+  readonly method: string
+  /** An upload is the last one, as a plain async iterable. */
+  readonly args: readonly unknown[]
+  /** The metadata of the service, the call and the earlier interceptors. */
+  readonly metadata: Metadata
+  readonly signal: AbortSignal | undefined
+}
+
+/** The changes that a client's interceptor can pass to `next`: other arguments, and options as for `with`. */
+export interface OutgoingCallChanges extends Omit<CallOptions, 'signal'> {
+  readonly args?: readonly unknown[]
+}
+
+/**
+ * Runs once around every call, in the caller's async context: outside its timeout, limits, breakers, retries and fallback.
+ * An error that it throws reaches the caller unchanged.
+ */
+export type ClientInterceptor = Interceptor<OutgoingCall, OutgoingCallChanges>
+
 /** Options of `invoke` and `broadcast`: call options, and the service options that apply to one call. */
 export interface InvokeOptions extends CallOptions {
   readonly version?: string
@@ -371,7 +401,7 @@ export interface InvokeOptions extends CallOptions {
   readonly idempotent?: boolean
 }
 
-const CALL_OPTIONS = [
+export const CALL_OPTIONS: readonly string[] = [
   'timeoutMs',
   'streamTimeoutMs',
   'signal',

@@ -44,6 +44,7 @@ import { nodeRpcWorld, type RpcWorld } from '../world.ts'
 import { ArgumentCopies } from './call/argument-copies.ts'
 import { asCall, type Call } from './call/call.ts'
 import { CallerCallbacks } from './call/callbacks.ts'
+import { interceptedCall } from './call/interceptors.ts'
 import { Invocation, type InvocationWorld } from './call/invocation.ts'
 import type { CalledMethod, Request } from './call/request.ts'
 import { callMetadata, encodeSent } from './call/sent-metadata.ts'
@@ -279,6 +280,12 @@ class CallingClient implements RpcClient {
 
   /** Starts a call. Invalid input rejects the returned promise. */
   call(called: CalledMethod, args: readonly unknown[]): Call<unknown> {
+    const { interceptors } = this.#options
+    if (interceptors.length === 0) return this.#start(called, args)
+    return interceptedCall(interceptors, this.#start.bind(this), called, args)
+  }
+
+  #start(called: CalledMethod, args: readonly unknown[]): Call<unknown> {
     let invocation: Invocation | undefined
     const promise = new Promise<unknown>((resolve, reject) => {
       if (this.#closed !== undefined) throw this.#closed

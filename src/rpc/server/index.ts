@@ -17,6 +17,7 @@ export {
 } from './built-in/services.ts'
 export type { ServingStatus } from './built-in/serving-state.ts'
 export { failureOf, type HandlerFailure } from './call/failure.ts'
+export type { IncomingCall, IncomingCallChanges, ProviderInterceptor } from './call/interceptors.ts'
 export {
   type ConnectionLimits,
   KEEPALIVE_DEFAULTS,

@@ -24,6 +24,7 @@ import type { Authorize } from './auth/authorization.ts'
 import { builtInServices, checkNotBuiltIn } from './built-in/services.ts'
 import { ServingState } from './built-in/serving-state.ts'
 import { type HandlerFailure, warnOfFailure } from './call/failure.ts'
+import type { ProviderInterceptor } from './call/interceptors.ts'
 import { Invoker } from './call/invoker.ts'
 import { KEEPALIVE_DEFAULTS, type ResolvedKeepaliveOptions } from './connection/connection-limits.ts'
 import { ServerConnection } from './connection/server-connection.ts'
@@ -55,6 +56,8 @@ export interface ProviderOptions {
   readonly principalOf?: PrincipalOf
   /** Checks every call before its arguments are decoded. By default all calls are allowed. */
   readonly authorize?: Authorize
+  /** Functions around every handler, the first one outermost. Default none. */
+  readonly interceptors?: readonly ProviderInterceptor[]
   /** Enables the service `fenbu.Reflection`. Default true. */
   readonly reflection?: boolean
   readonly governance?: ServerGovernanceOptions
@@ -88,7 +91,14 @@ export class Provider {
       limits: options.limits,
       services: new ServiceTable(),
       connections: new Set(),
-      invoker: new Invoker(world, options.limits, this.#governance, this.#report, options.authorize),
+      invoker: new Invoker(
+        world,
+        options.limits,
+        this.#governance,
+        this.#report,
+        options.authorize,
+        options.interceptors,
+      ),
       metrics: new Metrics(),
       messages: {
         incoming: new MemoryBudget(options.limits.maxMessageBytesTotal),

@@ -10,10 +10,12 @@ import type { TlsOptions } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import type { MetricSource } from '../../telemetry/index.ts'
 import type { HttpOptions } from '../http/index.ts'
+import { interceptorsOption } from '../interceptor-chain.ts'
 import { type CompressionOptions, resolveCompressionOptions } from '../transport/compression-options.ts'
 import type { Authenticate, PrincipalOf } from './auth/authentication.ts'
 import type { Authorize } from './auth/authorization.ts'
 import type { HandlerFailure } from './call/failure.ts'
+import type { ProviderInterceptor } from './call/interceptors.ts'
 import {
   CONNECTION_LIMIT_NAMES,
   type ConnectionLimits,
@@ -58,6 +60,8 @@ export interface RpcServerOptions
   readonly principalOf?: PrincipalOf
   /** Checks every call before its arguments are decoded. By default all calls are allowed. */
   readonly authorize?: Authorize
+  /** Functions around every handler, the first one outermost. Default none. */
+  readonly interceptors?: readonly ProviderInterceptor[]
   /** Compresses messages if the client also enables it. Default off. See the security note in docs/internals/rpc.md. */
   readonly compression?: CompressionOptions
   /** Enables the service `fenbu.Reflection`, which `fenbu describe` uses. Default true. */
@@ -82,6 +86,7 @@ const KNOWN: readonly (keyof RpcServerOptions)[] = [
   'authenticate',
   'principalOf',
   'authorize',
+  'interceptors',
   'compression',
   'reflection',
   'http',
@@ -123,6 +128,7 @@ export function resolveProviderOptions(where: string, options: RpcServerOptions)
       ...(rules !== undefined && { rules }),
       ...(limitStore !== undefined && { limitStore }),
     },
+    interceptors: interceptorsOption(where, options.interceptors),
     metrics: metricsOf(where, options.metrics),
     reflection: booleanOption(where, 'reflection', options.reflection, true),
     ...(compression !== undefined && { compression }),

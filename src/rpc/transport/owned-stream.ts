@@ -61,6 +61,7 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
     }
     const pulled = (result: IteratorResult<unknown>): void => {
       try {
+        if (this.#closing !== undefined) throw cutOff()
         if (result.done) this.#exhausted = true
       } catch (error) {
         failed(error)
@@ -101,7 +102,7 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
     if (this.#closing === undefined) {
       // Set first: the source may call back while it stops.
       this.#closing = Promise.resolve()
-      for (const reject of this.#readers) reject(closed('the stream was closed before its end'))
+      for (const reject of this.#readers) reject(cutOff())
       if (!this.#exhausted) this.#closing = this.#stop().catch(ignore)
     }
     return this.#closing
@@ -117,7 +118,7 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
 
   readonly #read = (): Promise<IteratorResult<unknown>> => {
     if (this.#failure !== undefined) throw this.#failure.error
-    if (this.#closing !== undefined) throw closed('the stream was closed before its end')
+    if (this.#closing !== undefined) throw cutOff()
     this.#iterator ??= iteratorOf(this.#source)
     return this.#iterator.next()
   }
@@ -147,6 +148,10 @@ function isReusable(source: object): boolean {
   return (
     source instanceof StreamReader || Object.prototype.toString.call(source) === '[object AsyncGenerator]'
   )
+}
+
+function cutOff(): FenbuError {
+  return closed('the stream was closed before its end')
 }
 
 function closed(message: string): FenbuError {

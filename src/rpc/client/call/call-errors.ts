@@ -2,7 +2,7 @@ import type { FenbuError } from '../../../base/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { Attempt } from './attempt.ts'
 import { UNREAD_MS_MAX } from './open-stream.ts'
-import { nameOf, type Request } from './request.ts'
+import { type CalledMethod, nameOf, type Request } from './request.ts'
 
 /** The deadline passed without a response. `last` is the newest attempt that was in flight. */
 export function callTimedOut(request: Request, last: Attempt | undefined, mayHaveRun: boolean): FenbuError {
@@ -24,12 +24,12 @@ export function streamUnread(request: Request): FenbuError {
   return rpcError('RPC_STREAM_UNREAD', message)
 }
 
-export function readerStopped(request: Request): FenbuError {
+export function readerStopped(request: Request | CalledMethod): FenbuError {
   return rpcError('RPC_CANCELLED', `${nameOf(request)}: the caller stopped reading`)
 }
 
 /** The error for a caller that awaits a streaming call. */
-export function isAStream(request: Request): FenbuError {
+export function isAStream(request: Request | CalledMethod): FenbuError {
   const message = `${nameOf(request)} returns a stream: use for await instead of await`
   return rpcError('RPC_IS_A_STREAM', message)
 }

@@ -1,5 +1,4 @@
 import { rpcError } from '../../core/index.ts'
-import type { StreamReader } from '../../transport/stream-reader.ts'
 
 /**
  * A call in flight: a promise of the result that is also async-iterable, for streaming methods. The provider decides
@@ -11,7 +10,7 @@ export type Call<Result> = Promise<Result> & AsyncIterable<unknown>
 /** The source of a call's stream messages. */
 export interface StreamSource {
   /** Undefined until the provider responds with a stream. */
-  readonly messages: StreamReader | undefined
+  readonly messages: AsyncIterator<unknown> | undefined
   /** The caller has started iterating, so failures also reach it through the iterator. */
   readingStarted(): void
   /** The caller stopped iterating before the stream was opened. */
@@ -34,6 +33,10 @@ export function asCall<Result>(promise: Promise<Result>, source: StreamSource | 
   call[SOURCE] = source
   call[Symbol.asyncIterator] = iterate
   return call
+}
+
+export function sourceOf(call: Call<unknown>): StreamSource | undefined {
+  return (call as Promise<unknown> & Sourced)[SOURCE]
 }
 
 /** A caller that iterates receives the failure from the iterator and need not await the promise too. */
@@ -62,8 +65,8 @@ class CallIterator implements AsyncIterator<unknown, undefined> {
 
   async return(): Promise<IteratorResult<unknown, undefined>> {
     const messages = this.#source?.messages
-    if (messages !== undefined) return messages.return()
-    this.#source?.stop()
+    if (messages === undefined) this.#source?.stop()
+    else await messages.return?.()
     return { done: true, value: undefined }
   }
 

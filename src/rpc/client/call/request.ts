@@ -70,7 +70,7 @@ export interface Request {
 }
 
 /** `service.method`, for messages. */
-export function nameOf({ target, method }: Request): string {
+export function nameOf({ target, method }: Request | CalledMethod): string {
   return `${target.service}.${method}`
 }
 

@@ -6,7 +6,7 @@ export type AdmitResult = 'accepted' | 'overloaded' | 'draining'
 
 /**
  * The server's table of calls on one connection. A cancelled call counts as in flight until its handler ends, so a peer
- * cannot exceed the limit by calling and cancelling in a loop.
+ * cannot exceed the limit by calling and cancelling in a loop. Only an open stream is finished when it is cancelled.
  */
 export class ServerCalls<Call> {
   readonly #running: CallTable<Call> = new CallTable<Call>()

@@ -10,6 +10,7 @@ import { type Authorize, checkAuthorized } from '../auth/authorization.ts'
 import type { ResolvedServerLimits } from '../limits.ts'
 import type { ProviderGovernance } from '../provider-governance.ts'
 import { failureForCaller, type HandlerFailure } from './failure.ts'
+import { handlerRunner, type ProviderInterceptor } from './interceptors.ts'
 import type { ServerCall } from './server-call.ts'
 import { isAsyncIterable, isThenable } from './thenable.ts'
 
@@ -23,6 +24,7 @@ export class Invoker {
   readonly #limits: ResolvedServerLimits
   readonly #report: (failure: HandlerFailure) => void
   readonly #authorize: Authorize | undefined
+  readonly #runHandler: (call: ServerCall) => unknown
   readonly #deadlines: DeadlineTimer<ServerCall>
   readonly #refusals = new Map<string, number>()
   readonly #governance: ProviderGovernance
@@ -39,7 +41,9 @@ export class Invoker {
     governance: ProviderGovernance,
     report: (failure: HandlerFailure) => void,
     authorize: Authorize | undefined,
+    interceptors: readonly ProviderInterceptor[] = [],
   ) {
+    this.#runHandler = handlerRunner(interceptors)
     this.#clock = world.clock
     this.#governance = governance
     this.#limits = limits
@@ -144,7 +148,7 @@ export class Invoker {
     let result: unknown
     let later = false
     try {
-      result = runInCall(call, runHandler)
+      result = runInCall(call, this.#runHandler)
       later = isThenable(result)
       if (later)
         (result as PromiseLike<unknown>).then(
@@ -274,10 +278,6 @@ export class Invoker {
 function record(call: ServerCall, micros: number): void {
   call.provided.statistics.ended(call.code, micros)
   call.span?.ended(call.code, micros / 1000)
-}
-
-function runHandler(call: ServerCall): unknown {
-  return call.provided.run(...call.args)
 }
 
 /** A value whose inspection throws is not a stream. Encoding it reports the error. */

@@ -1,0 +1,127 @@
+import { checkFunction, invalidOption } from '../base/index.ts'
+import { currentScope, OwnedStream } from './transport/owned-stream.ts'
+
+/** The response of a call, as interceptors receive and return it. A failure is thrown instead. */
+export type CallResult =
+  | { readonly type: 'value'; readonly value: unknown }
+  | { readonly type: 'stream'; readonly messages: AsyncIterable<unknown> }
+
+/**
+ * A function around every call. `next` runs the remaining interceptors and the call itself, and resolves with the value or
+ * as soon as the stream is open. Return that result or another one, or throw.
+ */
+export type Interceptor<Call, Changes> = (
+  call: Call,
+  next: (changes?: Changes) => Promise<CallResult>,
+) => CallResult | PromiseLike<CallResult>
+
+/** A call with the changes of the interceptors so far. */
+export interface ChainStep<Call, Changes> {
+  /** The description that the next interceptor receives. */
+  readonly call: Call
+  with(changes: Changes): ChainStep<Call, Changes>
+  /** Makes the call, after the last interceptor. */
+  run(): Promise<CallResult>
+}
+
+const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined })
+
+/** Validates the option `interceptors` and copies it. */
+export function interceptorsOption<One>(where: string, given: readonly One[] = []): readonly One[] {
+  if (!Array.isArray(given)) throw invalidOption(where, 'interceptors', given, 'a list of functions')
+  for (const [at, one] of given.entries()) checkFunction(where, `interceptors[${at}]`, one)
+  return [...given]
+}
+
+/**
+ * One call's passage through the interceptors of a client or a provider, the first one outermost. The chain owns the stream
+ * of every layer. So each is read in the async context of its layer, and is closed with the call even if an interceptor has
+ * dropped it or wrapped it in a generator that is suspended.
+ */
+export class InterceptorChain<Call, Changes> {
+  readonly #interceptors: readonly Interceptor<Call, Changes>[]
+  readonly #streams: OwnedStream[] = []
+  #closed = false
+
+  constructor(interceptors: readonly Interceptor<Call, Changes>[]) {
+    this.#interceptors = interceptors
+  }
+
+  /** Runs the chain. If the result is a stream, its end or its `return` closes the chain. */
+  async run(step: ChainStep<Call, Changes>, onClose: () => void = () => {}): Promise<CallResult> {
+    const close = (): Promise<unknown> => {
+      onClose()
+      return this.close()
+    }
+    try {
+      const result = await this.#enter(0, step)
+      if (result.type === 'stream') return { type: 'stream', messages: closingWith(result.messages, close) }
+      void close()
+      return result
+    } catch (error) {
+      void close()
+      throw error
+    }
+  }
+
+  /** Takes over a stream, and binds it to the current async context. */
+  own(source: AsyncIterable<unknown>): CallResult {
+    const messages = source instanceof OwnedStream ? source : new OwnedStream(source, currentScope())
+    if (this.#closed) void messages.close()
+    else this.#streams.push(messages)
+    return { type: 'stream', messages }
+  }
+
+  /** Closes the streams of all layers, including those that open later. */
+  close(): Promise<unknown> {
+    this.#closed = true
+    return Promise.all(this.#streams.map((stream) => stream.close()))
+  }
+
+  async #enter(at: number, step: ChainStep<Call, Changes>): Promise<CallResult> {
+    const interceptor = this.#interceptors[at]
+    if (interceptor === undefined) return await step.run()
+    const result = await interceptor(step.call, async (changes) =>
+      this.#enter(at + 1, changes === undefined ? step : step.with(changes)),
+    )
+    if (result?.type === 'value') return result
+    if (result?.type === 'stream' && typeof result.messages?.[Symbol.asyncIterator] === 'function')
+      return this.own(result.messages)
+    throw invalidOption(
+      `interceptors[${at}]`,
+      'its result',
+      result,
+      "the result of next(), { type: 'value', value } or { type: 'stream', messages }",
+    )
+  }
+}
+
+/** Reads the outermost stream, and calls `close` when it ends, fails or is left. */
+function closingWith(
+  source: AsyncIterable<unknown>,
+  close: () => Promise<unknown>,
+): AsyncIterableIterator<unknown> {
+  const messages = source[Symbol.asyncIterator]()
+  let isLeft = false
+  return {
+    [Symbol.asyncIterator]() {
+      return this
+    },
+    async next() {
+      try {
+        const result = await messages.next()
+        if (result.done) void close()
+        return result
+      } catch (error) {
+        if (isLeft) return DONE
+        void close()
+        throw error
+      }
+    },
+    async return() {
+      isLeft = true
+      await close()
+      return DONE
+    },
+  }
+}
