@@ -23,6 +23,7 @@ import { SIM_MUTANTS } from './sim.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 import { TRANSACTION_MUTANTS } from './transaction.ts'
 import { TRANSACTION_CORE_MUTANTS } from './transaction-cores.ts'
+import { TRANSACTION_ORM_MUTANTS } from './transaction-orm.ts'
 import { TRANSACTION_SERVICE_MUTANTS } from './transaction-services.ts'
 import { ZAB_MUTANTS } from './zab.ts'
 
@@ -51,6 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DECISION_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...TRANSACTION_CORE_MUTANTS,
+  ...TRANSACTION_ORM_MUTANTS,
   ...TRANSACTION_SERVICE_MUTANTS,
   ...DAL_MUTANTS,
 ]

@@ -10,7 +10,7 @@ export const TARGET = `select 'fault target' as mark`
  * - `stall-request`, `stall-reply`: that direction carries nothing until `resume`.
  * - `kill`: the server ends the session just before the statement.
  */
-export type Fault = 'cut-request' | 'cut-reply' | 'stall-request' | 'stall-reply' | 'kill'
+type Fault = 'cut-request' | 'cut-reply' | 'stall-request' | 'stall-reply' | 'kill'
 
 /** A TCP proxy in front of a database. `query` reaches that database directly. */
 export async function startFaultyProxy(url: string, query: (sql: string) => Promise<object[]>) {
