@@ -1,6 +1,8 @@
-import type { SqlDialect } from '../engines/index.ts'
+import { sleep } from '../base/index.ts'
+import { nodeTimers, type SqlDialect } from '../engines/index.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
+import { TransactionEnded } from './open-check.ts'
 import type {
   BorrowedConnection,
   Interceptor,
@@ -82,14 +84,10 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
     // The client of libsql closes a transaction that has ended, also if SQLite has rolled it back.
     noticesRollback: dialect === 'sqlite',
     transaction(work, options = {}) {
-      const { isolation, intercept } = options
+      const { isolation } = options
       const config = isolation && { isolationLevel: isolation }
       if (checkout) return onOwnConnection(dialect, checkout, options, () => db.transaction(work, config))
-      if (dialect === 'sqlite' || !intercept) return db.transaction(work, config)
-      return db.transaction((own) => {
-        const interceptor = intercept((text) => own.session.client.unsafe(text))
-        return work(interceptSession(own, interceptor))
-      }, config)
+      return dialect === 'sqlite' ? db.transaction(work, config) : onPostgresJs(db, config, options, work)
     },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
@@ -143,7 +141,43 @@ async function onOwnConnection<Result>(
   }
 }
 
-/** For postgres-js, which keeps its connections. Each transaction has a session of its own, and so has each nested one. */
+/**
+ * When its connection closes, postgres-js rejects the transaction at once. It would still send the callback's statements and
+ * its own ROLLBACK, which throws an uncaught error or reaches the next user of the reopened connection. So the statements are
+ * refused then, and the callback never settles.
+ */
+async function onPostgresJs<Result>(
+  db: Drizzle,
+  config: object | undefined,
+  { intercept }: TransactionOptions,
+  work: (transaction: object) => Promise<Result>,
+): Promise<Result> {
+  let hasEnded = false
+  const begun = async (own: Drizzle): Promise<Result> => {
+    const interceptor = intercept?.((text) => own.session.client.unsafe(text))
+    interceptSession(own, (text, proceed) => {
+      const unlessEnded = (): Promise<unknown> =>
+        hasEnded ? Promise.reject(new TransactionEnded()) : proceed()
+      return interceptor ? interceptor(text, unlessEnded) : unlessEnded()
+    })
+    try {
+      return await work(own)
+    } catch (error) {
+      // A socket reports its error before its close.
+      await sleep(nodeTimers, 1)
+      throw error
+    } finally {
+      if (hasEnded) await new Promise(() => {})
+    }
+  }
+  try {
+    return await db.transaction(begun, config)
+  } finally {
+    hasEnded = true
+  }
+}
+
+/** Each transaction has a session of its own, and so has each nested one. */
 function interceptSession(transaction: Drizzle, interceptor: Interceptor): Drizzle {
   const { session } = transaction
   const [prepare, nest] = [session.prepareQuery.bind(session), transaction.transaction.bind(transaction)]

@@ -5,7 +5,9 @@ import { driverErrorOf } from './driver-error.ts'
 import type { Orm, Query, Send } from './orm.ts'
 
 /** The transaction had ended, and the statement had no effect. */
-export class TransactionEnded extends Error {}
+export class TransactionEnded extends Error {
+  override readonly message = 'the transaction has ended'
+}
 
 /** Outside of a transaction MySQL drops a savepoint at once, so that its release fails. */
 const SAVEPOINT = 'savepoint fenbu_open'

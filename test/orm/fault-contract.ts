@@ -162,7 +162,7 @@ export function itHandlesMessagesAtomicallyUnderFaults(name: string, dialect: st
     expect(await state()).toEqual([attempts.all, attempts.all, attempts.all])
   })
 
-  if (!/^(?:prisma|kysely|drizzlePostgresJs)/.test(name))
+  if (!/^(?:prisma|kysely)/.test(name))
     it("destroys a silent connection when one of the relay's statements is abandoned", async () => {
       const { client, proxy, ids } = await openBehindProxy(name, dialect)
       const database = await LocalDatabase.open('test', client, {})
