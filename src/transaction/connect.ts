@@ -1,16 +1,18 @@
 import { existsSync, realpathSync } from 'node:fs'
-import { invalidOption, sleep } from '../base/index.ts'
+import { invalidOption, isFenbuError, shownError, sleep } from '../base/index.ts'
 import { classifySqlError, sqlitePathOf } from '../engines/index.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
+import { txError } from './errors.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
-import { openDecisionLog } from './log/open.ts'
+import { isPostgresLog, openDecisionLog } from './log/open.ts'
 import {
   type ResolvedTransactionsOptions,
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
-import { resourceManagersOf } from './resource/databases.ts'
+import { isPostgres, resourceManagersOf } from './resource/databases.ts'
 import { checkCanPrepare, preparedIn, withSession } from './resource/operations.ts'
+import { checkSchemaOption, createSchemaSql, warnOfTablesLeftBehind } from './resource/postgres/schemas.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
 import { SqliteDialect } from './resource/sqlite/dialect.ts'
 import { NODE_FILE_WORLD } from './resource/sqlite/file-world.ts'
@@ -39,29 +41,27 @@ const POLL_MS = 20
  * ```
  *
  * Fails with `TX_PREPARE_DISABLED` if a server cannot prepare transactions, with `TX_WRONG_DATABASE` if the log knows
- * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, and
- * with `ENGINE_…` if the log is unreachable.
+ * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, with
+ * `OPTION_INVALID` if the log in use is in another schema, and with `ENGINE_…` if the log is unreachable.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
-  const databases = await resourceManagersOf(resolved.databases, resolved.createTables)
+  const { createTables, schema } = resolved
+  const databases = await resourceManagersOf(resolved.databases, createTables, schema)
   const all = [...databases.values()]
+  checkSchemaOption('transaction connect', schema, isPostgresLog(resolved.log) || all.some(isPostgres))
   checkThatLogIsApart(resolved)
   if (all.length > 1) await Promise.all(all.map(checkCanPrepare))
   await Promise.all(all.map(createIdentity))
   const identities = await identitiesOf(resolved.log, all)
   const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
-  const decisionLog = await openDecisionLog(
-    resolved.log,
-    identities,
-    resolved.leaseMs,
-    lastAgent,
-    resolved.createTables,
-  )
+  const setup = { lastAgent, createTables, schema }
+  const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, setup)
   const transactions = new Transactions(decisionLog, databases, resolved, NODE_WORLD)
   try {
     const coordinators = await decisionLog.coordinators(identities)
     checkIdentities(coordinators, identities)
+    await Promise.all(all.filter(isPostgres).map(openSchema))
     await transactions.open()
     const files = all.filter(({ dialect }) => dialect instanceof SqliteDialect)
     await Promise.all(files.map((file) => awaitRecovery(file, coordinators, resolved)))
@@ -104,6 +104,19 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
 
 function resolvedPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : path
+}
+
+async function openSchema(database: ResourceManager): Promise<void> {
+  const { name, schema, createsTables } = database
+  try {
+    if (schema !== undefined && createsTables)
+      await withSession(database, (session) => session.query(createSchemaSql(schema)))
+    await warnOfTablesLeftBehind(database)
+  } catch (cause) {
+    if (isFenbuError(cause)) throw cause
+    const text = `the schema of fenbu's tables in ${name} cannot be used (${shownError(cause)}); if the role may not create it, run fenbu schema migrate`
+    throw txError('TX_UNAVAILABLE', text, { cause })
+  }
 }
 
 async function createIdentity(database: ResourceManager): Promise<void> {

@@ -39,6 +39,11 @@ export interface TransactionsOptions {
   readonly topics?: readonly EventTopic[]
   /** Whether missing tables are created. Default true. If false, they are reported with `ENGINE_TABLE_MISSING`. */
   readonly createTables?: boolean
+  /**
+   * The schema of fenbu's tables in a PostgreSQL log and in each PostgreSQL database. It must be the same in every process.
+   * Default: where the `search_path` finds them, or would create them.
+   */
+  readonly schema?: string | undefined
   /** Storage of idempotency keys. Without it, `run` accepts no key. */
   readonly keys?: KeysOptions
   /**
@@ -88,7 +93,8 @@ export interface RunOptions {
 }
 
 export interface ResolvedTransactionsOptions
-  extends Required<Omit<TransactionsOptions, 'keys' | 'lastAgent'>> {
+  extends Required<Omit<TransactionsOptions, 'keys' | 'lastAgent' | 'schema'>> {
+  readonly schema?: string | undefined
   readonly lastAgent?: string | undefined
   readonly keys?: Required<KeysOptions>
 }
@@ -109,6 +115,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     'topics',
     'keys',
     'createTables',
+    'schema',
     ...Object.keys(TIMES),
   ])
   const { databases, lastAgent, topics = [] } = options
@@ -133,6 +140,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     wholeNumberOption(WHERE, name, options[name], TIMES[name], min, TIMER_MS_MAX)
   return {
     log,
+    schema: options.schema,
     databases,
     lastAgent,
     topics,

@@ -140,4 +140,13 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     tests: ['test/transaction/decisions.test.ts'],
     title: 'reads neither',
   },
+  {
+    id: 'log with an unfinished saga is left in its schema',
+    file: 'src/transaction/log/postgres/log-schema.ts',
+    find: 'lease_ends is not null or name in',
+    replace: 'lease_ends is not null and name in',
+    why: 'Nobody would compensate its steps.',
+    tests: ['test/transaction/schema-option.interop.test.ts'],
+    title: 'is refused while a process runs',
+  },
 ]

@@ -413,7 +413,7 @@ describe('a transaction over two PostgreSQL databases', () => {
   })
 
   it.each([
-    ['fenbu_receipt', (session: Session) => postgresMarkers.create(session)],
+    ['fenbu_receipt', (session: Session) => postgresMarkers().create(session)],
     [
       'work',
       (session: Session) => postgresTables.createTable(session, 'work', 'a text, b text, c text', '(a)'),

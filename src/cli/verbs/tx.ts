@@ -13,6 +13,7 @@ import { type AccessFlags, withAccessFlags, withCoordination } from '../with-coo
 interface Flags extends AccessFlags {
   readonly log: string
   readonly database: readonly string[]
+  readonly schema?: string
   readonly json?: true
 }
 
@@ -37,6 +38,7 @@ interface AliasFlags {
 interface Targets {
   readonly log: string | CoordinationClient
   readonly databases: Readonly<Record<string, DatabaseHandle>>
+  readonly schema: string | undefined
 }
 
 const COLUMNS = ['TRANSACTION', 'WAITING', 'SINCE', 'STATE'] as const
@@ -162,6 +164,10 @@ function withTargets(verb: Command): Command {
   verb
     .requiredOption('--log <url>', 'decision log: a database URL, fenbu:// or zookeeper://')
     .requiredOption('--database <name=url>', 'a participating database; repeat for each one', collect)
+    .option(
+      '--schema <name>',
+      "PostgreSQL: the application's option schema; default: that of the search_path",
+    )
   return withAccessFlags(verb)
 }
 
@@ -258,9 +264,15 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
       'give only one of --commit-…, --roll-back-…, --repaired and --steps-resolved',
     )
   const transaction = await import('../../transaction/index.ts')
-  if (flags.replaced !== undefined) await transaction.forgetDatabase(targets.log, flags.replaced)
+  if (flags.replaced !== undefined)
+    await transaction.forgetDatabase(targets.log, flags.replaced, targets.schema)
   if (stepsResolved !== undefined) {
-    const isResolved = await transaction.forgetSteps(targets.log, stepsResolved, targets.databases)
+    const isResolved = await transaction.forgetSteps(
+      targets.log,
+      stepsResolved,
+      targets.databases,
+      targets.schema,
+    )
     print(isResolved ? '1 finished' : `${stepsResolved} has no pending steps`)
     return
   }
@@ -360,7 +372,7 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
       databases[name] = handle
       closing.push(close)
     }
-    await withLog(flags, (log) => action({ log, databases }))
+    await withLog(flags, (log) => action({ log, databases, schema: flags.schema }))
   } finally {
     await Promise.all(closing.map((close) => close()))
   }

@@ -23,8 +23,9 @@ export async function openPostgresBackend(
     conflicts: ['serialization', 'deadlock'],
     nowMs: NOW_MS,
     onDuplicate: 'on conflict do nothing',
-    sweep: `delete from fenbu_session where id in (
-  select id from fenbu_session where delete_at <= ${NOW_MS} limit ${SWEEP_BATCH} for update skip locked)`,
+    // Without the order and the array, the planner may scan the whole table for each batch.
+    sweep: `delete from fenbu_session where id = any(array(
+  select id from fenbu_session where delete_at <= ${NOW_MS} order by delete_at limit ${SWEEP_BATCH} for update skip locked))`,
     async run(text, values) {
       const { rows, rowCount } = await pool.query(text, [...values])
       return { rows, count: rowCount ?? 0 }

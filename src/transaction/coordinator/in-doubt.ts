@@ -56,7 +56,7 @@ export interface InDoubt {
 const RETRY_MS_MAX = 5_000
 const RETRY_MS = 250
 
-type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
+type Targets = Pick<TransactionsOptions, 'log' | 'databases' | 'schema'>
 
 /**
  * Lists the transactions in doubt in these databases, oldest first, with their state in the log. Changes nothing. Branches in
@@ -77,7 +77,7 @@ export async function listInDoubt(targets: Targets, named?: string): Promise<rea
   const branchesOfNamed = answers.flat().filter(({ transaction }) => transaction === named)
   // A copy of this log has the same coordinator ids, so the id alone does not make the transaction one of this log.
   const isUnproved = branchesOfNamed.length > 0 && branchesOfNamed.every((each) => each.isUnproved)
-  const view = await viewDecisionLog(log)
+  const view = await viewDecisionLog(log, targets.schema, identities)
   try {
     const sagas = new Map<string, ReadSaga>()
     for (const saga of await view.sagas.waiting()) sagas.set(saga.gid, await withPivotRead(saga, all))
@@ -115,8 +115,8 @@ export async function listInDoubt(targets: Targets, named?: string): Promise<rea
 /**
  * Names of the databases that unfinished coordinators use and `databases` lacks. `listInDoubt` misses their branches.
  */
-export async function databasesLeftOut({ log, databases }: Targets): Promise<readonly string[]> {
-  const view = await viewDecisionLog(log)
+export async function databasesLeftOut({ log, databases, schema }: Targets): Promise<readonly string[]> {
+  const view = await viewDecisionLog(log, schema)
   try {
     const coordinators = await view.coordinators([])
     const names = new Set(coordinators.filter(({ isFinished }) => !isFinished).flatMap(missingNames))
@@ -210,14 +210,15 @@ export async function forgetSteps(
   log: TransactionsOptions['log'],
   gid: string,
   databases?: TransactionsOptions['databases'],
+  schema?: string,
 ): Promise<boolean> {
-  const found = databases && (await listInDoubt({ log, databases })).find((each) => each.gid === gid)
+  const found = databases && (await listInDoubt({ log, databases, schema })).find((each) => each.gid === gid)
   if (found?.steps.length && ['under-way', 'abandoned'].includes(found.state))
     throw txError(
       'TX_UNAVAILABLE',
       `${gid} is not decided yet: wait for its coordinator, or run fenbu tx resolve, and then check its outcome`,
     )
-  const view = await viewDecisionLog(log)
+  const view = await viewDecisionLog(log, schema)
   try {
     const isDecidedByPivot = found?.state === 'committed' && found.steps.length > 0
     if (!isDecidedByPivot && (await view.sagas.decisionOf(gid)) === undefined) return false
@@ -232,8 +233,12 @@ export async function forgetSteps(
  * Lets a new database use the name of one that is permanently gone. The old one's prepared branches are lost; the other
  * databases still receive the decisions. Sagas that its commits decided become `unknown`, and need an operator.
  */
-export async function forgetDatabase(log: TransactionsOptions['log'], name: string): Promise<void> {
-  const view = await viewDecisionLog(log)
+export async function forgetDatabase(
+  log: TransactionsOptions['log'],
+  name: string,
+  schema?: string,
+): Promise<void> {
+  const view = await viewDecisionLog(log, schema)
   try {
     await view.forgetIdentity(name)
   } finally {

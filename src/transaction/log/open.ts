@@ -2,10 +2,9 @@ import { normalizeUrl } from '../../base/index.ts'
 import { type CoordinationClient, openPostgres, type PostgresClient } from '../../engines/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
-import type { ResourceManager } from '../resource/resource-manager.ts'
 import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'
 import type { DecisionLog, DecisionLogView } from './decision-log.ts'
-import { PostgresDecisionLog, PostgresLogView } from './postgres/decision-log.ts'
+import { PostgresDecisionLog, type PostgresLogSetup, PostgresLogView } from './postgres/decision-log.ts'
 import { noLastAgent } from './postgres/last-agent.ts'
 import { SqliteDecisionLog } from './sqlite/decision-log.ts'
 import { identityOfFile } from './sqlite/identity.ts'
@@ -20,26 +19,34 @@ export function openDecisionLog(
   given: GivenLog,
   databases: readonly string[],
   leaseMs: number,
-  lastAgent?: ResourceManager,
-  createsTables = true,
+  setup: PostgresLogSetup = {},
 ): Promise<DecisionLog & Pick<DecisionLogView, 'coordinators'>> {
   const log = normalizeUrl<GivenLog>(given)
   const [tree, file] = [treeOf(log), fileOf(log)]
-  if (lastAgent && (tree ?? file)) throw noLastAgent(lastAgent.name)
+  if (setup.lastAgent && (tree ?? file)) throw noLastAgent(setup.lastAgent.name)
   if (tree !== undefined) return ZooKeeperDecisionLog.open(tree, databases, leaseMs)
   return file === undefined
-    ? PostgresDecisionLog.open(log as string | PostgresClient, databases, leaseMs, lastAgent, createsTables)
+    ? PostgresDecisionLog.open(log as string | PostgresClient, databases, leaseMs, setup)
     : SqliteDecisionLog.open(file, databases, leaseMs)
 }
 
-/** Opens the log without a lease, for operators' tools. */
-export async function viewDecisionLog(given: GivenLog): Promise<DecisionLogView> {
+/** Opens the log without a lease, for operators' tools. With `databases`, it checks that their log is in no other schema. */
+export async function viewDecisionLog(
+  given: GivenLog,
+  schema?: string,
+  databases?: readonly string[],
+): Promise<DecisionLogView> {
   const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
   if (tree !== undefined) return ZooKeeperDecisionLog.view(tree)
   const file = fileOf(log)
   if (file !== undefined) return SqliteDecisionLog.open(file, [], 0)
-  return new PostgresLogView(await openPostgres(log as string | PostgresClient))
+  return PostgresLogView.open(log as string | PostgresClient, schema, databases)
+}
+
+export function isPostgresLog(given: GivenLog): boolean {
+  const log = normalizeUrl<GivenLog>(given)
+  return (treeOf(log) ?? fileOf(log)) === undefined
 }
 
 /** An id that distinguishes a log from its copies. Undefined if the store offers none. */

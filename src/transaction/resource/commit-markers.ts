@@ -7,6 +7,8 @@ import type { Session } from './session.ts'
 
 /** The dialect's SQL for the marker table, `fenbu_receipt (owner, low, high)`. It runs outside of any transaction. */
 export interface MarkerSql {
+  /** The qualified name of the table to write to, if the application has chosen its schema. */
+  readonly table?: string | undefined
   /**
    * Qualified names of the marker tables: first the one to write to, then those that processes with other roles or
    * schemas may have written to.
@@ -16,8 +18,8 @@ export interface MarkerSql {
   /** Whether a committed row meets the condition. */
   has(session: Session, table: string, condition: string): Promise<boolean>
   /**
-   * Inserts the row if absent, and only then deletes the rows that meet the condition. Never waits for a prepared
-   * branch.
+   * Inserts the row if absent, and only then deletes the rows that meet the condition, in batches. Never waits for a
+   * prepared branch.
    */
   replace(session: Session, table: string, row: string, condition: string): Promise<void>
 }
@@ -38,8 +40,10 @@ export class CommitMarkers {
 
   /** Creates the table if absent. A role without the right to create tables can use an existing one. */
   async open(session: Session, createsTable = true): Promise<void> {
-    if ((await this.#sql.find(session)).length === 0) {
-      if (!createsTable) throw missingTable('fenbu_receipt', 'transaction')
+    const { table } = this.#sql
+    const [found] = await this.#sql.find(session)
+    if (found === undefined || (table !== undefined && found !== table)) {
+      if (!createsTable) throw missingTable(table ?? 'fenbu_receipt', 'transaction')
       await this.#sql.create(session)
     }
     this.#table = (await this.#sql.find(session))[0]!

@@ -31,6 +31,7 @@ import { SqliteFile } from './sqlite/sqlite-file.ts'
 export async function resourceManagersOf(
   handles: Readonly<Record<string, DatabaseHandle>>,
   createsTables = true,
+  schema?: string,
 ): Promise<ReadonlyMap<DatabaseHandle, ResourceManager>> {
   const orms = new Map<DatabaseHandle, Orm | undefined>()
   for (const [name, handle] of Object.entries(handles))
@@ -43,7 +44,15 @@ export async function resourceManagersOf(
       throw txError('TX_UNAVAILABLE', `${name} cannot be reached: ${shownError(cause)}`, { cause })
     }
   const databases = [...databasesOf(handles, orms)]
-  return new Map(databases.map(([handle, database]) => [handle, { ...database, createsTables }]))
+  const configured = (database: ResourceManager): ResourceManager =>
+    schema !== undefined && isPostgres(database)
+      ? { ...database, createsTables, schema, markers: new CommitMarkers(postgresMarkers(schema)) }
+      : { ...database, createsTables }
+  return new Map(databases.map(([handle, database]) => [handle, configured(database)]))
+}
+
+export function isPostgres({ dialect }: ResourceManager): boolean {
+  return dialect === postgresDialect
 }
 
 /** Creates a resource manager for each handle. A handle may have only one name. */
@@ -134,7 +143,7 @@ function databaseOfOrm(name: string, handle: DatabaseHandle, orm: Orm): Resource
 
 function serverOf(name: string, dialect: 'postgres' | 'mysql'): Omit<ResourceManager, 'open'> {
   return dialect === 'postgres'
-    ? { name, dialect: postgresDialect, markers: new CommitMarkers(postgresMarkers) }
+    ? { name, dialect: postgresDialect, markers: new CommitMarkers(postgresMarkers()) }
     : { name, dialect: mysqlDialect, markers: new CommitMarkers(mysqlMarkers) }
 }
 

@@ -12,6 +12,8 @@ export interface TableDatabase {
   readonly file?: string
   /** False if a missing table is an error. Default true. */
   readonly createsTables?: boolean
+  /** PostgreSQL: the schema of the tables, if the application has chosen one. */
+  readonly schema?: string | undefined
   /** `signal` is for a session that takes a connection for each statement, so that `release` cannot destroy it. */
   open(signal?: AbortSignal): Promise<Session>
 }

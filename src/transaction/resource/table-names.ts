@@ -1,7 +1,15 @@
 import { withSession } from './operations.ts'
 import type { TableDatabase } from './resource-manager.ts'
 
-const TABLES = ['fenbu_outbox', 'fenbu_event', 'fenbu_event_key', 'fenbu_key', 'fenbu_barrier', 'fenbu_part']
+/** The tables that hold events and deduplication rows. */
+export const TABLES: readonly string[] = [
+  'fenbu_outbox',
+  'fenbu_event',
+  'fenbu_event_key',
+  'fenbu_key',
+  'fenbu_barrier',
+  'fenbu_part',
+]
 
 const qualifiedNames = new WeakMap<TableDatabase, ReadonlyMap<string, string>>()
 
@@ -9,7 +17,10 @@ const qualifiedNames = new WeakMap<TableDatabase, ReadonlyMap<string, string>>()
  * Fixes the schema of fenbu's tables at the start. The application may later change the `search_path` or the current database
  * of a connection, for one transaction or for good. `named`: the quoted schema, if the application has chosen one.
  */
-export async function locateTables(database: TableDatabase, named?: string): Promise<void> {
+export async function locateTables(
+  database: TableDatabase,
+  named: string | undefined = database.schema && `"${database.schema}"`,
+): Promise<void> {
   const schemaOf = database.dialect.tables?.schemaOf
   if (schemaOf === undefined) return
   const names = new Map<string, string>()

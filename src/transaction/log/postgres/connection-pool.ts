@@ -1,4 +1,5 @@
-import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../engines/index.ts'
+import { openPostgres, type PostgresClient } from '../../../engines/index.ts'
+import { inSchema, type LogEngine } from './log-schema.ts'
 
 const CONNECTIONS_MAX = 8
 
@@ -6,21 +7,22 @@ const CONNECTIONS_MAX = 8
  * Runs statements concurrently, so that their commits share a sync. Opens only as many connections as are busy at once.
  */
 export class ConnectionPool {
-  readonly #engines: readonly PostgresEngine[]
+  readonly #engines: readonly LogEngine[]
   /** The most recently used connection is reused first. */
-  readonly #free: PostgresEngine[]
+  readonly #free: LogEngine[]
   #next = 0
 
-  private constructor(engines: readonly PostgresEngine[]) {
+  private constructor(engines: readonly LogEngine[]) {
     this.#engines = engines
     this.#free = [...engines]
   }
 
   /** A client that the application passed in is a single connection. */
-  static async open(to: string | PostgresClient): Promise<ConnectionPool> {
+  static async open(to: string | PostgresClient, schema: string | undefined): Promise<ConnectionPool> {
     const count = typeof to === 'string' ? CONNECTIONS_MAX : 1
     // Each connects on first use.
-    return new ConnectionPool(await Promise.all(Array.from({ length: count }, () => openPostgres(to))))
+    const engines = await Promise.all(Array.from({ length: count }, () => openPostgres(to)))
+    return new ConnectionPool(engines.map((engine) => inSchema(engine, schema)))
   }
 
   async query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {

@@ -1,14 +1,11 @@
 import type { CoordinatorRecord, TransactionId } from '../../../atomic-commit/index.ts'
 import { isFenbuError } from '../../../base/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
-import {
-  missingTable,
-  openPostgres,
-  type PostgresClient,
-  type PostgresEngine,
-} from '../../../engines/index.ts'
+import { missingTable, openPostgres, type PostgresClient } from '../../../engines/index.ts'
+import { TaskLog } from '../../../telemetry/index.ts'
 import { txError } from '../../errors.ts'
 import { selectJson } from '../../resource/postgres/queries.ts'
+import { checkSchemaOption, createSchemaSql } from '../../resource/postgres/schemas.ts'
 import type { ResourceManager } from '../../resource/resource-manager.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
 import type { CommitRecord, LastAgent } from '../last-agent.ts'
@@ -16,10 +13,20 @@ import type { SagaLog } from '../saga-log.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
+import { checkNoLogLeftBehind, inSchema, type LogEngine } from './log-schema.ts'
 import * as statements from './statements.ts'
 
 /** Number of completed decisions at which they are deleted. */
 const ENDED_MAX = 200
+/** Most decisions that one statement deletes. New decisions wait for it on the same connection. */
+const REMOVED_MAX = 1_000
+
+/** The options of `connect` that only a PostgreSQL log has. */
+export interface PostgresLogSetup {
+  readonly lastAgent?: ResourceManager | undefined
+  readonly createTables?: boolean
+  readonly schema?: string | undefined
+}
 
 interface CoordinatorRow {
   readonly name: string
@@ -29,7 +36,7 @@ interface CoordinatorRow {
 /** The decision log in two PostgreSQL tables. Row locks fence the writes, and the server's clock times the leases. */
 export class PostgresDecisionLog implements DecisionLog {
   readonly sagas: SagaLog
-  readonly #engine: PostgresEngine
+  readonly #engine: LogEngine
   /** Separate connections, so that saga writes do not delay decisions. */
   readonly #sagaPool: ConnectionPool
   readonly #databases: readonly string[]
@@ -37,7 +44,7 @@ export class PostgresDecisionLog implements DecisionLog {
   readonly #agent: AgentLocation | undefined
 
   private constructor(
-    engine: PostgresEngine,
+    engine: LogEngine,
     sagaPool: ConnectionPool,
     databases: readonly string[],
     leaseMs: number,
@@ -56,14 +63,14 @@ export class PostgresDecisionLog implements DecisionLog {
     to: string | PostgresClient,
     databases: readonly string[],
     leaseMs: number,
-    lastAgent?: ResourceManager,
-    createsTables = true,
+    setup: PostgresLogSetup = {},
   ): Promise<PostgresDecisionLog> {
-    const engine = await openPostgres(to)
+    const { lastAgent, schema } = setup
+    const engine = await openEngine(to, schema, databases)
     try {
-      await createTables(engine, createsTables)
+      await createTables(engine, setup)
       const agent = lastAgent && (await locateLastAgent(engine, lastAgent))
-      return new PostgresDecisionLog(engine, await ConnectionPool.open(to), databases, leaseMs, agent)
+      return new PostgresDecisionLog(engine, await ConnectionPool.open(to, schema), databases, leaseMs, agent)
     } catch (error) {
       await engine.close()
       throw error
@@ -116,11 +123,20 @@ export class PostgresDecisionLog implements DecisionLog {
 /** Access to the same tables without a lease. */
 export class PostgresLogView implements DecisionLogView {
   readonly sagas: SagaLog
-  readonly #engine: PostgresEngine
+  readonly #engine: LogEngine
 
-  constructor(engine: PostgresEngine) {
+  constructor(engine: LogEngine) {
     this.sagas = sagasOf(engine, 0)
     this.#engine = engine
+  }
+
+  static async open(
+    to: string | PostgresClient,
+    schema: string | undefined,
+    databases: readonly string[] | undefined,
+  ): Promise<PostgresLogView> {
+    checkSchemaOption('the decision log', schema, true)
+    return new PostgresLogView(await openEngine(to, schema, databases))
   }
 
   coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
@@ -158,12 +174,33 @@ export class PostgresLogView implements DecisionLogView {
   }
 }
 
-async function createTables(engine: PostgresEngine, isAllowed: boolean): Promise<void> {
+async function openEngine(
+  to: string | PostgresClient,
+  schema: string | undefined,
+  databases: readonly string[] | undefined,
+): Promise<LogEngine> {
+  const engine = await openPostgres(to)
+  try {
+    if (databases) await checkNoLogLeftBehind(engine, schema, databases)
+    return inSchema(engine, schema)
+  } catch (error) {
+    await engine.close()
+    throw error
+  }
+}
+
+async function createTables(
+  engine: LogEngine,
+  { createTables = true, schema }: PostgresLogSetup,
+): Promise<void> {
   // Checks first, so that a role without the right to create tables can use existing ones.
   const [found] = await selectJson<{ there: boolean }>(engine, statements.IS_THERE)
-  if (!found!.there && !isAllowed) throw missingTable('fenbu_coordinator', 'log')
+  if (found!.there) return
+  if (!createTables)
+    throw missingTable(`${schema === undefined ? '' : `"${schema}".`}fenbu_coordinator`, 'log')
   try {
-    if (!found!.there) await engine.query(statements.SCHEMA)
+    if (schema !== undefined) await engine.query(createSchemaSql(schema))
+    await engine.query(statements.SCHEMA)
   } catch (cause) {
     if (!isFenbuError(cause, 'ENGINE_REFUSED')) throw cause
     const text = `the tables of the log are missing or of an earlier version: connect once with a role that may create and alter them (${cause.message})`
@@ -171,7 +208,7 @@ async function createTables(engine: PostgresEngine, isAllowed: boolean): Promise
   }
 }
 
-function sagasOf(connections: Pick<PostgresEngine, 'query'>, leaseMs: number): SagaLog {
+function sagasOf(connections: Pick<LogEngine, 'query'>, leaseMs: number): SagaLog {
   return new SqlSagaLog((text, values) => connections.query(text, values), statements.SAGA_SQL, leaseMs)
 }
 
@@ -179,16 +216,20 @@ class PostgresLease implements CoordinatorLease {
   readonly name: string
   readonly records: readonly CoordinatorRecord[]
   readonly lastAgent: LastAgent | undefined
-  readonly #engine: PostgresEngine
+  readonly #engine: LogEngine
   readonly #leaseMs: number
   readonly #epoch: number
   /** Completed transactions whose decisions are still in the table. They are deleted in batches. */
-  #ended: TransactionId[]
+  readonly #ended: TransactionId[]
+  readonly #reporter = new TaskLog('deletion of completed decisions')
+  #forgetting: Promise<void> | undefined
+  /** Number of deletions that have failed in a row. */
+  #failures = 0
   /** The last batch, to recognise a retry. A failed write is retried before any other. */
   #lastDecided: string | undefined
 
   constructor(
-    engine: PostgresEngine,
+    engine: LogEngine,
     name: string,
     epoch: number,
     decided: readonly CommitRecord[],
@@ -217,8 +258,8 @@ class PostgresLease implements CoordinatorLease {
     // The epoch record needs no write: acquiring the lease stored it.
     if (commits.length > 0 && (await this.#decide(commits)).length === 0) return false
     this.#ended.push(...ends.map(({ transaction }) => transaction))
-    // After a failure, the next renewal retries it.
-    if (this.#ended.length >= ENDED_MAX) void this.#forget().catch(() => {})
+    // After a failure, only the renewals retry it.
+    if (this.#ended.length >= ENDED_MAX && this.#failures === 0) this.#startForgetting()
     return true
   }
 
@@ -231,28 +272,41 @@ class PostgresLease implements CoordinatorLease {
     return this.#engine.repeat('fenbu_decide', statements.DECIDE, values)
   }
 
-  /** Deletes completed decisions. If the lease is lost, the new owner deletes them. */
+  /** Neither a decision nor a renewal waits for the deletion, or fails with it. */
+  #startForgetting(): void {
+    this.#forgetting ??= this.#forget()
+      .then(
+        () => {
+          this.#failures = 0
+          this.#reporter.recovered()
+        },
+        (error) => this.#reporter.failed(error, ++this.#failures),
+      )
+      .finally(() => (this.#forgetting = undefined))
+  }
+
+  /** Deletes the decisions that have completed so far. If the lease is lost, the new owner deletes them. */
   async #forget(): Promise<void> {
-    const ended = this.#ended
-    if (ended.length === 0) return
-    this.#ended = []
-    try {
-      await this.#engine.query(statements.FORGET, [this.name, this.#epoch, ended])
-    } catch (error) {
-      this.#ended.push(...ended)
-      throw error
+    for (let left = this.#ended.length; left > 0; left -= REMOVED_MAX) {
+      const batch = this.#ended.slice(0, REMOVED_MAX)
+      const owned = await this.#engine.query(statements.FORGET, [this.name, this.#epoch, batch])
+      this.#ended.splice(0, owned.length > 0 ? batch.length : this.#ended.length)
+      if (this.#ended.length === 0) return
     }
   }
 
   async renew(): Promise<boolean> {
     const values = [this.name, this.#leaseMs, this.#epoch]
     const rows = await this.#engine.query(statements.RENEW, values)
-    await this.#forget()
+    this.#startForgetting()
     return rows.length > 0
   }
 
   async release(isFinished: boolean): Promise<void> {
-    await this.#forget()
-    await this.#engine.query(statements.RELEASE, [this.name, this.#epoch, isFinished])
+    await this.#forgetting
+    this.#startForgetting()
+    await this.#forgetting
+    // Recovery takes an unfinished coordinator over, and deletes the decisions that are left.
+    await this.#engine.query(statements.RELEASE, [this.name, this.#epoch, isFinished && this.#failures === 0])
   }
 }

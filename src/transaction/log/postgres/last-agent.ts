@@ -1,6 +1,6 @@
 import type { TransactionId } from '../../../atomic-commit/index.ts'
 import { assert, invalidOption, shownError } from '../../../base/index.ts'
-import { isSqlRefusal, POSTGRES_ON_DISK, type PostgresEngine } from '../../../engines/index.ts'
+import { isSqlRefusal, POSTGRES_ON_DISK } from '../../../engines/index.ts'
 import type { BranchId } from '../../resource/branch-id.ts'
 import { withSession } from '../../resource/operations.ts'
 import { endedWithin, IDENTITY } from '../../resource/postgres/dialect.ts'
@@ -9,6 +9,7 @@ import { selectJson } from '../../resource/postgres/queries.ts'
 import type { BranchChanges, ResourceManager } from '../../resource/resource-manager.ts'
 import type { Session } from '../../resource/session.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../last-agent.ts'
+import type { LogEngine } from './log-schema.ts'
 
 /** Location of the log's tables. The application's connections may have another `search_path`. */
 export interface AgentLocation {
@@ -39,12 +40,12 @@ const OUTCOME = `select case
 export class PostgresLastAgent implements LastAgent {
   readonly database: string
   readonly writesToLog = true
-  readonly #log: PostgresEngine
+  readonly #log: LogEngine
   readonly #schema: string
   readonly #name: string
   readonly #epoch: number
 
-  constructor(log: PostgresEngine, { database, schema }: AgentLocation, name: string, epoch: number) {
+  constructor(log: LogEngine, { database, schema }: AgentLocation, name: string, epoch: number) {
     this.database = database
     this.#log = log
     this.#schema = schema
@@ -85,10 +86,7 @@ export class PostgresLastAgent implements LastAgent {
 }
 
 /** Fails with `OPTION_INVALID` unless this database holds the log and its connections may write decisions. */
-export async function locateLastAgent(
-  log: PostgresEngine,
-  database: ResourceManager,
-): Promise<AgentLocation> {
+export async function locateLastAgent(log: LogEngine, database: ResourceManager): Promise<AgentLocation> {
   const [own] = await log.query<{ id: string }>(IDENTITY)
   if (own!.id !== (await withSession(database, (session) => database.dialect.identity(session))))
     throw noLastAgent(database.name)

@@ -47,7 +47,10 @@ ${LOG_TABLES.flatMap(({ create }) => create).join(';\n')};
 commit`
 
 /** Checks for the latest additions to the schema. */
-export const IS_THERE = `select to_regclass('fenbu_coordinator_epoch') is not null and exists (
+export const IS_THERE = `select exists (
+  select from pg_index join pg_class on pg_class.oid = indexrelid
+  where indrelid = to_regclass('fenbu_coordinator') and relname = 'fenbu_coordinator_epoch'
+) and exists (
   select from pg_attribute where attrelid = to_regclass('fenbu_coordinator') and attname = 'lease_ms'
 ) as there`
 

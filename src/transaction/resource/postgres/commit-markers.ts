@@ -3,13 +3,17 @@ import type { MarkerSql } from '../commit-markers.ts'
 import { createOnce } from './create-once.ts'
 import { readCommitted, selectJson } from './queries.ts'
 
+/** Most markers that one statement deletes. Each scans the table from its start, so the batches are large. */
+const REMOVED_MAX = 5_000
+
 /**
- * Also searches outside of the `search_path`: a recovering process may have another one, and must not create a second
- * table.
+ * Parameter: the table to write to. Also searches outside of the `search_path`: a recovering process may have another one,
+ * and must not create a second table.
  */
-const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name, has_table_privilege(oid, 'select') as readable
+const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name, has_table_privilege(oid, 'select') as readable,
+  oid is not distinct from to_regclass($1)::oid as chosen
 from pg_class where relname = 'fenbu_receipt' and has_schema_privilege(relnamespace, 'usage')
-order by pg_table_is_visible(oid) desc, oid`
+order by chosen desc, pg_table_is_visible(oid) desc, oid`
 
 /**
  * No index, because every transaction would pay for it and the table holds only a few seconds of markers. Without a
@@ -24,24 +28,38 @@ export const MARKER_TABLE: TableDefinition = {
   create: CREATE.replace('create table', '$& if not exists').split(';\n'),
 }
 
-export const postgresMarkers: MarkerSql = {
-  async find(session) {
-    const tables = await selectJson<{ name: string; readable: boolean }>(session, FIND)
-    // Keeps the first table even if it is unreadable: missing privileges must cause an error, not look like missing
-    // markers.
-    return tables.filter(({ readable }, at) => readable || at === 0).map(({ name }) => name)
-  },
+export function postgresMarkers(schema?: string): MarkerSql {
+  const table = schema && `"${schema}".fenbu_receipt`
+  const own = table ?? 'fenbu_receipt'
+  return {
+    table,
 
-  create: (session) => createOnce(session, 'fenbu_receipt', CREATE),
+    async find(session) {
+      const tables = await selectJson<{ name: string; readable: boolean; chosen: boolean }>(session, FIND, [
+        own,
+      ])
+      // Keeps the first table even if it is unreadable: missing privileges must cause an error, not look like missing
+      // markers.
+      return tables
+        .filter(({ readable }, at) => readable || at === 0)
+        .map(({ name, chosen }) => (chosen && table) || name)
+    },
 
-  has: async (session, table, condition) =>
-    (await readCommitted(session).query(`select from ${table} where ${condition} limit 1`)).length > 0,
+    create: (session) => createOnce(session, own, CREATE.replaceAll('fenbu_receipt', own)),
 
-  /**
-   * Read committed, to avoid serialization conflicts with the application. The next compaction removes duplicate rows.
-   */
-  async replace(session, table, row, condition) {
-    await session.query(`begin isolation level read committed;
-insert into ${table} values ${row}; delete from ${table} where ${condition}; commit`)
-  },
+    has: async (session, table, condition) =>
+      (await readCommitted(session).query(`select from ${table} where ${condition} limit 1`)).length > 0,
+
+    /**
+     * Read committed, to avoid serialization conflicts with the application. The next compaction removes duplicate rows.
+     */
+    async replace(session, table, row, condition) {
+      const alone = readCommitted(session)
+      const remove = `removed as (
+  delete from ${table} where ctid = any (array(select ctid from ${table} where ${condition} limit ${REMOVED_MAX})) returning 1
+) select 'yes' as more from removed having count(*) = ${REMOVED_MAX}`
+      let more = await alone.query(`with added as (insert into ${table} values ${row}), ${remove}`)
+      while (more.length > 0) more = await alone.query(`with ${remove}`)
+    },
+  }
 }

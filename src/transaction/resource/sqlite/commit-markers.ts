@@ -1,6 +1,9 @@
 import type { TableDefinition } from '../../../engines/index.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 
+/** Most markers that one statement deletes. It blocks the event loop and the file's other writers. */
+const REMOVED_MAX = 1_000
+
 const FIND = `select name from sqlite_schema where name = 'fenbu_receipt'`
 
 /** Without rowid, because a redo record stores rowids, and a marker inserted meanwhile could take the same one. */
@@ -22,6 +25,8 @@ export const sqliteMarkers: MarkerSql = {
 
   async replace(session, table, row, condition) {
     await session.query(`insert into ${table} values ${row} on conflict do nothing`)
-    await session.query(`delete from ${table} where ${condition}`)
+    const remove = `delete from ${table} where (owner, low, high) in (
+  select owner, low, high from ${table} where ${condition} limit ${REMOVED_MAX}) returning 1`
+    while ((await session.query(remove)).length === REMOVED_MAX);
   },
 }

@@ -1,0 +1,78 @@
+// The schema of the log's tables, which the option `schema` or the `search_path` chooses.
+import { optionError } from '../../../base/index.ts'
+import { classifySqlError, type PostgresEngine } from '../../../engines/index.ts'
+import { warn } from '../../../telemetry/index.ts'
+import { selectJson } from '../../resource/postgres/queries.ts'
+import { IS_DEDICATED, IS_READABLE } from '../../resource/postgres/schemas.ts'
+
+/** The connection of a log. */
+export type LogEngine = Pick<PostgresEngine, 'query' | 'repeat' | 'close'>
+
+interface FoundLog {
+  /** Quoted if necessary. */
+  readonly schema: string
+  readonly isOwn: boolean
+  readonly isDedicated: boolean
+}
+
+/** The names of the log's tables in a statement, but not that of the advisory lock. */
+const TABLE = /(?<!hashtext\(')\bfenbu_(?:coordinator|decision|saga)\b/g
+
+/** Parameter: the name of this process's coordinator table. */
+const LOGS = `select relnamespace::regnamespace::text as schema, oid is not distinct from to_regclass($1)::oid as "isOwn",
+  ${IS_DEDICATED} as "isDedicated"
+from pg_class where relname = 'fenbu_coordinator' and ${IS_READABLE} order by oid`
+
+/**
+ * Qualifies the log's tables in each statement. Setting the `search_path` instead would change a client of the application,
+ * and would not last behind a pooler.
+ */
+export function inSchema(engine: LogEngine, schema: string | undefined): LogEngine {
+  if (schema === undefined) return engine
+  const qualified = (text: string): string => text.replace(TABLE, `"${schema}".$&`)
+  return {
+    query: (text, ...rest) => engine.query(qualified(text), ...rest),
+    repeat: (name, text, values) => engine.repeat(name, qualified(text), values),
+    close: () => engine.close(),
+  }
+}
+
+/**
+ * Fails with `OPTION_INVALID` if another schema has a log that is in use for one of these databases, since this process
+ * would not recover its transactions. `databases`: as `identitiesOf` returns them.
+ *
+ * It only warns if this process's log is in use too, so that either can be drained, or if the other log may be that of a
+ * deployment with another `search_path`.
+ */
+export async function checkNoLogLeftBehind(
+  engine: LogEngine,
+  schema: string | undefined,
+  databases: readonly string[],
+): Promise<void> {
+  const table = schema === undefined ? 'fenbu_coordinator' : `"${schema}".fenbu_coordinator`
+  const logs = await selectJson<FoundLog>(engine, LOGS, [table])
+  if (logs.every(({ isOwn }) => isOwn)) return
+  // Each log in this database has the same identity, which starts with a colon.
+  const identities = databases.filter((each) => /^[^:].*@/.test(each))
+  const used: FoundLog[] = []
+  for (const log of logs) if (await isInUse(engine, log.schema, identities)) used.push(log)
+  const others = used.filter(({ isOwn }) => !isOwn)
+  if (others.length === 0) return
+  const own = schema === undefined ? 'the search_path' : `the schema ${schema}`
+  const text = `the decision log in the schema ${others.map((each) => each.schema).join(', ')} has running coordinators or unfinished transactions of these databases, but this process uses ${own}: give the option schema (--schema of fenbu tx) its earlier value, and change it only after fenbu tx list shows nothing and every process has closed`
+  const isCertain = schema !== undefined || others.some(({ isDedicated }) => isDedicated)
+  if (isCertain && others.length === used.length) throw optionError('OPTION_INVALID', text)
+  warn(text, { type: 'FenbuSchemaChanged' })
+}
+
+async function isInUse(engine: LogEngine, schema: string, identities: readonly string[]): Promise<boolean> {
+  const text = `select from ${schema}.fenbu_coordinator where databases && $1::text[]
+  and (lease_ends is not null or name in (select split_part(gid, '/', 1) from ${schema}.fenbu_saga)) limit 1`
+  try {
+    return (await engine.query(text, [identities])).length > 0
+  } catch (error) {
+    // The schema was dropped meanwhile.
+    if (classifySqlError('postgres', Object(error).cause) === 'missing-table') return false
+    throw error
+  }
+}

@@ -1,0 +1,77 @@
+// The option `schema` of `connect`: the schema of fenbu's tables in a PostgreSQL database.
+import { invalidOption } from '../../../base/index.ts'
+import { classifySqlError } from '../../../engines/index.ts'
+import { warn } from '../../../telemetry/index.ts'
+import { withSession } from '../operations.ts'
+import type { TableDatabase } from '../resource-manager.ts'
+import { TABLES } from '../table-names.ts'
+import { readCommitted, selectJson } from './queries.ts'
+
+const SCHEMA_NAME = /^[\p{L}\p{N}_-]+$/u
+/** PostgreSQL truncates a longer name. */
+const NAME_BYTES_MAX = 63
+
+/** Conditions on a row of `pg_class`: this role can read the table; its schema has only fenbu's tables. */
+export const IS_READABLE = `relkind = 'r' and has_schema_privilege(relnamespace, 'usage') and has_table_privilege(oid, 'select')`
+export const IS_DEDICATED = `not exists (select from pg_class as sibling
+  where sibling.relnamespace = pg_class.relnamespace and sibling.relkind in ('r', 'p') and sibling.relname !~ '^fenbu_')`
+
+/**
+ * The tables that the `search_path` finds, and those in a schema that `connect` was once given. Unlike the schema of a tenant
+ * or of `openOutbox`, that has `fenbu_receipt` and no tables of the application.
+ */
+const CANDIDATES = `select relnamespace::regnamespace || '.' || relname as name from pg_class
+where relname in ('${TABLES.join(`', '`)}') and ${IS_READABLE} and (pg_table_is_visible(oid)
+  or (${IS_DEDICATED} and relnamespace in (select relnamespace from pg_class where relname = 'fenbu_receipt')))`
+
+/** Validates the option. `isPostgres`: whether any of the tables are in PostgreSQL. */
+export function checkSchemaOption(where: string, schema: unknown, isPostgres: boolean): void {
+  if (schema === undefined) return
+  const isName = typeof schema === 'string' && SCHEMA_NAME.test(schema)
+  if (!isPostgres || !isName || Buffer.byteLength(schema) > NAME_BYTES_MAX)
+    throw invalidOption(
+      where,
+      'schema',
+      schema,
+      'up to 63 bytes of letters, digits, _ and -, on PostgreSQL only',
+    )
+}
+
+/** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */
+export function createSchemaSql(schema: string): string {
+  return `do $$ begin
+  perform pg_advisory_xact_lock(hashtext('fenbu_schema'));
+  if not exists (select from pg_namespace where nspname = '${schema}') then create schema "${schema}"; end if;
+exception when duplicate_schema or unique_violation then null;
+end $$`
+}
+
+/** Warns of events and deduplication rows that a process with another value of `schema` has stored. */
+export async function warnOfTablesLeftBehind(database: TableDatabase): Promise<void> {
+  const { schema } = database
+  const isOther =
+    schema === undefined
+      ? 'not pg_table_is_visible(oid)'
+      : `relnamespace is distinct from to_regnamespace('"${schema}"')::oid`
+  const tables = await withSession(database, (session) =>
+    selectJson<{ name: string }>(readCommitted(session), `${CANDIDATES} and ${isOther} order by 1`),
+  )
+  const filled: string[] = []
+  for (const { name } of tables) if (await hasRows(database, name)) filled.push(name)
+  if (filled.length > 0)
+    warn(
+      `${database.name} has rows in ${filled.join(', ')}, which this process does not read because of its option schema: their events are not published, and their messages and keys can take effect again. Give the option its earlier value, or move the rows and drop those tables`,
+      { type: 'FenbuSchemaChanged' },
+    )
+}
+
+async function hasRows(database: TableDatabase, table: string): Promise<boolean> {
+  const text = `select 'yes' as found from ${table} limit 1`
+  try {
+    return (await withSession(database, (session) => readCommitted(session).query(text))).length > 0
+  } catch (error) {
+    // The table was dropped meanwhile.
+    if (classifySqlError('postgres', error) === 'missing-table') return false
+    throw error
+  }
+}

@@ -1,0 +1,140 @@
+import pg from 'pg'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect as connectApp } from '../../src/index.ts'
+import { connect, listInDoubt } from '../../src/transaction/index.ts'
+import { EXIT, fenbu } from '../cli/command-line.ts'
+import { closing, recordingTopic } from '../orm/databases.ts'
+import { openFileBank } from './file-bank.ts'
+import { openPgPool } from './pools.ts'
+
+const CHANGED = { code: 'OPTION_INVALID', message: expect.stringContaining('its earlier value') }
+
+/** A database that holds its own log. */
+async function openShop() {
+  const shop = await openPgPool()
+  const log = shop.options.connectionString
+  const rows = async (text) => (await shop.query(text)).rows
+  const warnings = []
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((text) => void warnings.push(text))
+  onTestFinished(() => spy.mockRestore())
+  return {
+    shop,
+    log,
+    rows,
+    warnings,
+    start: (schema, more = {}) => closing(connect({ log, databases: { shop }, schema, ...more })),
+    tx: (...words) => fenbu('tx', ...words, '--log', log, '--database', `shop=${log}`),
+    schemas: async () =>
+      (await rows(`select distinct schemaname from pg_tables where tablename like 'fenbu%' order by 1`)).map(
+        ({ schemaname }) => schemaname,
+      ),
+  }
+}
+
+/** Leaves a saga whose compensation keeps failing, and closes the process. */
+async function leaveSaga(transactions) {
+  const declined = () => Promise.reject(new Error('declined'))
+  const pay = transactions.step('pay', { action: async () => {}, cancel: declined })
+  await expect(transactions.run((tx) => tx.call(pay, 1).then(declined))).rejects.toThrow('declined')
+  await transactions.close()
+}
+
+it('keeps every table in the schema, for a last agent, a saga, a key, an event and a handled message', async () => {
+  const { shop, start, schemas, warnings } = await openShop()
+  const [stock, topic] = [await openPgPool(), recordingTopic()]
+  const transactions = await start('My-Shop', {
+    databases: { shop, stock },
+    lastAgent: 'shop',
+    keys: { database: shop },
+    topics: [topic],
+  })
+  const confirm = vi.fn(async () => {})
+  const pay = transactions.step('pay', { action: async () => {}, confirm, cancel: async () => {} })
+  await transactions.run({ key: 'a' }, async (tx) => {
+    await tx.call(pay, 1)
+    await (await tx.use(stock)).query('create table sold ()')
+    await tx.publish(topic, 'placed')
+  })
+  await transactions.idempotent('delivery', shop, (_, tx) => tx.call(pay, 2))(1, { messageId: 'm' })
+  await expect.poll(() => [confirm.mock.calls.length, topic.events()]).toEqual([2, ['placed']])
+  await transactions.close()
+  const { rows } = await stock.query(`select tablename from pg_tables where schemaname = 'public'`)
+  expect([await schemas(), rows]).toEqual([['My-Shop'], [{ tablename: 'sold' }]])
+  expect([transactions.problems, warnings]).toEqual([[], []])
+})
+
+describe.each([
+  [undefined, 'fenbu'],
+  ['fenbu', undefined],
+  ['fenbu', 'other'],
+])('a change of the schema from %s to %s', (before, after) => {
+  const flags = (schema) => (schema ? ['--schema', schema] : [])
+
+  it('is refused while a process runs or a saga is unfinished, and accepted after that', async () => {
+    const { start, tx, schemas, warnings } = await openShop()
+    const first = await start(before)
+    await expect(start(after)).rejects.toMatchObject(CHANGED)
+    await leaveSaga(first)
+    await expect(start(after)).rejects.toMatchObject(CHANGED)
+    expect(await schemas()).toEqual([before ?? 'public'])
+    expect((await tx('resolve', '--roll-back-unknown', ...flags(after))).stderr).toEqual(CHANGED.message)
+
+    const [{ gid }] = JSON.parse((await tx('list', '--json', ...flags(before))).stdout)
+    expect((await tx('resolve', '--steps-resolved', gid, ...flags(before))).stdout).toBe('1 finished\n')
+    expect(await tx('resolve', ...flags(before))).toMatchObject({ exitCode: EXIT.OK })
+    await start(after)
+    await expect(start(before)).rejects.toMatchObject(CHANGED)
+    expect(warnings).toEqual([])
+  })
+
+  it('warns of the rows that stay behind, until their tables are moved', async () => {
+    const { shop, start, rows, warnings } = await openShop()
+    const handler = vi.fn(async () => {})
+    const deliver = async (transactions) => {
+      await transactions.idempotent('delivery', shop, handler)(1, { messageId: 'm' })
+      await transactions.close()
+    }
+    await deliver(await start(before))
+    await (await start(after)).close()
+    const table = `${before ?? 'public'}.fenbu_barrier`
+    expect(warnings.splice(0)).toEqual([expect.stringContaining(`shop has rows in ${table}`)])
+    await rows(`alter table ${table} set schema ${after ?? 'public'}`)
+    await deliver(await start(after))
+    expect([handler.mock.calls.length, warnings]).toEqual([1, []])
+  })
+})
+
+it('leaves alone the log of other databases, and only warns of one that a search_path has chosen', async () => {
+  const { log, shop, start, rows, warnings } = await openShop()
+  await start('billing', { databases: { billing: await openPgPool() } })
+  await rows('create schema tenant; create table tenant.orders ()')
+  await start(undefined, { log: `${log}?options=-c%20search_path%3Dtenant` })
+  expect(warnings).toEqual([])
+  await start(undefined)
+  expect(warnings).toEqual([expect.stringContaining('the decision log in the schema tenant')])
+  // Both logs are in use, and each can still be drained.
+  expect(await listInDoubt({ log, databases: { shop }, schema: 'tenant' })).toEqual([])
+})
+
+it('works without DDL after fenbu schema migrate, through the application and a client as the log', async () => {
+  const { log, shop, start, schemas } = await openShop()
+  await expect(start('fenbu', { createTables: false })).rejects.toThrow('--for log --schema fenbu')
+  await fenbu('schema', 'migrate', log, '--for', 'log', '--schema', 'fenbu')
+  await expect(start('fenbu', { createTables: false })).rejects.toThrow('--for transaction --schema fenbu')
+  await fenbu('schema', 'migrate', log, '--for', 'transaction', '--schema', 'fenbu')
+  const client = new pg.Client(log)
+  await client.connect()
+  onTestFinished(() => client.end())
+  const transactions = { log: client, databases: { shop }, schema: 'fenbu' }
+  const app = await closing(connectApp({ registry: 'static:' }, { createTables: false, transactions }))
+  await leaveSaga(app.transactions)
+  expect([await listInDoubt(transactions), await schemas()]).toMatchObject([[{ steps: ['pay'] }], ['fenbu']])
+})
+
+it('refuses a name that needs quoting or is too long, and a schema without PostgreSQL', async () => {
+  const [{ start }, { log, left }] = [await openShop(), await openFileBank()]
+  const invalid = { code: 'OPTION_INVALID', message: expect.stringContaining('schema') }
+  for (const schema of ['', 'a"b', '库'.repeat(22), 1])
+    await expect(start(schema)).rejects.toMatchObject(invalid)
+  await expect(connect({ log, databases: { left }, schema: 'fenbu' })).rejects.toMatchObject(invalid)
+})
