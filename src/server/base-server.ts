@@ -1,3 +1,4 @@
+import { callListener } from '../async-context/index.ts'
 import type { FenbuError } from '../base/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
 import {
@@ -199,7 +200,7 @@ export abstract class BaseServer implements FenbuServer {
     this.#closing = this.#close(0).catch((failure: unknown) => {
       process.emitWarning(failure instanceof Error ? failure : String(failure))
     })
-    for (const listener of this.#listeners) listener(error)
+    for (const listener of this.#listeners) callListener(listener, error)
   }
 
   async #open(): Promise<void> {

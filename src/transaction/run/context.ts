@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
+import type { AsyncContext } from '../../async-context/index.ts'
 import { ambientCall } from '../../rpc/internal.ts'
 import type { RunningStep } from '../saga/step.ts'
 import type { AmbientTransaction } from './transaction.ts'
@@ -9,7 +10,12 @@ export interface Context {
   /**
    * The transaction that `run` joins, and the `Transactions` that began it. Absent in a step, which commits at once.
    */
-  readonly joinable?: { readonly transaction: AmbientTransaction; readonly owner: object }
+  readonly joinable?: {
+    readonly transaction: AmbientTransaction
+    readonly owner: object
+    /** The async context of the caller of `run`. */
+    readonly caller: AsyncContext
+  }
   /** All transactions whose functions have called this code and may be waiting for it. */
   readonly enclosing: readonly AmbientTransaction[]
 }

@@ -1,4 +1,5 @@
 // Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
+import { AsyncContext } from '../../async-context/index.ts'
 import { txError } from '../errors.ts'
 import type { ResourceManager, TableDatabase } from '../resource/resource-manager.ts'
 import { currentContext, inContext } from './context.ts'
@@ -32,7 +33,8 @@ export function transactionToJoin(
 export function enclose<Result>(owner: object, transaction: AmbientTransaction, work: () => Result): Result {
   const { step, enclosing } = currentContext()
   const working = enclosing.filter(({ isWorking }) => isWorking)
-  return inContext({ step, joinable: { transaction, owner }, enclosing: [...working, transaction] }, work)
+  const joinable = { transaction, owner, caller: AsyncContext.current() }
+  return inContext({ step, joinable, enclosing: [...working, transaction] }, work)
 }
 
 /**

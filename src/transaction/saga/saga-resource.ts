@@ -1,3 +1,4 @@
+import type { AsyncContext } from '../../async-context/index.ts'
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
 import { isFenbuError } from '../../base/index.ts'
 import type { Decision, Saga } from '../core/index.ts'
@@ -21,7 +22,7 @@ interface SagaHost {
   readonly actions: Actions
   readonly pivots: Pivots
   /** Confirms or compensates the steps, and then deletes the saga. `calls`: set if the log has no decision. */
-  settle(saga: Saga, calls?: StepCalls): void
+  settle(saga: Saga, context: AsyncContext | undefined, calls?: StepCalls): void
   /** True from `settle` until the saga is deleted or postponed. */
   isSettling(gid: string): boolean
 }
@@ -36,13 +37,13 @@ export function sagaResource({ log, actions, pivots, settle, isSettling }: SagaH
     const steps = calls.logged
     if (decision === 'confirm' && calls.hasSentPivot) {
       // The pivot's barrier row is the durable decision, so the log needs none.
-      settle({ gid, decision, steps: steps!, attempt: 0, ageMs: 0 }, calls)
+      settle({ gid, decision, steps: steps!, attempt: 0, ageMs: 0 }, calls.context, calls)
       return true
     }
     // The recovery scan lists such a saga as open until it is deleted.
     if (isSettling(gid)) return false
     const saga = await log.decide(gid, decision, steps)
-    if (saga) settle(saga)
+    if (saga) settle(saga, calls.context)
     else await calls.detectLoss(decision)
     return saga !== undefined
   }

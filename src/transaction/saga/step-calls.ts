@@ -1,3 +1,4 @@
+import type { AsyncContext } from '../../async-context/index.ts'
 import { shownError } from '../../base/index.ts'
 import type { Decision, SagaStep } from '../core/index.ts'
 import { txError } from '../errors.ts'
@@ -5,6 +6,7 @@ import type { LastAgent } from '../log/last-agent.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { Revocation } from '../resource/proxy/statement-guard.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
+import { currentContext } from '../run/context.ts'
 import { jsonOf } from '../run/json.ts'
 import type { Actions } from './actions.ts'
 import { type Pivot, PivotAgent, type Pivots } from './pivot.ts'
@@ -17,6 +19,8 @@ export class StepCalls {
    * them.
    */
   loss: Error | undefined
+  /** The async context of the caller of `run`, in which the steps are settled. Undefined during recovery. */
+  context: AsyncContext | undefined
   readonly #log: SagaLog
   readonly #pivots: Pivots
   #pivot: Pivot | undefined
@@ -75,6 +79,8 @@ export class StepCalls {
     input: Input,
     database: ResourceManager | undefined,
   ): Promise<Result> {
+    const { joinable } = currentContext()
+    if (joinable?.transaction.gid === this.#gid) this.context = joinable.caller
     this.#inFlight++
     try {
       const text = jsonOf('tx.call', 'input', input)

@@ -1,4 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
+import { AsyncContext } from '../../async-context/index.ts'
 import {
   abortable,
   type BackgroundTask,
@@ -94,7 +95,7 @@ export class Steps {
       log,
       actions: this.#actions,
       pivots,
-      settle: (saga, calls) => this.#settle(saga, calls),
+      settle: (saga, context, calls) => this.#settle(saga, context, calls),
       isSettling: (gid) => this.#settling.has(gid) || this.#forgetting.has(gid),
     })
   }
@@ -173,8 +174,8 @@ export class Steps {
     for (const gid of this.#stuck.keys()) if (!waiting.has(gid)) this.#stuck.delete(gid)
   }
 
-  /** `calls`: the transaction's own, if only its pivot holds the decision. */
-  #settle(saga: Saga, calls?: StepCalls): void {
+  /** `context`: that of the caller of `run`, unless the saga is recovered. `calls`: set if only the pivot holds the decision. */
+  #settle(saga: Saga, context: AsyncContext = AsyncContext.empty(), calls?: StepCalls): void {
     const { gid, steps } = saga
     const attempt = Math.max(saga.attempt, 1)
     const missing = steps.find(({ name }) => !this.#known.has(name) && !this.#pivots.names.includes(name))
@@ -227,7 +228,7 @@ export class Steps {
         },
       }
       // The settlement must not inherit the deadline of the RPC call in which the transaction ran.
-      outsideCalls(() => settlement.begin(out))
+      context.run(() => outsideCalls(() => settlement.begin(out)))
     })
     this.#settling.set(gid, settled)
     void settled.then(() => this.#settling.delete(gid))
@@ -241,9 +242,11 @@ export class Steps {
       await withTimeout(this.#world.timers, this.#timeoutMs, acting, () => {
         throw txError('TX_UNAVAILABLE', 'its action is still running')
       })
-    // A function that returns no promise has succeeded too.
+    // A function that returns no promise has succeeded too. Each gets a copy of the context, which its siblings share.
     const done = Promise.resolve(
-      runStep({ gid, number, operation: decision }, (call) => action(JSON.parse(input), call)),
+      AsyncContext.current().run(() =>
+        runStep({ gid, number, operation: decision }, (call) => action(JSON.parse(input), call)),
+      ),
     )
     await withTimeout(this.#world.timers, this.#timeoutMs, done, () => {
       throw txError('TX_UNAVAILABLE', `no answer within ${this.#timeoutMs} ms`)
