@@ -15,6 +15,7 @@ export type TransactionErrorCode =
   | 'TX_ENDED_WITHIN'
   | 'TX_STATEMENT_REFUSED'
   | 'TX_OVER'
+  | 'TX_EVENT_TOO_LARGE'
   | 'TX_NOT_IN_TRANSACTION'
   | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
@@ -100,6 +101,12 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The disk of an SQLite file is full. run() reports this as the cause of its own error.',
     remedy: 'Free disk space. Prepared branches are then completed automatically.',
+  },
+  TX_EVENT_TOO_LARGE: {
+    outcome: 'not-executed',
+    meaning: 'An event is larger than maxEventBytes, so it was not stored in the outbox.',
+    remedy:
+      "Publish a reference to the data, or raise both maxEventBytes and the broker's message size limit.",
   },
   TX_FILE_FAILED: {
     outcome: 'unknown',

@@ -8,6 +8,7 @@ import {
   withoutCredentials,
 } from '../base/index.ts'
 import type { CoordinationClient, PostgresClient } from '../engines/index.ts'
+import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
@@ -37,6 +38,11 @@ export interface TransactionsOptions {
   readonly lastAgent?: string | undefined
   /** Topics of `fenbu/mq` that `tx.publish` accepts. This process also publishes their events for dead processes. */
   readonly topics?: readonly EventTopic[]
+  /**
+   * Largest message body that `publish` accepts, in bytes. Default 16 777 216, as in fenbu's broker and RabbitMQ 4. Above the
+   * broker's limit, an event is committed and cannot be published.
+   */
+  readonly maxEventBytes?: number
   /** Whether missing tables are created. Default true. If false, they are reported with `ENGINE_TABLE_MISSING`. */
   readonly createTables?: boolean
   /**
@@ -113,6 +119,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     'databases',
     'lastAgent',
     'topics',
+    'maxEventBytes',
     'keys',
     'createTables',
     'schema',
@@ -136,6 +143,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     throw invalidOption(WHERE, 'lastAgent', lastAgent, `one of ${names.join(', ')}`)
   if (!Array.isArray(topics) || topics.some((topic) => typeof topic?.publish !== 'function'))
     throw invalidOption(WHERE, 'topics', topics, 'a list of topics of fenbu/mq')
+  checkTopicNames(WHERE, topics)
   const time = (name: keyof typeof TIMES, min: number): number =>
     wholeNumberOption(WHERE, name, options[name], TIMES[name], min, TIMER_MS_MAX)
   return {
@@ -144,6 +152,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     databases,
     lastAgent,
     topics,
+    maxEventBytes: resolveMaxEventBytes(WHERE, options.maxEventBytes),
     createTables: booleanOption(WHERE, 'createTables', options.createTables, true),
     ...(options.keys !== undefined && { keys: resolveKeys(options.keys, databases) }),
     timeoutMs: time('timeoutMs', 1),

@@ -26,7 +26,11 @@ export const jsonCodec: MessageCodec = {
 
 /** Encodes a body that only the client sees. Small JSON bodies share a buffer, which saves an allocation outside the heap. */
 export function encodeBody(codec: MessageCodec, value: unknown): Uint8Array {
-  return codec.encode === encodeJson ? pooled(jsonText(value)) : codec.encode(value)
+  return isJsonCodec(codec) ? pooled(jsonText(value)) : codec.encode(value)
+}
+
+export function isJsonCodec(codec: MessageCodec): boolean {
+  return codec.encode === encodeJson
 }
 
 /** Node's own pool would let a message that waits for the broker retain unrelated buffers of the application. */

@@ -1,6 +1,6 @@
 import { invalidOption, type SchemaIssue, shownError } from '../../base/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../core/index.ts'
-import { encodeBody } from './codec.ts'
+import { encodeBody, isJsonCodec } from './codec.ts'
 import type { Delivery } from './delivery.ts'
 import { type MqClientErrorCode, mqClientError } from './errors.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
@@ -48,6 +48,22 @@ export class MessageFormat {
   /** Validates an outgoing body against the schema. Rejects with `MQ_BODY_INVALID`. */
   async check(value: unknown): Promise<void> {
     await this.#checked(value, 'MQ_BODY_INVALID')
+  }
+
+  get isJson(): boolean {
+    return isJsonCodec(this.#options.codec)
+  }
+
+  /** See `TopicCheck.bodyBytes`. */
+  bodyBytes(json: string): number | Promise<number> {
+    if (this.isJson && !this.hasSchema) return Buffer.byteLength(json)
+    const value: unknown = JSON.parse(json)
+    const sizeIfValid = (result: { readonly issues?: readonly SchemaIssue[] | undefined }): number => {
+      if (result.issues !== undefined) throw this.#mismatch(result.issues, 'MQ_BODY_INVALID')
+      return this.isJson ? Buffer.byteLength(json) : this.encode(value).length
+    }
+    const result = this.#options.schema?.['~standard'].validate(value) ?? { issues: undefined }
+    return 'then' in result ? Promise.resolve(result).then(sizeIfValid) : sizeIfValid(result)
   }
 
   /** Builds the properties of a new message. Throws `OPTION_…`. */
@@ -125,8 +141,12 @@ export class MessageFormat {
   async #checked(value: unknown, code: MqClientErrorCode): Promise<unknown> {
     const result = await this.#options.schema!['~standard'].validate(value)
     if (result.issues === undefined) return result.value
-    const issues = result.issues.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
-    throw mqClientError(code, `${this.#where}: the body does not match the schema: ${issues}`)
+    throw this.#mismatch(result.issues, code)
+  }
+
+  #mismatch(all: readonly SchemaIssue[], code: MqClientErrorCode): Error {
+    const issues = all.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
+    return mqClientError(code, `${this.#where}: the body does not match the schema: ${issues}`)
   }
 }
 

@@ -22,6 +22,7 @@ import { shortText } from './options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import type { MessageHandler } from './queue.ts'
 import { type LayoutOptions, partitionCount, QueueLayout, type WhenFull } from './queue-layout.ts'
+import { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
 import { durableExchange } from './topology.ts'
 
 export interface TopicOptions<Event = unknown> extends MessageOptions<Event> {
@@ -127,18 +128,27 @@ export class TopicHandle<Event> implements Topic<Event> {
       isOrdered: this.ordered,
       destination: ({ delayMs }) => (delayMs > 0 ? ladder.entry(delayMs) : this.#destination),
     }
+    const check: TopicCheck = {
+      isJson: this.#format.isJson,
+      bodyBytes: (json, keyAndDelay) => {
+        if (this.#hasWildcard) throw this.#wildcardError()
+        // Refuses a name that is too long for the queues of a delay.
+        this.#target.destination(keyAndDelay)
+        return this.#format.bodyBytes(json)
+      },
+    }
+    // Enumerable, so that a wrapper made with `{ ...topic }` keeps it.
+    Object.assign(this, { [TOPIC_CHECK]: check })
   }
 
   publish(event: Event, options?: SendOptions): Promise<void> {
     if (!this.#hasWildcard) return this.#core.send(this.#target, this.#format, event, options)
-    return Promise.reject(
-      invalidOption(
-        this.#where,
-        'publish',
-        this.name,
-        'a topic without the wildcards * and #, which only subscribers may use',
-      ),
-    )
+    return Promise.reject(this.#wildcardError())
+  }
+
+  #wildcardError(): Error {
+    const allowed = 'a topic without the wildcards * and #, which only subscribers may use'
+    return invalidOption(this.#where, 'publish', this.name, allowed)
   }
 
   async subscribe(

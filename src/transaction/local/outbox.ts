@@ -11,10 +11,10 @@ import {
 } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import type { TransactionOf } from '../../orm/internal.ts'
+import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
-import { type PublishOptions, storedOptionsOf, storeEventStatements } from '../outbox/stored-event.ts'
+import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
-import { jsonOf } from '../run/json.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
@@ -31,6 +31,11 @@ export interface OutboxOptions extends LocalOptions {
    * small: a slow broker gets duplicates.
    */
   readonly leaseMs?: number
+  /**
+   * Largest message body that `publish` accepts, in bytes. Default 16 777 216, as in fenbu's broker and RabbitMQ 4. Above the
+   * broker's limit, an event is committed and cannot be published.
+   */
+  readonly maxEventBytes?: number
 }
 
 /** A transactional outbox in the application's own transactions, with its relay. */
@@ -39,6 +44,8 @@ export interface Outbox<Client> extends AsyncClosable {
    * Stores an event with one INSERT in `tx`. It is published if and only if `tx` commits: at least once, and always with
    * the same `messageId`. The event must be a JSON value. Fails with `TX_NOT_IN_TRANSACTION` if `tx` is the client itself.
    * Events with the same `key` are published in commit order: `tx` waits here for an open transaction that has used the key.
+   *
+   * An event that could never be published fails with `MQ_BODY_INVALID`, `TX_EVENT_TOO_LARGE` or `OPTION_INVALID`.
    */
   publish<Event>(
     tx: TransactionOf<Client>,
@@ -81,7 +88,7 @@ export async function openOutbox<Client extends object>(
   options: OutboxOptions,
 ): Promise<Outbox<Client>> {
   const where = 'openOutbox'
-  checkKnownOptions(where, options, ['topics', 'pollMs', 'leaseMs', ...LOCAL_OPTIONS])
+  checkKnownOptions(where, options, ['topics', 'pollMs', 'leaseMs', 'maxEventBytes', ...LOCAL_OPTIONS])
   const { topics } = options
   if (
     !Array.isArray(topics) ||
@@ -89,12 +96,14 @@ export async function openOutbox<Client extends object>(
     topics.some((each) => typeof each?.publish !== 'function')
   )
     throw invalidOption(where, 'topics', topics, 'a list of one or more topics of fenbu/mq')
+  checkTopicNames(where, topics)
+  const maxEventBytes = resolveMaxEventBytes(where, options.maxEventBytes)
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
   const database = await LocalDatabase.open(where, client, options)
   await reaching(where, () => checkReadsEvents(database))
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
-  return new LocalOutbox(database, byName, pollMs, leaseMs, NODE_WORLD).open(where)
+  return new LocalOutbox(database, byName, { pollMs, leaseMs, maxEventBytes }, NODE_WORLD).open(where)
 }
 
 class LocalOutbox implements Outbox<unknown> {
@@ -104,18 +113,21 @@ class LocalOutbox implements Outbox<unknown> {
   readonly #idPrefix = randomBytes(12).toString('hex')
   /** By transaction: its last event with a key. The statements of two such events must not interleave. */
   readonly #lastKeyed = new WeakMap<object, Promise<void>>()
+  /** By transaction: the check of its last event, once a topic with an asynchronous schema was used. */
+  readonly #lastChecks = new WeakMap<object, Promise<void>>()
+  readonly #maxEventBytes: number
   #events = 0
   #closing: Promise<void> | undefined
 
   constructor(
     database: LocalDatabase,
     topics: ReadonlyMap<string, EventTopic>,
-    pollMs: number,
-    leaseMs: number,
+    { pollMs, leaseMs, maxEventBytes }: Required<Pick<OutboxOptions, 'pollMs' | 'leaseMs' | 'maxEventBytes'>>,
     world: TransactionWorld,
   ) {
     this.#database = database
     this.#topics = topics
+    this.#maxEventBytes = maxEventBytes
     const onBatch = stuckWorkLogger(() => this.#problems(), world.clock, pollMs)
     // A work lease lasts three coordinator leases.
     const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize: BATCH_SIZE, onBatch }
@@ -143,12 +155,13 @@ class LocalOutbox implements Outbox<unknown> {
         topic?.name ?? topic,
         `the handle of one of ${[...this.#topics.keys()].map((name) => shown(name)).join(', ')}`,
       )
-    const stored = storedOptionsOf(where, known, options)
-    const row = {
-      message_id: `${this.#idPrefix}-${++this.#events}/1`,
-      topic: known.name,
-      event: jsonOf(where, 'event', event),
+    const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)
+    const checked = inCallOrder(this.#lastChecks.get(tx as object), pending)
+    if (checked) {
+      this.#lastChecks.set(Object(tx), checked)
+      await checked
     }
+    const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: known.name, event: text }
     const session = await this.#database.within(where, tx)
     const store = async (): Promise<void> => {
       for (const statement of storeEventStatements(this.#database, row, stored))

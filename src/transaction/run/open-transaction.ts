@@ -3,8 +3,9 @@ import { invalidOption, isFenbuError, shownError } from '../../base/index.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
+import { checkEvent, inCallOrder } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
-import { type PublishOptions, storedOptionsOf, storeEventStatements } from '../outbox/stored-event.ts'
+import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
 import { Branch, type Work } from '../resource/branch.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { BranchLimits, ResourceManager } from '../resource/resource-manager.ts'
@@ -12,9 +13,12 @@ import { callsOf } from '../saga/saga-resource.ts'
 import type { Step } from '../saga/step.ts'
 import type { Steps } from '../saga/steps.ts'
 import { groupOf } from './database-group.ts'
-import { jsonOf } from './json.ts'
 import { checkNotHeld } from './propagation.ts'
 import type { AmbientTransaction, Transaction } from './transaction.ts'
+
+interface Limits extends BranchLimits {
+  readonly maxEventBytes: number
+}
 
 /**
  * The state of a transaction while its function runs: its branches, its events and the nested runs that have joined it.
@@ -43,11 +47,13 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   /** The branches that have a connection. */
   readonly #begun: Branch[] = []
   #events = 0
+  /** The check of the last event, once a topic with an asynchronous schema was used. */
+  #lastCheck: Promise<void> | undefined
   readonly #coordinator: TransactionCoordinator | undefined
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #steps: Steps
-  readonly #limits: BranchLimits
+  readonly #limits: Limits
   #isRevoked = false
   /** Number of nested runs in flight. */
   #joined = 0
@@ -62,7 +68,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     databases: ReadonlyMap<DatabaseHandle, ResourceManager>,
     topics: ReadonlyMap<string, EventTopic>,
     steps: Steps,
-    limits: BranchLimits,
+    limits: Limits,
   ) {
     this.gid = gid
     this.#name = gid
@@ -102,8 +108,15 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
           ? 'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it'
           : 'one of the topics passed to connect()',
       )
-    const text = jsonOf('tx.publish', 'event', event)
-    const stored = storedOptionsOf('tx.publish', topic, options)
+    const { text, stored, pending } = checkEvent(
+      'tx.publish',
+      topic,
+      event,
+      options,
+      this.#limits.maxEventBytes,
+    )
+    this.#lastCheck = inCallOrder(this.#lastCheck, pending)
+    if (this.#lastCheck) await this.#lastCheck
     const row = { message_id: `${this.#name}/${++this.#events}`, topic: topic.name, event: text }
     const database = this.outboxDatabase(stored?.key !== undefined)
     this.publishedIn.add(database.name)

@@ -18,6 +18,8 @@ export interface Transaction {
    * always with the same `messageId`, and with the `gid` in the header `fenbu-gid`. The topic must have been passed to
    * `connect`, and the event must be a JSON value. Events with the same `key` are published in commit order: a transaction
    * waits here for an open one that has published with that key.
+   *
+   * An event that could never be published fails with `MQ_BODY_INVALID`, `TX_EVENT_TOO_LARGE` or `OPTION_INVALID`.
    */
   publish<Event>(topic: EventTopic<Event>, event: Event, options?: PublishOptions): Promise<void>
   /**

@@ -1,0 +1,85 @@
+// Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
+import { invalidOption, optionError, shown, wholeNumberOption } from '../../base/index.ts'
+import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/internal.ts'
+import { txError } from '../errors.ts'
+import { jsonOf } from '../run/json.ts'
+import type { EventTopic } from './event-topic.ts'
+import { type PublishOptions, type StoredOptions, storedOptionsOf } from './stored-event.ts'
+
+/** The default message size limit of fenbu's broker and of RabbitMQ 4. */
+const EVENT_BYTES_DEFAULT = 16 * 2 ** 20
+/** The highest limit that RabbitMQ can be given. */
+const EVENT_BYTES_MAX = 512 * 2 ** 20
+/** PostgreSQL has no text with a NUL or a lone surrogate. */
+const UNSTORABLE = /[\0\p{Cs}]/u
+
+export interface CheckedEvent {
+  /** The event as JSON. */
+  readonly text: string
+  readonly stored: StoredOptions | undefined
+  /** The result of an asynchronous schema. The event must not be stored before it has resolved. */
+  readonly pending: Promise<void> | undefined
+}
+
+export function resolveMaxEventBytes(where: string, given: number | undefined): number {
+  return wholeNumberOption(where, 'maxEventBytes', given, EVENT_BYTES_DEFAULT, 1, EVENT_BYTES_MAX)
+}
+
+/** The names are part of each poll, so one that the database refuses would stop the events of all topics. */
+export function checkTopicNames(where: string, topics: readonly EventTopic[]): void {
+  for (const { name } of topics)
+    if (typeof name !== 'string' || UNSTORABLE.test(name))
+      throw invalidOption(where, 'the name of a topic', name, 'text without a NUL or a lone surrogate')
+}
+
+/** Serialises and validates an event. Throws `OPTION_…`, `MQ_BODY_INVALID` or `TX_EVENT_TOO_LARGE`. */
+export function checkEvent(
+  where: string,
+  topic: EventTopic,
+  event: unknown,
+  options: PublishOptions,
+  maxEventBytes: number,
+): CheckedEvent {
+  const check = (topic as { readonly [TOPIC_CHECK]?: TopicCheck })[TOPIC_CHECK]
+  const text = jsonOf(where, 'event', event)
+  const hasOtherCodec = check?.isJson === false
+  if (hasOtherCodec || text.includes('null')) refuseLostValues(where, event, hasOtherCodec)
+  const stored = storedOptionsOf(where, topic, options)
+  const checkSize = (bytes: number): void => {
+    if (bytes <= maxEventBytes) return
+    const what = `${where}: the event for ${shown(topic.name)} has ${bytes} bytes, and maxEventBytes is ${maxEventBytes}`
+    throw txError('TX_EVENT_TOO_LARGE', `${what}: publish a reference to the data instead`)
+  }
+  const delayMs = stored?.atMs === undefined ? 0 : stored.atMs - Date.now()
+  const bytes = check?.bodyBytes(text, { key: stored?.key, delayMs }) ?? Buffer.byteLength(text)
+  if (typeof bytes !== 'number') return { text, stored, pending: bytes.then(checkSize) }
+  checkSize(bytes)
+  return { text, stored, pending: undefined }
+}
+
+/** Settles like `pending`, but after `previous`, so that the events of a transaction are stored in the order of their calls. */
+export function inCallOrder(
+  previous: Promise<void> | undefined,
+  pending: Promise<void> | undefined,
+): Promise<void> | undefined {
+  return previous ? Promise.allSettled([previous, pending]).then(() => pending) : pending
+}
+
+/** Refuses what JSON turns into `null`, and binary data that the topic's own codec would have kept. */
+function refuseLostValues(where: string, event: unknown, hasOtherCodec: boolean): void {
+  JSON.stringify(event, function (this: Readonly<Record<string, unknown>>, key: string, value: unknown) {
+    const original = this[key]
+    const refuse = (what: string, advice: string): never => {
+      const place = key === '' ? '' : ` at ${shown(key)}`
+      throw optionError(
+        'OPTION_INVALID',
+        `${where}: the event is kept as JSON, which loses ${what}${place}: ${advice}`,
+      )
+    }
+    if (typeof value === 'number' && !Number.isFinite(value)) refuse(String(value), 'pass null or a string')
+    if (value === null && original instanceof Date) refuse('the invalid Date', 'pass null or a valid one')
+    if (hasOtherCodec && ArrayBuffer.isView(original))
+      refuse('the type of the binary data', 'pass base64 text')
+    return value
+  })
+}
