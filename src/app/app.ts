@@ -6,7 +6,7 @@ import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Lease, Locks } from '../lock/index.ts'
 import type { MqClient } from '../mq/client/index.ts'
 import type { Registry } from '../registry/index.ts'
-import type { Certificates, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
+import type { Certificates, MetricSource, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { AppHealth, HealthOptions } from './health.ts'
@@ -81,10 +81,12 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly mq: MqClient
   readonly status: AppStatus
   /**
-   * Returns the metrics of calls, ids and messages in the Prometheus text format 0.0.4, for processes that serve
+   * Returns the metrics of calls, ids, messages and transactions in the Prometheus text format 0.0.4, for processes that serve
    * `/metrics` themselves. With `provide.http`, the HTTP endpoint serves the same text.
    */
   metrics(): string
+  /** Adds a source, such as `outbox.metrics`, to those metrics. Returns a function that removes it. */
+  addMetrics(source: MetricSource): () => void
   /** Returns liveness and readiness for the probes of an orchestrator. Does no I/O. */
   health(options?: HealthOptions): AppHealth
   /**

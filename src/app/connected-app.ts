@@ -1,4 +1,4 @@
-import { checkKnownOptions } from '../base/index.ts'
+import { checkFunction, checkKnownOptions } from '../base/index.ts'
 import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../engines/index.ts'
 import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
@@ -71,6 +71,7 @@ export class ConnectedApp implements App {
   readonly broadcast: RpcClient['broadcast']
   readonly queue: MqClient['queue']
   readonly topic: MqClient['topic']
+  readonly #addedMetrics = new Set<MetricSource>()
   readonly #parts: AppParts
   /** Scoped to the current RPC call: a handler's requests share its deadline and are cancelled with it. */
   readonly #coordination: CoordinationClient | undefined
@@ -246,6 +247,12 @@ export class ConnectedApp implements App {
     }
   }
 
+  addMetrics(source: MetricSource): () => void {
+    checkFunction('app.addMetrics', 'source', source)
+    this.#addedMetrics.add(source)
+    return () => void this.#addedMetrics.delete(source)
+  }
+
   metrics(): string {
     const server = this.#openServer
     return prometheusText(...this.#metricSources, ...(server ? [server.metrics] : []))
@@ -289,11 +296,13 @@ export class ConnectedApp implements App {
 
   /** Metric sources that exist with or without an RPC server. */
   get #metricSources(): readonly MetricSource[] {
-    const { mq } = this.#parts
+    const { mq, transactions } = this.#parts
     return [
       this.#client.metrics,
       () => idMetrics(this.#idSources?.status ?? []),
       ...(mq ? [() => mqMetrics(mq.client.status)] : []),
+      ...(transactions ? [transactions.client.metrics] : []),
+      () => [...this.#addedMetrics].flatMap((source) => [...source()]),
     ]
   }
 

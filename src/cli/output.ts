@@ -39,6 +39,13 @@ export function printData(data: Uint8Array | string): void {
   else if (data.length > 0) printText(Buffer.from(data).toString().replace(/\n$/, ''))
 }
 
+/** Resolves when everything written to stdout has reached the operating system, and rejects if it cannot. */
+export function flushOutput(): Promise<void> {
+  return new Promise((resolve, reject) => {
+    process.stdout.write('', (error) => (error ? reject(error) : resolve()))
+  })
+}
+
 function textOf(lines: readonly string[]): string {
   return lines.map((line) => `${escapeControls(line)}\n`).join('')
 }

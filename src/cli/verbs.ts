@@ -20,6 +20,7 @@ export const VERBS: readonly Verb[] = [
   { name: 'mq', load: async () => (await import('./verbs/mq.ts')).mqCommand() },
   { name: 'id', load: async () => (await import('./verbs/id.ts')).idCommand() },
   { name: 'tx', load: async () => (await import('./verbs/tx.ts')).txCommand() },
+  { name: 'outbox', load: async () => (await import('./verbs/outbox.ts')).outboxCommand() },
   { name: 'dal', load: async () => (await import('./verbs/dal.ts')).dalCommand() },
   { name: 'schema', load: async () => (await import('./verbs/schema.ts')).schemaCommand() },
   { name: 'doctor', load: async () => (await import('./verbs/doctor.ts')).doctorCommand() },

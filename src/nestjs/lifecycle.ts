@@ -13,6 +13,8 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   readonly #app: App
   readonly #discovery: DiscoveryService
   readonly #databaseUsers: AsyncClosable[] = []
+  /** The tables whose metrics the application has. */
+  readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
   #stopping: Promise<void> | undefined
 
   constructor(app: App, discovery: DiscoveryService) {
@@ -27,6 +29,17 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   closeAfterDrain<User extends AsyncClosable>(user: User): User {
     this.#databaseUsers.push(user)
     return user
+  }
+
+  /** Outboxes on the same tables measure the same events, which must be counted once. */
+  addOutboxMetrics(
+    client: object,
+    schema: string | undefined,
+    source: Parameters<App['addMetrics']>[0],
+  ): void {
+    if (this.#outboxTables.some((each) => each[0] === client && each[1] === schema)) return
+    this.#outboxTables.push([client, schema])
+    this.#app.addMetrics(source)
   }
 
   async onApplicationBootstrap(): Promise<void> {

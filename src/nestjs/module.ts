@@ -154,7 +154,9 @@ function outboxProvider(
     inject: [Lifecycle, client, ...topicTokens],
     useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: Topic<unknown>[]) => {
       const { openOutbox } = await import('../transaction/index.ts')
-      return lifecycle.closeAfterDrain(await openOutbox(orm, { ...options, topics }))
+      const outbox = await openOutbox(orm, { ...options, topics })
+      lifecycle.addOutboxMetrics(orm, options.schema, outbox.metrics)
+      return lifecycle.closeAfterDrain(outbox)
     },
   }
 }

@@ -21,6 +21,11 @@ export const LOG_EVENTS = {
     level: 'warn',
     message: 'transactions with steps use two-phase commit, because fenbu_barrier cannot be written',
   },
+  'outbox.fallback': {
+    level: 'warn',
+    message:
+      'the attempts of failed events are counted in memory, because fenbu_outbox_failure cannot be used',
+  },
   'server.recovered': { level: 'info', message: 'the log was recovered' },
   'server.ready': { level: 'info', message: 'the server is ready' },
   'server.stopping': { level: 'info', message: 'the server is draining' },

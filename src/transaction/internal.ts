@@ -1,7 +1,16 @@
 import type { DatabaseGroup as Group } from './run/database-group.ts'
 import type { Transactions } from './transactions.ts'
 
-export { INBOX_TABLES, LOG_TABLES, OUTBOX_TABLES, TRANSACTION_TABLES } from './resource/definitions.ts'
+export { type WaitingEvent, WaitingEvents } from './outbox/waiting-events.ts'
+export { databaseOf } from './resource/databases.ts'
+export {
+  INBOX_TABLES,
+  LOG_TABLES,
+  OUTBOX_TABLES,
+  TABLE_SQL,
+  TRANSACTION_TABLES,
+} from './resource/definitions.ts'
+export type { TableDatabase } from './resource/resource-manager.ts'
 export { DATABASE_GROUP } from './run/database-group.ts'
 
 export type DatabaseGroup = Group<Transactions>

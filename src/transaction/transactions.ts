@@ -1,9 +1,11 @@
 import { renewed } from '../atomic-commit/index.ts'
 import { type AsyncClosable, checkFunction, invalidOption, shownError, withTimeout } from '../base/index.ts'
 import type { Client } from '../rpc/index.ts'
+import type { MetricSource } from '../telemetry/index.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { isSerializationFailure, TxAborted, txError } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
+import { InDoubtBranches, outboxMetrics, problemMetric } from './metrics.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
 import { TableRelay } from './outbox/table-relay.ts'
@@ -52,6 +54,7 @@ export class Transactions implements AsyncClosable {
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
+  readonly #inDoubt: InDoubtBranches
   readonly #runner: Runner
   readonly #barriers: ReadonlyMap<ResourceManager, Barrier<ResourceManager>>
   readonly #pivots: Pivots
@@ -86,6 +89,8 @@ export class Transactions implements AsyncClosable {
     )
     this.#steps = new Steps(decisionLog.sagas, this.#pivots, options.timeoutMs, world)
     this.#recovery = new RecoveryManager(decisionLog, [...all, this.#steps.database], options, world)
+    this.#inDoubt = new InDoubtBranches(world.clock)
+    this.#recovery.onPrepared = (database, branches) => this.#inDoubt.scanned(database, branches)
     this.#recovery.onTick = stuckWorkLogger(() => this.#problems(), world.clock, options.leaseMs / 4)
     const { keys, timeoutMs } = options
     this.#keys =
@@ -158,6 +163,13 @@ export class Transactions implements AsyncClosable {
   get problems(): readonly string[] {
     return [...this.#problems()].map(([what, why]) => `${what}: ${shownError(why)}`)
   }
+
+  /** Transactions in doubt and waiting events, for `prometheusText` or the option `metrics` of a server. */
+  readonly metrics: MetricSource = () => [
+    ...this.#inDoubt.metrics([...this.#databases.values()].map(({ name }) => name)),
+    ...outboxMetrics([...this.#outboxes].map(([name, outbox]) => [name, outbox.readBacklog()])),
+    problemMetric(this.#problems().size),
+  ]
 
   #problems(): ReadonlyMap<string, unknown> {
     const sweeps = this.#expiringTables.flatMap(({ problems }) => problems)

@@ -14,8 +14,9 @@ export interface Ended {
 export async function fenbu(...args: string[]): Promise<Ended> {
   const output = { stdout: '', stderr: '' }
   const spies = (['stdout', 'stderr'] as const).map((stream) =>
-    vi.spyOn(process[stream], 'write').mockImplementation((chunk) => {
+    vi.spyOn(process[stream], 'write').mockImplementation((chunk, done) => {
       output[stream] += String(chunk)
+      if (typeof done === 'function') done()
       return true
     }),
   )

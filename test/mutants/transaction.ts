@@ -510,4 +510,22 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     title: 'action of a step',
     hangs: true,
   },
+  {
+    id: 'failing event is retried without backoff',
+    file: 'src/transaction/outbox/failed-events.ts',
+    find: 'event.attempts - 1',
+    replace: '0',
+    why: 'Events without a subscriber would be sent twice a second for ever.',
+    tests: ['test/transaction/failed-events.test.ts'],
+    title: 'backs off without the table',
+  },
+  {
+    id: 'unconfirmed event is deleted with its batch',
+    file: 'src/transaction/outbox/relay-task.ts',
+    find: '!this.#batch!.late.has(event)',
+    replace: 'true',
+    why: 'An event that the broker is slow to refuse would be lost.',
+    tests: ['test/transaction/failed-events.test.ts'],
+    title: 'fails at the deadline',
+  },
 ]

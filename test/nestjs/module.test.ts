@@ -162,6 +162,7 @@ describe('FenbuModule', () => {
       providers: [Orders],
     })
     const { outbox, inbox, placed } = nest.get(Orders)
+    await expect.poll(() => nest.get(FENBU_APP).metrics()).toContain('topic="placed"} 0')
     await nest.close()
     db.exec('begin')
     await inbox.once(db, { consumer: 'orders', messageId: '1' }, () => outbox.publish(db, placed, 7))

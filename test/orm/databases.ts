@@ -84,3 +84,26 @@ export async function failWhileWriting(
   await setImmediate()
   throw new Error('declined')
 }
+
+/** The URL of a new role that may read and write the existing tables, and create none. */
+export async function restrictedUrl(dialect: string, { url, query }): Promise<string> {
+  if (dialect === 'sqlite') return url
+  const database = new URL(url).pathname.slice(1)
+  const role = `writer_${database}`
+  const rights = 'grant select, insert, update, delete on'
+  const statements =
+    dialect === 'postgres'
+      ? [
+          `create role ${role} login password 'pw'`,
+          'revoke create on schema public from public',
+          `${rights} all tables in schema public to ${role}`,
+        ]
+      : [
+          `create user ${role}@'127.0.0.1' identified by 'pw'`,
+          `${rights} ${database}.* to ${role}@'127.0.0.1'`,
+        ]
+  if (dialect === 'mysql' && !/maria/i.test((await query('select version() as version'))[0].version))
+    statements.push(`grant xa_recover_admin on *.* to ${role}@'127.0.0.1'`)
+  for (const text of statements) await query(text)
+  return Object.assign(new URL(url), { username: role, password: 'pw' }).href
+}

@@ -10,7 +10,7 @@ import { connect as connectSessions } from '../../src/session/index.ts'
 import { connect, openInbox, openOutbox, openSqlite } from '../../src/transaction/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { openClient } from './clients.mjs'
-import { closing, openDatabase, recordingTopic } from './databases.ts'
+import { closing, openDatabase, recordingTopic, restrictedUrl } from './databases.ts'
 
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 
@@ -22,29 +22,6 @@ const LAYOUT = {
   mysql: `select concat_ws(' ', table_name, column_name, column_type, is_nullable, column_key) as line
     from information_schema.columns where table_schema = database()`,
   sqlite: `select tbl_name || ' ' || name as line from sqlite_schema where type <> 'trigger'`,
-}
-
-/** The URL of a new role that may read and write the existing tables, and create none. */
-async function restrictedUrl(dialect: string, { url, query }): Promise<string> {
-  if (dialect === 'sqlite') return url
-  const database = new URL(url).pathname.slice(1)
-  const role = `writer_${database}`
-  const rights = 'grant select, insert, update, delete on'
-  const statements =
-    dialect === 'postgres'
-      ? [
-          `create role ${role} login password 'pw'`,
-          'revoke create on schema public from public',
-          `${rights} all tables in schema public to ${role}`,
-        ]
-      : [
-          `create user ${role}@'127.0.0.1' identified by 'pw'`,
-          `${rights} ${database}.* to ${role}@'127.0.0.1'`,
-        ]
-  if (dialect === 'mysql' && !/maria/i.test((await query('select version() as version'))[0].version))
-    statements.push(`grant xa_recover_admin on *.* to ${role}@'127.0.0.1'`)
-  for (const text of statements) await query(text)
-  return Object.assign(new URL(url), { username: role, password: 'pw' }).href
 }
 
 /** One function for each module that has tables. It uses them once. */

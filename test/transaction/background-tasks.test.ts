@@ -54,11 +54,13 @@ describe('the task of a relay', () => {
       publish: vi.fn(async (event) => void published.push(event)),
       remove: vi.fn(async () => {}),
       postpone: vi.fn(async () => {}),
+      firstRowOf: (event) => ({ message_id: event, topic: 'topic' }),
+      timedOut() {},
     }
     return { world, source, due, published, leases, relay: new RelayTask(source, { pollMs: 1_000 }, world) }
   }
 
-  it.each(['leaseDue', 'publish', 'remove'])('reports a %s that never ends, and resumes', async (method) => {
+  it.each(['leaseDue', 'remove'])('reports a %s that never ends, and resumes', async (method) => {
     const { world, source, due, published, relay } = openRelay()
     source[method].mockImplementationOnce(never)
     due.push('a')
@@ -236,7 +238,7 @@ describe('an aborted session', () => {
         sent.push(statement.text ?? statement.sql ?? statement)
         if (isSilent && sent.at(-1).includes(verb)) return never()
         return driver === 'pg'
-          ? { rows: [{}] }
+          ? { rows: [{ schema: 'public' }] }
           : [sent.at(-1) === 'do 0' ? { serverStatus: 1 } : [{ name: null }]]
       },
       release: (isLost) => ends.push(isLost ? 'destroyed' : 'released'),

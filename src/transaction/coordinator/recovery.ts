@@ -26,6 +26,8 @@ export interface RecoveryOptions extends Omit<CoordinatorOptions, 'renewalMs'> {
 export class RecoveryManager {
   /** Called at each tick of the commit protocol. */
   onTick: (() => void) | undefined
+  /** Called with the prepared branches of a database, including remote ones, at each scan that it answers. */
+  onPrepared: ((database: string, branches: readonly PreparedBranch[]) => void) | undefined
   readonly #log: DecisionLog
   readonly #databases: readonly ResourceManager[]
   /** The same databases, with the connection limit of recovery. */
@@ -229,6 +231,7 @@ export class RecoveryManager {
         preparedIn(database, undefined, limit),
       )
       this.#scanErrors.delete(what)
+      this.onPrepared?.(database.name, prepared)
       // Remote branches are decided by their callers, in other logs.
       return prepared.filter(({ transaction }) => callerOf(transaction) === undefined)
     } catch (error) {

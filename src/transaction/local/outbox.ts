@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import {
   type AsyncClosable,
+  BackgroundTask,
   checkKnownOptions,
   invalidOption,
   shown,
@@ -11,11 +12,14 @@ import {
 } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import type { TransactionOf } from '../../orm/internal.ts'
+import type { MetricSource } from '../../telemetry/index.ts'
+import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
 import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
 import { checkReadsEvents } from './read-check.ts'
@@ -55,6 +59,8 @@ export interface Outbox<Client> extends AsyncClosable {
   ): Promise<void>
   /** The reason why events wait, such as a broker that is down. Empty when healthy. */
   readonly problems: readonly string[]
+  /** The number and age of the waiting events, for `prometheusText` or the option `metrics` of a server. */
+  readonly metrics: MetricSource
   /** Resolves when the relay has tried to publish the events that are committed and due now. */
   flush(): Promise<void>
   /**
@@ -68,6 +74,8 @@ export interface Outbox<Client> extends AsyncClosable {
 const START_MS = 20
 const BATCH_SIZE = 500
 const CLOSE_MS = 2_000
+/** Longest interval at which `problems` is checked for the log, in ms. */
+const LOG_MS = 1_000
 
 /**
  * Opens a transactional outbox on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
@@ -106,9 +114,11 @@ export async function openOutbox<Client extends object>(
   return new LocalOutbox(database, byName, { pollMs, leaseMs, maxEventBytes }, NODE_WORLD).open(where)
 }
 
-class LocalOutbox implements Outbox<unknown> {
+export class LocalOutbox implements Outbox<unknown> {
   readonly #database: LocalDatabase
   readonly #relay: TableRelay
+  /** Logs the problems. It uses no connection, so it also runs while the relay waits for a silent one. */
+  readonly #logging: BackgroundTask
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #idPrefix = randomBytes(12).toString('hex')
   /** By transaction: its last event with a key. The statements of two such events must not interleave. */
@@ -128,15 +138,24 @@ class LocalOutbox implements Outbox<unknown> {
     this.#database = database
     this.#topics = topics
     this.#maxEventBytes = maxEventBytes
-    const onBatch = stuckWorkLogger(() => this.#problems(), world.clock, pollMs)
+    const logProblems = stuckWorkLogger(() => this.#problems(), world.clock, 0)
+    this.#logging = new BackgroundTask(world, {
+      run: async () => logProblems(),
+      timeoutMs: RUN_TIMEOUT_MS,
+      intervalMs: Math.min(pollMs, LOG_MS),
+      backoffMs: LOG_MS,
+      backoffMsMax: LOG_MS,
+      reporter: IN_PROBLEM_LIST,
+    })
     // A work lease lasts three coordinator leases.
-    const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize: BATCH_SIZE, onBatch }
+    const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize: BATCH_SIZE }
     this.#relay = new TableRelay(database, topics, options, world)
   }
 
   async open(where: string): Promise<this> {
     await reaching(where, () => this.#relay.open())
     this.#relay.startPolling(START_MS)
+    this.#logging.schedule(START_MS)
     return this
   }
 
@@ -180,6 +199,11 @@ class LocalOutbox implements Outbox<unknown> {
     return [...this.#problems()].map(([what, why]) => `${what}: ${shownError(why)}`)
   }
 
+  readonly metrics: MetricSource = () => [
+    ...outboxMetrics([['', this.#relay.readBacklog()]]),
+    problemMetric(this.#problems().size),
+  ]
+
   flush(): Promise<void> {
     this.#relay.wake()
     return this.#relay.flush()
@@ -198,7 +222,7 @@ class LocalOutbox implements Outbox<unknown> {
     this.#relay.stopPolling()
     await withTimeout(nodeTimers, CLOSE_MS, this.flush(), () => {})
     // A batch that is still in flight is sent again after its lease.
-    await this.#relay.stop()
+    await Promise.all([this.#relay.stop(), this.#logging.stop()])
     this.#database.close()
   }
 

@@ -6,7 +6,9 @@ import { createSweep } from '../resource/sweep.ts'
 import type { EventRow, KeyedEventRow, KeyedTableNames, TableSql } from '../resource/tables.ts'
 import { closeTask, IN_PROBLEM_LIST } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
-import { type EventSource, type PollOptions, RelayTask } from './relay-task.ts'
+import type { EventSource } from './event-source.ts'
+import type { FailedEvents } from './failed-events.ts'
+import { type PollOptions, RelayTask } from './relay-task.ts'
 import { keyedTablesIn, type StoredOptions } from './stored-event.ts'
 
 export interface KeyedEventsSetup extends PollOptions {
@@ -14,8 +16,7 @@ export interface KeyedEventsSetup extends PollOptions {
   readonly workLeaseMs: number
   /** Most keys in one batch. */
   readonly batchSize: number
-  /** Delay before a failed event is due again, in ms. */
-  readonly retryMs: number
+  readonly failures: FailedEvents
   /** Resolves when the broker has confirmed the event. */
   publish(row: EventRow, options: { readonly key?: string; readonly at?: Date }): Promise<void>
 }
@@ -56,10 +57,12 @@ export class KeyedEvents {
     this.#world = world
     const source: EventSource<KeyBatch> = {
       batchSize: setup.batchSize,
-      leaseDue: (signal) => this.#lease(signal),
+      leaseDue: (signal, skipped) => this.#lease(signal, skipped),
       publish: (batch, signal) => this.#publish(batch, signal),
       remove: (batches, signal) => this.#remove(batches, signal),
-      postpone: (batches, signal) => this.#postpone(batches, signal),
+      postpone: (batches, signal) => setup.failures.postpone('fenbu_event', batches.map(firstRowOf), signal),
+      firstRowOf,
+      timedOut: (row, error, startedMs) => setup.failures.failed(row, error, startedMs),
     }
     this.relay = new RelayTask(source, setup, world)
     const removeBatch = (session: Session): Promise<boolean> => this.#removeCounters(session)
@@ -98,8 +101,10 @@ export class KeyedEvents {
     return removeExpired(session, keyedTablesIn(this.#database).keys, expiry)
   }
 
-  #lease(signal: AbortSignal): Promise<readonly KeyBatch[]> {
-    const { topics, batchSize, workLeaseMs } = this.#setup
+  async #lease(signal: AbortSignal, skipped: readonly string[]): Promise<readonly KeyBatch[]> {
+    const { batchSize, workLeaseMs } = this.#setup
+    const topics = this.#setup.topics.filter((topic) => !skipped.includes(topic))
+    if (topics.length === 0) return []
     return this.#withTables(async ({ keyedEvents }, session, { events }) => {
       const heads = await keyedEvents.leaseFirst(session, events, topics, batchSize, workLeaseMs)
       const hashes = heads.flatMap(({ key_hash }) => key_hash ?? [])
@@ -145,14 +150,6 @@ export class KeyedEvents {
     this.relay.wake()
   }
 
-  #postpone(batches: readonly KeyBatch[], signal: AbortSignal): Promise<void> {
-    const ids = batches.map(({ rows }) => rows[0]!.message_id)
-    return this.#withTables(
-      ({ events }, session, tables) => events.postpone(session, tables.events, ids, this.#setup.retryMs),
-      signal,
-    )
-  }
-
   #withTables<Result>(
     action: (sql: TableSql, session: Session, tables: KeyedTableNames) => Promise<Result>,
     signal?: AbortSignal,
@@ -164,4 +161,8 @@ export class KeyedEvents {
       signal,
     )
   }
+}
+
+function firstRowOf({ rows }: KeyBatch): EventRow {
+  return rows[0]!
 }

@@ -7,10 +7,13 @@ import type { Session } from '../resource/session.ts'
 import { tableIn } from '../resource/table-names.ts'
 import type { EventRow, EventTable } from '../resource/tables.ts'
 import type { TransactionWorld } from '../world.ts'
+import { BacklogMonitor } from './backlog-monitor.ts'
+import type { EventSource } from './event-source.ts'
+import { EventStore, type EventTableName, failureColumns, type TopicBacklog } from './event-store.ts'
 import type { EventTopic } from './event-topic.ts'
+import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
-import { PublishFailures } from './publish-failures.ts'
-import { type EventSource, type PollOptions, RelayTask } from './relay-task.ts'
+import { type PollOptions, RelayTask } from './relay-task.ts'
 
 const TABLE = 'fenbu_outbox'
 
@@ -18,8 +21,6 @@ const TABLE = 'fenbu_outbox'
 const SEND_MS = 20_000
 /** Most events in one batch. */
 const SENDING_MAX = 100
-/** Delay before a failed event is due again, in ms, so that other events go first. */
-const RETRY_MS = 500
 
 export interface TableRelayOptions extends PollOptions {
   /** Duration of a coordinator lease, from which that of a work lease follows. */
@@ -35,7 +36,10 @@ export interface TableRelayOptions extends PollOptions {
 export class TableRelay {
   readonly #database: TableDatabase
   readonly #topics: ReadonlyMap<string, EventTopic>
-  readonly #failures: PublishFailures
+  readonly #clock: TransactionWorld['clock']
+  readonly #store: EventStore
+  readonly #failures: FailedEvents
+  readonly #monitor: BacklogMonitor
   readonly #relay: RelayTask<EventRow>
   readonly #keyed: KeyedEvents
   /** False while the tables of `#keyed` are not known to exist. */
@@ -51,23 +55,28 @@ export class TableRelay {
     const { batchSize = SENDING_MAX } = options
     const [names, workLeaseMs] = [[...topics.keys()], workLeaseMsOf(options.leaseMs)]
     this.#database = database
-    this.#failures = new PublishFailures(world.clock, options.pollMs)
-    this.#topics = this.#failures.observe(topics)
+    this.#topics = topics
+    this.#clock = world.clock
+    this.#store = new EventStore(database)
+    this.#failures = new FailedEvents(this.#store, options.pollMs, world)
+    const tables = (): readonly EventTableName[] => (this.#hasKeyedTables ? [TABLE, 'fenbu_event'] : [TABLE])
+    this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, names, world)
     const source: EventSource<EventRow> = {
       batchSize,
-      leaseDue: (signal) =>
-        this.#withTable(
-          (events, session, table) => events.leaseDue(session, table, names, batchSize, workLeaseMs),
+      leaseDue: async (signal, skipped) => {
+        const wanted = names.filter((name) => !skipped.includes(name))
+        if (wanted.length === 0) return []
+        return this.#withTable(
+          (events, session, table) => events.leaseDue(session, table, wanted, batchSize, workLeaseMs),
           signal,
-        ),
+        )
+      },
       publish: (row) => this.#publish(row),
       remove: (rows, signal) =>
         this.#withTable((events, session, table) => events.remove(session, table, idsOf(rows)), signal),
-      postpone: (rows, signal) =>
-        this.#withTable(
-          (events, session, table) => events.postpone(session, table, idsOf(rows), RETRY_MS),
-          signal,
-        ),
+      postpone: (rows, signal) => this.#failures.postpone(TABLE, rows, signal),
+      firstRowOf: (row) => row,
+      timedOut: (row, error, startedMs) => this.#failures.failed(row, error, startedMs),
     }
     this.#relay = new RelayTask(source, options, world)
     const setup: KeyedEventsSetup = {
@@ -75,7 +84,7 @@ export class TableRelay {
       topics: names,
       workLeaseMs,
       batchSize: SENDING_MAX,
-      retryMs: RETRY_MS,
+      failures: this.#failures,
       publish: (row, stored) => this.#publish(row, stored),
     }
     this.#keyed = new KeyedEvents(database, setup, world)
@@ -95,11 +104,23 @@ export class TableRelay {
         !isFenbuError(error, 'ENGINE_TABLE_MISSING') && this.#database.dialect.isRefusal(error)
       if (!isRefused || [...this.#topics.values()].some(({ ordered }) => ordered)) throw error
     }
+    await this.#failures.withTable(() =>
+      withSession(this.#database, (session) => {
+        const { failureTable: name, sql } = this.#store
+        const columns = failureColumns(sql)
+        return ensureTable(this.#database, session, { name, columns, index: '(since_ms)', module: 'outbox' })
+      }),
+    )
   }
 
   /** Error of the last batch, or of an event that is still waiting after a failure. */
   get problem(): unknown {
-    return this.#relay.problem ?? this.#keyed.relay.problem ?? this.#failures.current
+    return this.#relay.problem ?? this.#keyed.relay.problem ?? this.#failures.problem ?? this.#monitor.problem
+  }
+
+  /** See `BacklogMonitor.read`. */
+  readBacklog(): readonly TopicBacklog[] {
+    return this.#monitor.read()
   }
 
   /** Error of the last sweep of the key counters. */
@@ -111,6 +132,7 @@ export class TableRelay {
   startPolling(delayMs = 0): void {
     this.#isPolling = true
     this.#relay.startPolling(delayMs)
+    this.#monitor.start()
     if (this.#hasKeyedTables) this.#keyed.start(delayMs)
   }
 
@@ -142,20 +164,38 @@ export class TableRelay {
 
   /** Prevents further batches, and waits for those in flight. */
   async finish(): Promise<void> {
-    await Promise.all([this.#relay.finish(), this.#keyed.relay.finish(), this.#keyed.closeSweep()])
+    await Promise.all([
+      this.#relay.finish(),
+      this.#keyed.relay.finish(),
+      this.#keyed.closeSweep(),
+      this.#monitor.close(),
+    ])
   }
 
   /** Like `finish`, but aborts the batches in flight. */
   async stop(): Promise<void> {
-    await Promise.all([this.#relay.stop(), this.#keyed.relay.stop(), this.#keyed.closeSweep()])
+    await Promise.all([
+      this.#relay.stop(),
+      this.#keyed.relay.stop(),
+      this.#keyed.closeSweep(),
+      this.#monitor.close(),
+    ])
   }
 
-  async #publish({ message_id: messageId, topic, event }: EventRow, options: object = {}): Promise<void> {
+  async #publish(row: EventRow, options: object = {}): Promise<void> {
+    const { message_id: messageId, topic, event } = row
     const name = messageId.slice(0, messageId.lastIndexOf('/'))
     const headers = { 'fenbu-gid': callerOf(name) ?? name }
-    await this.#topics
-      .get(topic)!
-      .publish(JSON.parse(event) as never, { messageId, headers, timeoutMs: SEND_MS, ...options })
+    const startedMs = this.#clock.monotonicMs()
+    try {
+      await this.#topics
+        .get(topic)!
+        .publish(JSON.parse(event) as never, { messageId, headers, timeoutMs: SEND_MS, ...options })
+    } catch (error) {
+      this.#failures.failed(row, error, startedMs)
+      throw error
+    }
+    this.#failures.published(row)
   }
 
   #withTable<Result>(

@@ -3,6 +3,7 @@ import type { ModuleTables, SqlDialect, TableDefinition } from '../../engines/in
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'
+import { failureColumns } from '../outbox/event-store.ts'
 import { BRANCH_TABLE } from '../remote/remote-branches.ts'
 import { KEY_TABLE } from '../run/idempotency-keys.ts'
 import { BARRIER_TABLE } from '../saga/barrier.ts'
@@ -56,6 +57,7 @@ function outboxTables(dialect: SqlDialect): readonly TableDefinition[] {
     indexed(dialect, 'fenbu_outbox', events.columns, 'due_ms'),
     indexed(dialect, 'fenbu_event', keyedEvents.columns, 'due_ms'),
     ...(counterColumns ? [indexed(dialect, 'fenbu_event_key', counterColumns, 'seq')] : []),
+    indexed(dialect, 'fenbu_outbox_failure', failureColumns(TABLE_SQL[dialect]), 'since_ms'),
   ]
 }
 

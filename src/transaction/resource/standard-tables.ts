@@ -55,6 +55,9 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const text = `delete from ${table} where ${isOldest} and ${isExpired} returning 'yes' as removed`
       return (await alone(session).query(text)).length === REMOVED_MAX
     },
+    queryAlone: (session, text, values) => alone(session).query(text, values),
+    orUpdate: (key, columns) =>
+      `on conflict (${key}) do update set ${columns.map((name) => `${name} = excluded.${name}`)}`,
     events: eventTable(fragments),
     keyedEvents: keyedEventTable(fragments),
   }

@@ -30,6 +30,10 @@ export interface TableSql {
   ): Promise<readonly Row[]>
   /** Deletes a bounded number of expired rows. True if more may be left. */
   removeExpired(session: Session, table: string, expiry: Expiry): Promise<boolean>
+  /** Runs one statement in a transaction of its own, which reads only committed rows. */
+  queryAlone<Row>(session: Session, text: string, values: readonly string[]): Promise<readonly Row[]>
+  /** Suffix of an `insert` that updates these columns of a row whose primary key `key` exists. */
+  orUpdate(key: string, columns: readonly string[]): string
   readonly events: EventTable
   readonly keyedEvents: KeyedEventTable
 }

@@ -107,6 +107,8 @@ export const mysqlTables: TableSql = {
   types: TYPES,
   events,
   keyedEvents,
+  queryAlone: inOwnTransaction,
+  orUpdate: (_, columns) => `on duplicate key update ${columns.map((name) => `${name} = values(${name})`)}`,
 
   async schemaOf(session) {
     const [{ name }] = (await session.query<{ name: string | null }>('select database() as name')) as [

@@ -1,0 +1,91 @@
+import type { Clock } from '../base/index.ts'
+import type { MetricFamily } from '../telemetry/index.ts'
+import type { TopicBacklog } from './outbox/event-store.ts'
+import type { PreparedBranch } from './resource/resource-manager.ts'
+
+type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
+
+/** The gauges of outboxes, from the backlog of each database. */
+export function outboxMetrics(
+  backlogs: readonly (readonly [database: string, backlog: readonly TopicBacklog[]])[],
+): readonly MetricFamily[] {
+  const samplesOf = (measure: (topic: TopicBacklog) => number): readonly Sample[] =>
+    backlogs.flatMap(([database, backlog]) =>
+      backlog.map((each): Sample => [{ database, topic: each.topic }, measure(each)]),
+    )
+  return [
+    gauge(
+      'fenbu_outbox_events',
+      'Events that wait in the outbox.',
+      samplesOf(({ events }) => events),
+    ),
+    gauge(
+      'fenbu_outbox_oldest_event_age_seconds',
+      'Age of the oldest event that waits in the outbox.',
+      samplesOf(({ ageMs }) => ageMs / 1_000),
+    ),
+  ]
+}
+
+export function problemMetric(problems: number): MetricFamily {
+  return gauge('fenbu_transaction_problems', 'Entries in the problems of transactions and outboxes.', [
+    [{}, problems],
+  ])
+}
+
+/** The branches in doubt: those that two recovery scans in a row have found prepared. A healthy commit is much shorter. */
+export class InDoubtBranches {
+  readonly #clock: Clock
+  /** By database and transaction: the monotonic time of the prepare, and whether the scan before has seen it too. */
+  readonly #prepared = new Map<
+    string,
+    ReadonlyMap<string, { readonly sinceMs: number; readonly isInDoubt: boolean }>
+  >()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Takes the result of a scan. Where the database does not record the time of a prepare, the first scan stands for it. */
+  scanned(database: string, branches: readonly PreparedBranch[]): void {
+    const [before, nowMs] = [this.#prepared.get(database), this.#clock.monotonicMs()]
+    const entries = branches.map(({ transaction, sinceMs }) => {
+      const seen = before?.get(transaction)
+      const ageMs = sinceMs === undefined ? 0 : Math.max(0, this.#clock.wallMs() - sinceMs)
+      return [
+        transaction,
+        { sinceMs: seen?.sinceMs ?? nowMs - ageMs, isInDoubt: seen !== undefined },
+      ] as const
+    })
+    this.#prepared.set(database, new Map(entries))
+  }
+
+  metrics(databases: readonly string[]): readonly MetricFamily[] {
+    const nowMs = this.#clock.monotonicMs()
+    const samplesOf = (measure: (agesMs: readonly number[]) => number): readonly Sample[] =>
+      databases.flatMap((database) => {
+        const branches = this.#prepared.get(database)
+        if (branches === undefined) return []
+        const agesMs = [...branches.values()].flatMap(({ sinceMs, isInDoubt }) =>
+          isInDoubt ? nowMs - sinceMs : [],
+        )
+        return [[{ database }, measure(agesMs)]]
+      })
+    return [
+      gauge(
+        'fenbu_transaction_in_doubt',
+        'Prepared branches that wait for a decision.',
+        samplesOf(({ length }) => length),
+      ),
+      gauge(
+        'fenbu_transaction_oldest_in_doubt_age_seconds',
+        'Age of the oldest prepared branch that waits for a decision.',
+        samplesOf((agesMs) => agesMs.reduce((a, b) => Math.max(a, b), 0) / 1_000),
+      ),
+    ]
+  }
+}
+
+function gauge(name: string, help: string, samples: readonly Sample[]): MetricFamily {
+  return { name, help, type: 'gauge', samples: samples.map(([labels, value]) => ({ labels, value })) }
+}

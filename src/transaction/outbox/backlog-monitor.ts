@@ -1,0 +1,84 @@
+import { BackgroundTask } from '../../base/index.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import type { TransactionWorld } from '../world.ts'
+import type { EventStore, EventTableName, TopicBacklog } from './event-store.ts'
+import type { FailedEvents } from './failed-events.ts'
+
+/** Interval of the measurement, in ms. */
+const MEASURE_MS = 10_000
+/** Least time between two measurements, in ms, however often the metrics are read. */
+const GAP_MS = 1_000
+
+/** Measures the waiting events of one database, and deletes the failures of events that are gone. */
+export class BacklogMonitor {
+  readonly #store: EventStore
+  readonly #failures: FailedEvents
+  readonly #tables: () => readonly EventTableName[]
+  readonly #topics: readonly string[]
+  readonly #world: TransactionWorld
+  readonly #task: BackgroundTask
+  #measured: readonly TopicBacklog[] = []
+
+  /** `tables` returns those that exist. */
+  constructor(
+    store: EventStore,
+    failures: FailedEvents,
+    tables: () => readonly EventTableName[],
+    topics: readonly string[],
+    world: TransactionWorld,
+  ) {
+    this.#store = store
+    this.#failures = failures
+    this.#tables = tables
+    this.#topics = topics
+    this.#world = world
+    this.#task = new BackgroundTask(world, {
+      run: (signal) => this.#run(signal),
+      timeoutMs: RUN_TIMEOUT_MS,
+      gapMs: GAP_MS,
+      backoffMs: GAP_MS,
+      backoffMsMax: 5 * GAP_MS,
+      reporter: IN_PROBLEM_LIST,
+    })
+  }
+
+  get problem(): unknown {
+    return this.#task.problem
+  }
+
+  /** Returns the last measurement, which is empty before the first, and requests the next. It includes other processes' topics. */
+  read(): readonly TopicBacklog[] {
+    this.#task.schedule(0)
+    return this.#measured
+  }
+
+  start(): void {
+    this.#task.schedule(MEASURE_MS)
+  }
+
+  close(): Promise<void> {
+    return closeTask(this.#world.timers, this.#task)
+  }
+
+  async #run(signal: AbortSignal): Promise<number> {
+    const [store, failures, tables] = [this.#store, this.#failures, this.#tables()]
+    await failures.forgetResolved(tables, signal)
+    // An unusable table is tried again only while events wait, because each try is an error in the database's log.
+    const isMoreLeft =
+      (failures.hasTable || this.#measured.some(({ events }) => events > 0)) &&
+      (await failures.withTable(() => store.removeResolvedFailures(tables, signal), signal))
+    const byTopic = new Map(this.#topics.map((topic) => [topic, { topic, events: 0, ageMs: 0 }]))
+    const ages = failures.ages()
+    for (const table of tables)
+      for (const { topic, events, ageMs } of await store.backlog(table, failures.hasTable, signal)) {
+        const before = byTopic.get(topic)
+        byTopic.set(topic, {
+          topic,
+          events: events + (before?.events ?? 0),
+          ageMs: Math.max(ageMs, before?.ageMs ?? 0, ages.get(topic) ?? 0),
+        })
+      }
+    this.#measured = [...byTopic.values()]
+    return isMoreLeft ? 0 : MEASURE_MS
+  }
+}

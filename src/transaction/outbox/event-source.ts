@@ -1,0 +1,15 @@
+import type { EventRow } from '../resource/tables.ts'
+
+/** The operations of `RelayHost` on one table. After `signal` has aborted, they must start no statement or publish. */
+export interface EventSource<Event> {
+  readonly batchSize: number
+  /** Leases no events of `skippedTopics`. */
+  leaseDue(signal: AbortSignal, skippedTopics: readonly string[]): Promise<readonly Event[]>
+  publish(event: Event, signal: AbortSignal): Promise<void>
+  remove(events: readonly Event[], signal: AbortSignal): Promise<void>
+  postpone(events: readonly Event[], signal: AbortSignal): Promise<void>
+  /** The row that holds the event's work lease. */
+  firstRowOf(event: Event): EventRow
+  /** Called before `postpone` for a publish that has not ended by its deadline. */
+  timedOut(row: EventRow, error: Error, startedMs: number): void
+}

@@ -1,0 +1,172 @@
+import { backoffMs, isFenbuError, shownError } from '../../base/index.ts'
+import { log } from '../../telemetry/index.ts'
+import type { EventRow } from '../resource/tables.ts'
+import type { TransactionWorld } from '../world.ts'
+import { chunksOf, type EventStore, type EventTableName, type Failure, IDS_MAX } from './event-store.ts'
+
+/** Backoff of an event, in ms. The longest is below the time beyond which `dueSql` assumes that the clock was set back. */
+const RETRY_MS = 500
+const RETRY_MS_MAX = 60_000
+/** Longest backoff after an error of the connection to the broker, in ms, so that events follow soon after an outage. */
+const OUTAGE_RETRY_MS_MAX = 5_000
+const OUTAGE_CODES: readonly string[] = [
+  'MQ_UNREACHABLE',
+  'MQ_CONNECTION_LOST',
+  'MQ_UNCONFIRMED',
+  'MQ_TOO_MUCH_WAITING',
+  'MQ_CLOSED',
+]
+/** Time for which a failure is reported after its retry was due, in ms, in addition to two poll intervals. */
+const REPORT_MS = 10_000
+/** Most failed events in memory. */
+const REMEMBERED_MAX = 10_000
+/** Time after which a failure of `fenbu_outbox_failure` is followed by another try, in ms. */
+const TABLE_RETRY_MS = 60_000
+const ERROR_CHARS_MAX = 1_000
+
+interface FailedEvent {
+  readonly topic: string
+  readonly error: unknown
+  attempts: number
+  /** Monotonic times: the start of the first attempt, and the next attempt. */
+  readonly sinceMs: number
+  retryAtMs: number
+}
+
+/**
+ * The events that a relay has failed to publish, and their backoff. Attempts are counted in memory, and shared with other
+ * processes through `fenbu_outbox_failure` if that table can be used. The delay itself is in the event's `due_ms`, which
+ * every relay obeys.
+ */
+export class FailedEvents {
+  readonly #store: EventStore
+  readonly #world: TransactionWorld
+  readonly #reportMs: number
+  /** By message id, in the order of their last failures. */
+  readonly #events = new Map<string, FailedEvent>()
+  #tableFailure: { readonly error: unknown; readonly atMs: number } | undefined
+  #hasLoggedFallback = false
+
+  constructor(store: EventStore, pollMs: number, world: TransactionWorld) {
+    this.#store = store
+    this.#world = world
+    this.#reportMs = REPORT_MS + 2 * pollMs
+  }
+
+  /** The error of an event that waits for its retry. The report expires, because another relay may have taken the event. */
+  get problem(): unknown {
+    for (const [, { error }] of this.#reported()) return error
+    return undefined
+  }
+
+  /** False if the last use of `fenbu_outbox_failure` has failed. */
+  get hasTable(): boolean {
+    return this.#tableFailure === undefined
+  }
+
+  failed({ message_id: id, topic }: EventRow, error: unknown, startedMs: number): void {
+    const { attempts = 0, sinceMs = startedMs } = this.#events.get(id) ?? {}
+    this.#events.delete(id)
+    this.#events.set(id, { topic, error, attempts: attempts + 1, sinceMs, retryAtMs: this.#nowMs() })
+    if (this.#events.size > REMEMBERED_MAX) this.#events.delete(this.#events.keys().next().value!)
+  }
+
+  published({ message_id: id }: EventRow): void {
+    this.#events.delete(id)
+  }
+
+  /** Records the failures of these events, and delays each by its backoff. */
+  async postpone(table: EventTableName, rows: readonly EventRow[], signal: AbortSignal): Promise<void> {
+    const jitter = this.#world.random.uint32() / 2 ** 32
+    for (const chunk of chunksOf(rows)) {
+      const ids = chunk.map(({ message_id }) => message_id)
+      await this.withTable(() => this.#record(ids, signal), signal)
+      this.#logFallback()
+      const byDelay = new Map<number, string[]>()
+      for (const id of ids) {
+        const event = this.#events.get(id)
+        const delayMs = this.#delayMsOf(event, jitter)
+        if (event) event.retryAtMs = this.#nowMs() + delayMs
+        byDelay.set(delayMs, [...(byDelay.get(delayMs) ?? []), id])
+      }
+      for (const [delayMs, same] of byDelay) await this.#store.postpone(table, same, delayMs, signal)
+    }
+  }
+
+  /** Forgets some of the events that another process has published or dropped. Reported ones go first. */
+  async forgetResolved(tables: readonly EventTableName[], signal: AbortSignal): Promise<void> {
+    const reported = [...this.#reported()].map(([id]) => id)
+    const ids = new Set([...reported, ...this.#events.keys()].slice(0, IDS_MAX))
+    for (const table of tables)
+      if (ids.size > 0) for (const id of await this.#store.waiting(table, [...ids], signal)) ids.delete(id)
+    for (const id of ids) this.#events.delete(id)
+  }
+
+  /** The age of the oldest reported event of each topic, in ms. */
+  ages(): ReadonlyMap<string, number> {
+    const [ages, nowMs] = [new Map<string, number>(), this.#nowMs()]
+    for (const [, { topic, sinceMs }] of this.#reported())
+      ages.set(topic, Math.max(ages.get(topic) ?? 0, nowMs - sinceMs))
+    return ages
+  }
+
+  /**
+   * Runs statements on `fenbu_outbox_failure`, unless that has failed recently. Undefined after a failure: the table may be
+   * missing or not granted, and events must flow without it.
+   */
+  async withTable<Result>(action: () => Promise<Result>, signal?: AbortSignal): Promise<Result | undefined> {
+    if (this.#tableFailure && this.#nowMs() - this.#tableFailure.atMs < TABLE_RETRY_MS) return undefined
+    try {
+      const result = await action()
+      this.#tableFailure = undefined
+      return result
+    } catch (error) {
+      signal?.throwIfAborted()
+      this.#tableFailure = { error, atMs: this.#nowMs() }
+      return undefined
+    }
+  }
+
+  async #record(ids: readonly string[], signal: AbortSignal): Promise<void> {
+    const recorded = await this.#store.attempts(ids, signal)
+    const failures = ids.flatMap((id): Failure | [] => {
+      const event = this.#events.get(id)
+      if (event === undefined) return []
+      event.attempts = Math.max(event.attempts, (recorded.get(id) ?? 0) + 1)
+      const ageMs = Math.round(this.#nowMs() - event.sinceMs)
+      return { id, attempts: event.attempts, error: storedError(event.error), ageMs }
+    })
+    if (failures.length > 0) await this.#store.recordFailures(failures, signal)
+  }
+
+  #delayMsOf(event: FailedEvent | undefined, jitter: number): number {
+    const isOutage = isFenbuError(event?.error) && OUTAGE_CODES.includes(event.error.code)
+    // With the memory full, the earlier attempts of an event may have been forgotten.
+    const isUncounted = !this.hasTable && this.#events.size >= REMEMBERED_MAX
+    const doublings = event === undefined || isUncounted ? Number.POSITIVE_INFINITY : event.attempts - 1
+    return Math.ceil(backoffMs(RETRY_MS, isOutage ? OUTAGE_RETRY_MS_MAX : RETRY_MS_MAX, doublings, jitter))
+  }
+
+  #logFallback(): void {
+    if (this.#tableFailure && !this.#hasLoggedFallback)
+      log('outbox.fallback', { table: this.#store.failureTable, error: this.#tableFailure.error })
+    this.#hasLoggedFallback = !this.hasTable
+  }
+
+  *#reported(): Generator<readonly [id: string, event: FailedEvent]> {
+    const nowMs = this.#nowMs()
+    for (const entry of this.#events) if (nowMs < entry[1].retryAtMs + this.#reportMs) yield entry
+  }
+
+  #nowMs(): number {
+    return this.#world.clock.monotonicMs()
+  }
+}
+
+/** PostgreSQL has no text with a NUL or a lone surrogate. */
+function storedError(error: unknown): string {
+  const [text, code] = [shownError(error), isFenbuError(error) ? error.code : '']
+  return (text.includes(code) ? text : `${code}: ${text}`)
+    .slice(0, ERROR_CHARS_MAX)
+    .replace(/[\0\p{Cs}]/gu, '\ufffd')
+}

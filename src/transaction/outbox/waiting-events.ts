@@ -1,0 +1,158 @@
+import { isSqlRefusal, missingTable, type SqlDialect } from '../../engines/index.ts'
+import type { TableDatabase } from '../resource/resource-manager.ts'
+import { locateTables } from '../resource/table-names.ts'
+import { chunksOf, EventStore, type EventTableName, IDS_MAX, listOf } from './event-store.ts'
+import type { StoredOptions } from './stored-event.ts'
+
+/** An event in the outbox, without its body. */
+export interface WaitingEvent extends StoredOptions {
+  readonly messageId: string
+  readonly topic: string
+  readonly table: EventTableName
+  /** Time since it was stored or, if it has failed, since its first attempt. */
+  readonly ageMs: number
+  /** Time until a relay may take it: the rest of its backoff or of a work lease. */
+  readonly dueInMs: number
+  /** True if it waits for an earlier event of its key. */
+  readonly isBehind: boolean
+  /** Recorded failures. */
+  readonly attempts: number
+  readonly lastError?: string
+}
+
+export interface EventFilter {
+  readonly messageIds?: readonly string[] | undefined
+  readonly topic?: string | undefined
+}
+
+interface Row {
+  readonly id: string
+  readonly topic: string
+  readonly age: unknown
+  readonly due: unknown
+  readonly attempts?: unknown
+  readonly error?: string | null
+  readonly options?: string
+  readonly behind?: string
+}
+
+/** Most event bodies that are read at once. */
+const BODIES_MAX = 20
+
+/** An operator's access to the outbox of one database. It creates no table, and may run beside relays. */
+export class WaitingEvents {
+  /** False if `fenbu_outbox_failure` is missing or may not be read. */
+  readonly hasFailures: boolean
+  readonly #store: EventStore
+  readonly #tables: readonly EventTableName[]
+
+  private constructor(store: EventStore, tables: readonly EventTableName[], hasFailures: boolean) {
+    this.#store = store
+    this.#tables = tables
+    this.hasFailures = hasFailures
+  }
+
+  /** Fails with `ENGINE_TABLE_MISSING` if the database has no outbox. */
+  static async open(database: TableDatabase, dialect: SqlDialect, schema?: string): Promise<WaitingEvents> {
+    await locateTables(database, schema && `"${schema}"`)
+    const store = new EventStore(database)
+    if (!(await store.exists(store.nameOf('fenbu_outbox'))))
+      throw missingTable(store.nameOf('fenbu_outbox'), 'outbox')
+    // MySQL refuses a role without rights on a table, whether or not that exists.
+    const unlessRefused = (error: unknown): false => {
+      if (isSqlRefusal(dialect, error)) return false
+      throw error
+    }
+    const hasKeyed = await store.exists(store.nameOf('fenbu_event')).catch(unlessRefused)
+    const hasFailures = await store
+      .query(`select attempts from ${store.failureTable} limit 0`, [])
+      .then(() => true, unlessRefused)
+    return new WaitingEvents(
+      store,
+      hasKeyed ? ['fenbu_outbox', 'fenbu_event'] : ['fenbu_outbox'],
+      hasFailures,
+    )
+  }
+
+  /** The committed events that match, oldest first. */
+  async list({ messageIds, topic }: EventFilter): Promise<readonly WaitingEvent[]> {
+    const events: WaitingEvent[] = []
+    for (const table of this.#tables) {
+      if (messageIds)
+        for (const ids of chunksOf([...new Set(messageIds)]))
+          events.push(...(await this.#read(table, `in ${listOf(ids)}`, ids, topic)))
+      else
+        for (let after: string | undefined = ''; after !== undefined; ) {
+          const page = await this.#read(table, '> $1', [after], topic)
+          events.push(...page)
+          after = page.length === IDS_MAX ? page.at(-1)!.messageId : undefined
+        }
+    }
+    return events.sort((a, b) => b.ageMs - a.ageMs)
+  }
+
+  /** Makes the events due now. One that a relay is publishing may then be published twice. */
+  async retry(events: readonly WaitingEvent[]): Promise<void> {
+    for (const [table, ids] of this.#idsOf(events, IDS_MAX)) await this.#store.postpone(table, ids, 0)
+  }
+
+  /** Deletes those of the events that still wait, each after `keep` has resolved for its JSON text. Returns their number. */
+  async drop(
+    events: readonly WaitingEvent[],
+    keep: (event: WaitingEvent, json: string) => Promise<void>,
+  ): Promise<number> {
+    const byId = new Map(events.map((event) => [event.messageId, event]))
+    let dropped = 0
+    for (const [table, ids] of this.#idsOf(events, BODIES_MAX)) {
+      const name = this.#store.nameOf(table)
+      const text = `select message_id as id, event from ${name} where message_id in ${listOf(ids)}`
+      const rows = await this.#store.query<{ id: string; event: string }>(text, ids)
+      for (const { id, event } of rows) await keep(byId.get(id)!, event)
+      await this.#store.remove(name, ids)
+      dropped += rows.length
+    }
+    return dropped
+  }
+
+  *#idsOf(
+    events: readonly WaitingEvent[],
+    size: number,
+  ): Generator<readonly [EventTableName, readonly string[]]> {
+    for (const table of this.#tables) {
+      const ids = events.flatMap((event) => (event.table === table ? event.messageId : []))
+      for (const chunk of chunksOf(ids, size)) yield [table, chunk]
+    }
+  }
+
+  async #read(
+    table: EventTableName,
+    idCondition: string,
+    values: readonly string[],
+    topic: string | undefined,
+  ): Promise<readonly WaitingEvent[]> {
+    const store = this.#store
+    const { source, ageMs } = store.eventsSql(table, this.hasFailures)
+    const earlier = `select 1 from ${store.nameOf(table)} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
+    const columns = [
+      `e.message_id as id, e.topic as topic, ${ageMs} as age, e.due_ms - ${store.sql.nowMs} as due`,
+      ...(this.hasFailures ? ['f.attempts as attempts, f.error as error'] : []),
+      ...(table === 'fenbu_event'
+        ? [`e.options as options, case when exists (${earlier}) then 'yes' else 'no' end as behind`]
+        : []),
+    ]
+    const ofTopic = topic === undefined ? '' : `and e.topic = $${values.length + 1}`
+    const text = `select ${columns} from ${source} where e.message_id ${idCondition} ${ofTopic} order by e.message_id limit ${IDS_MAX}`
+    const rows = await store.query<Row>(text, topic === undefined ? values : [...values, topic])
+    return rows.map((row) => ({
+      messageId: row.id,
+      topic: row.topic,
+      table,
+      ...(JSON.parse(row.options ?? '{}') as StoredOptions),
+      ageMs: Math.max(0, Number(row.age)),
+      dueInMs: Math.max(0, Number(row.due)),
+      isBehind: row.behind === 'yes',
+      attempts: Number(row.attempts ?? 0),
+      ...(typeof row.error === 'string' && { lastError: row.error }),
+    }))
+  }
+}

@@ -1,0 +1,170 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect, openOutbox } from '../../src/transaction/index.ts'
+import { EXIT, fenbu } from '../cli/command-line.ts'
+import { startRelay } from '../engines/relay.ts'
+import { openClient } from '../orm/clients.mjs'
+import { closing, openDatabase, restrictedUrl } from '../orm/databases.ts'
+import { openFileBank } from './file-bank.ts'
+import { loggedEvents, openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
+
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+
+const WAIT = { timeout: 30_000 }
+
+/** A plain and an ordered topic, whose broker refuses the events in `refused`. */
+function topicsOf(refused = new Set()) {
+  const sent = []
+  const publish = async (event) => {
+    if (refused.has(event)) throw new Error(`refused '${event}' 键\u001b\0`)
+    sent.push(event)
+  }
+  return {
+    sent,
+    refused,
+    topics: [
+      { name: 'plain', publish },
+      { name: '步骤', ordered: true, publish },
+    ],
+  }
+}
+
+const driver = (url) => closing(Promise.resolve(openClient('driver', url)))
+const listed = async (url, ...args) =>
+  JSON.parse((await fenbu('outbox', 'list', '--database', url, '--json', ...args)).stdout)
+
+describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
+  it('fenbu outbox lists, retries and drops failing events', async () => {
+    const { url, query } = await openDatabase(dialect)
+    const [{ client, transaction }, { topics, sent, refused }] = [
+      await driver(url),
+      topicsOf(new Set(['a', 'b'])),
+    ]
+    const outbox = await closing(openOutbox(client, { topics, pollMs: 600_000 }))
+    await transaction(async (tx) => {
+      await outbox.publish(tx, topics[0], 'a')
+      for (const event of ['b', 'c']) await outbox.publish(tx, topics[1], event, { key: 'k' })
+    })
+    await outbox.flush()
+    await outbox.close()
+    const outboxCommand = (name, ...args) => fenbu('outbox', name, '--database', `shop=${url}`, ...args)
+    const [a, b, c] = (await listed(url)).sort((x, y) => x.messageId.localeCompare(y.messageId))
+    expect([a, b, c]).toMatchObject([
+      { topic: 'plain', lastError: expect.stringContaining(`refused 'a' 键`), isBehind: false },
+      { topic: '步骤', key: 'k', attempts: expect.toSatisfy((count) => count > 0), isBehind: false },
+      { topic: '步骤', key: 'k', attempts: 0, isBehind: true },
+    ])
+    expect(await listed(url, '--failed', '--topic', '步骤')).toMatchObject([{ messageId: b.messageId }])
+    const { stdout } = await outboxCommand('list')
+    expect(stdout).toMatch(/\tshop\t步骤\tk\t\d+ s\t0\twaits for an earlier event of its key\t-\n/)
+    expect(stdout).not.toContain('\u001b')
+
+    for (const args of [['--yes'], [b.messageId], ['--topic', '步骤'], [b.messageId, 'mistyped', '--yes']])
+      expect((await outboxCommand('drop', ...args)).exitCode, args.join(' ')).toBe(EXIT.USAGE)
+    expect(await listed(url)).toHaveLength(3)
+    const dropped = await outboxCommand('drop', b.messageId, '--yes')
+    expect(JSON.parse(dropped.stdout)).toEqual({
+      database: 'shop',
+      messageId: b.messageId,
+      topic: '步骤',
+      key: 'k',
+      json: '"b"',
+    })
+
+    await query(`update fenbu_outbox set due_ms = ${Date.now() + 170_000}`)
+    expect((await outboxCommand('retry', a.messageId)).stdout).toBe('1 due now\n')
+    refused.clear()
+    const next = await closing(openOutbox(client, { topics }))
+    await next.flush()
+    expect([sent.sort(), await listed(url)]).toEqual([['a', 'c'], []])
+    await expect
+      .poll(() => samplesOf(next.metrics, 'fenbu_outbox_events'), WAIT)
+      .toEqual({ plain: 0, 步骤: 0 })
+    expect(await query('select message_id from fenbu_outbox_failure')).toEqual([])
+    expect((await fenbu('schema', 'status', url, '--for', 'transaction')).stdout).not.toContain(
+      'fenbu_prepared\tcurrent',
+    )
+  })
+})
+
+describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
+  it('a role without DDL rights backs off, measures and uses fenbu outbox on the tables of a release', async () => {
+    const database = await openDatabase(dialect)
+    if (dialect === 'mysql') {
+      // MariaDB lets every user create tables in a database whose name starts with `test_`.
+      database.url = database.url.replace('/test_', '/shop_')
+      await database.query(`create database ${new URL(database.url).pathname.slice(1)}`)
+    }
+    await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
+    const schema = dialect === 'mysql' ? new URL(database.url).pathname.slice(1) : 'public'
+    await database.query(`drop table ${schema}.fenbu_outbox_failure`)
+    const url = await restrictedUrl(dialect, database)
+    const [{ client, transaction }, { topics, sent }] = [await driver(url), topicsOf(new Set(['a']))]
+    const outbox = await closing(openOutbox(client, { topics }))
+    await transaction((tx) => Promise.all(['a', 'b'].map((event) => outbox.publish(tx, topics[0], event))))
+    await expect
+      .poll(async () => {
+        await fenbu('outbox', 'retry', '--database', url)
+        await outbox.flush()
+        return (await listed(url))[0].dueInMs
+      }, WAIT)
+      .toSatisfy((ms) => ms > 30_000)
+    await expect
+      .poll(() => samplesOf(outbox.metrics, 'fenbu_outbox_oldest_event_age_seconds').plain, WAIT)
+      .toBeGreaterThan(0)
+    expect([sent, outbox.problems]).toEqual([['b'], [expect.stringContaining('refused')]])
+    expect((await fenbu('outbox', 'list', '--database', url)).stderr).toContain('fenbu schema migrate')
+    expect((await fenbu('outbox', 'drop', '--database', url, '--topic', 'plain', '--yes')).stderr).toContain(
+      '1 dropped',
+    )
+  })
+
+  it('a relay reports and logs a silent connection, and resumes on another', async () => {
+    const relay = await startRelay((await openDatabase(dialect)).url)
+    onTestFinished(() => relay.close())
+    const [{ client, transaction }, { topics, sent }] = [await driver(relay.url), topicsOf()]
+    client.on('error', () => {})
+    const [{ outbox, advance }, logged] = [await openVirtualOutbox(client, topics), loggedEvents()]
+    await transaction((tx) => outbox.publish(tx, topics[0], 'a'))
+    relay.silenceConnections()
+    await advance(13_000)
+    expect([outbox.problems, logged]).toEqual([
+      [expect.stringContaining('database has not answered')],
+      ['transaction.stuck'],
+    ])
+    await advance(18_000)
+    await expect
+      .poll(() => advance(500).then(() => [sent, outbox.problems, logged.at(-1)]), { ...WAIT, interval: 20 })
+      .toEqual([['a'], [], 'transaction.recovered'])
+    await outbox.close()
+  })
+})
+
+it('fenbu outbox works on a file of the transaction manager, with more events than one statement takes', async () => {
+  const { log, left, folder } = await openFileBank()
+  await (await connect({ log, databases: { left }, topics: topicsOf().topics })).close()
+  await left.query(`with recursive numbers (n) as (select 1 union all select n + 1 from numbers where n < 1001)
+    insert into fenbu_outbox (message_id, topic, event) select n || '/1', 'old', n from numbers`)
+  const url = `sqlite:${folder}/left.db`
+  expect(await listed(url)).toHaveLength(1_001)
+  expect(await listed(url, '--page', '11')).toHaveLength(1)
+  const { stdout } = await fenbu('outbox', 'drop', '--database', url, '--topic', 'old', '--yes')
+  expect([stdout.trim().split('\n').length, await listed(url)]).toEqual([1_001, []])
+})
+
+it('fenbu outbox reads the schema that is named', async () => {
+  const { url, query } = await openDatabase('postgres')
+  await fenbu('schema', 'migrate', url, '--for', 'outbox', '--schema', 'My-1')
+  await query(`insert into "My-1".fenbu_outbox values ('a/1', 'plain', '1')`)
+  expect(await listed(url, '--schema', 'My-1')).toMatchObject([{ messageId: 'a/1' }])
+  expect((await fenbu('outbox', 'list', '--database', url)).stderr).toContain('ENGINE_TABLE_MISSING')
+})
+
+it.each([
+  [['redis://me:s3cret@127.0.0.1'], /expected postgres/],
+  [['sqlite:missing.db'], /does not exist/],
+  [['postgres://127.0.0.1:1/shop', '--schema', 'a"b'], /--schema is/],
+])('fenbu outbox refuses %j', async (args, message) => {
+  const { exitCode, stderr } = await fenbu('outbox', 'list', '--database', ...args)
+  expect([exitCode, stderr]).toEqual([EXIT.USAGE, expect.stringMatching(message)])
+  expect(stderr).not.toContain('s3cret')
+})
