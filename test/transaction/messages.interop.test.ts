@@ -28,6 +28,15 @@ describe('events of transactions', () => {
   itKeepsMessages(async () => (await server.open()).right)
   itPassesOpenTransactions(async () => (await server.open()).right)
 
+  it('a message id with a NUL is refused with a typed error, and its handler does not run', async () => {
+    const bank = await server.open()
+    const transactions = await transactionsOf(bank, { name: 'unused', publish: async () => {} })
+    const handler = vi.fn()
+    const handle = transactions.idempotent('pay', bank.right, handler)
+    await expect(handle(1, { messageId: 'a\0' })).rejects.toMatchObject({ code: 'OPTION_INVALID' })
+    expect(handler).not.toHaveBeenCalled()
+  })
+
   it('are kept in a database that takes part anyway', async () => {
     const bank = await server.open()
     const away = { name: 'created', publish: () => Promise.reject(new Error('the broker is away')) }

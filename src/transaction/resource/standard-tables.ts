@@ -12,7 +12,8 @@ import {
 /** Most expired rows that one statement deletes. */
 const REMOVED_MAX = 1_000
 
-interface SqlFragments extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable' | 'schemaOf'> {
+interface SqlFragments
+  extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable' | 'schemaOf' | 'refusesNul'> {
   /** Suffix of a query that selects rows for update, and skips locked ones. */
   readonly free: string
   /** True if several transactions can write at the same time. */
@@ -38,6 +39,7 @@ export function standardTables(fragments: SqlFragments): TableSql {
     exists: fragments.exists,
     createTable: fragments.createTable,
     insertsAtOnce: true,
+    refusesNul: fragments.refusesNul ?? false,
     insertIfAbsent(session, table, rows) {
       const columns = Object.keys(rows[0]!)
       const placeholders = rows.map(

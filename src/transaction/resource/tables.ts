@@ -13,6 +13,8 @@ export interface TableSql {
   readonly nowMs: string
   /** True if `insertIfAbsent` takes one statement for all rows, and does not lock those that exist. */
   readonly insertsAtOnce?: boolean
+  /** True if a string cannot contain a NUL. */
+  readonly refusesNul?: boolean
   /** Column types for strings that are compared bytewise. Only a `key` can be indexed. */
   readonly types: { readonly key: string; readonly text: string }
   /** The quoted schema in which this connection finds or would create the table; absent where there are no schemas. */

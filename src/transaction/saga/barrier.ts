@@ -171,10 +171,15 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     branchKey: string,
     ops: readonly string[],
   ): Promise<readonly string[]> {
+    const { refusesNul } = this.database.dialect.tables!
     // MariaDB may truncate a long key, and then treat a different key as a duplicate.
-    const long = [gid, branchKey, ...ops].find((text) => Buffer.byteLength(text) > KEY_BYTES_MAX)
-    if (long !== undefined)
-      throw invalidOption(this.database.name, 'an id or a name', long, `up to ${KEY_BYTES_MAX} bytes`)
+    const invalid = [gid, branchKey, ...ops].find(
+      (text) => Buffer.byteLength(text) > KEY_BYTES_MAX || (refusesNul && text.includes('\0')),
+    )
+    if (invalid !== undefined) {
+      const allowed = `up to ${KEY_BYTES_MAX} bytes${refusesNul ? ', without a NUL' : ''}`
+      throw invalidOption(this.database.name, 'an id or a name', invalid, allowed)
+    }
     const rows = ops.map((op) => ({ gid, branch: branchKey, op }))
     return (await this.database.dialect.tables!.insertIfAbsent(branch, this.table.name, rows)).map(
       ({ op }) => op,

@@ -12,6 +12,7 @@ export const postgresTables: TableSql = standardTables({
   nowMs: '(extract(epoch from now()) * 1000)::bigint',
   free: 'for update skip locked',
   hasRowLocks: true,
+  refusesNul: true,
   texts: (parameter) => `(select jsonb_array_elements_text(${parameter}::jsonb))`,
   isAmong: (source) => `ctid = any (array(select ctid from ${source}))`,
   alone: readCommitted,
