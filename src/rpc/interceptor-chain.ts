@@ -20,6 +20,8 @@ export interface ChainStep<Call, Changes> {
   /** The description that the next interceptor receives. */
   readonly call: Call
   with(changes: Changes): ChainStep<Call, Changes>
+  /** Called in the async context of each layer, before it runs. */
+  entered?(): void
   /** Makes the call, after the last interceptor. */
   run(): Promise<CallResult>
 }
@@ -66,7 +68,9 @@ export class InterceptorChain<Call, Changes> {
 
   /** Takes over a stream, and binds it to the current async context. */
   own(source: AsyncIterable<unknown>): CallResult {
-    const messages = source instanceof OwnedStream ? source : new OwnedStream(source, currentScope())
+    // An interceptor has passed on the stream of an inner layer.
+    if (this.#streams.some((stream) => stream === source)) return { type: 'stream', messages: source }
+    const messages = new OwnedStream(source, currentScope())
     if (this.#closed) void messages.close()
     else this.#streams.push(messages)
     return { type: 'stream', messages }
@@ -79,6 +83,7 @@ export class InterceptorChain<Call, Changes> {
   }
 
   async #enter(at: number, step: ChainStep<Call, Changes>): Promise<CallResult> {
+    step.entered?.()
     const interceptor = this.#interceptors[at]
     if (interceptor === undefined) return await step.run()
     const result = await interceptor(step.call, async (changes) =>

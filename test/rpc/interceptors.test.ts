@@ -15,6 +15,7 @@ import {
   type RpcServerOptions,
 } from '../../src/rpc/index.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
+import { VirtualPair } from './virtual-pair.ts'
 
 interface Setup extends RpcServerOptions {
   readonly client?: readonly ClientInterceptor[]
@@ -74,6 +75,9 @@ describe('interceptors', () => {
 
   it("carry each caller's user to its handler, its stream, its keyed run and its own calls", async () => {
     const user = new AsyncLocalStorage<string | undefined>()
+    async function* current() {
+      yield user.getStore()
+    }
     const { client, server } = await providing(
       {
         who: () => tick().then(() => user.getStore()),
@@ -84,6 +88,8 @@ describe('interceptors', () => {
           yield await client.invoke('s', 'who')
         },
         forward: () => client.invoke('s', 'watch'),
+        returned: () => current(),
+        readable: () => Readable.from(current()),
       },
       {
         http: { port: 0 },
@@ -96,9 +102,11 @@ describe('interceptors', () => {
       await client.invoke('s', 'who', [], { idempotencyKey: name }),
       ...(await read(client.invoke('s', 'watch'))),
       ...(await read(client.invoke('s', 'forward'))),
+      ...(await read(client.invoke('s', 'returned', [], { idempotencyKey: name }))),
+      ...(await read(client.invoke('s', 'readable', [], { idempotencyKey: name }))),
     ]
     const seen = await Promise.all(['ann', 'bob'].map((name) => user.run(name, seenBy, name)))
-    expect(seen).toEqual([Array(8).fill('ann'), Array(8).fill('bob')])
+    expect(seen).toEqual([Array(10).fill('ann'), Array(10).fill('bob')])
     const response = await fetch(`http://127.0.0.1:${server.httpAddress!.port}/s/watch`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', 'metadata-user': 'eve' },
@@ -142,6 +150,18 @@ describe('interceptors', () => {
       { client: [marking('a')], interceptors: [marking('b')] },
     )
     await expect(read(client.invoke('s', 'get'))).rejects.toMatchObject({ code: 'SHOP_DENIED' })
+  })
+
+  it.each(['client', 'interceptors'])('in %s cannot assign to the call or its metadata', async (side) => {
+    const assigning: Interceptor<{ metadata: object }, never> = (call, next) => {
+      expect(() => Object.assign(call.metadata, { user: 'ann' })).toThrow(TypeError)
+      expect(() => Object.assign(call, { metadata: {} })).toThrow(TypeError)
+      return next()
+    }
+    const { client } = await providing({ get: () => currentCall().metadata }, { [side]: [assigning] })
+    const metadata = { lane: 'a' }
+    expect(await client.invoke('s', 'get', [], { metadata })).toEqual({ lane: 'a' })
+    expect(Object.isFrozen(metadata)).toBe(false)
   })
 
   it('must be functions that return a result', async () => {
@@ -224,7 +244,157 @@ describe("a client's interceptor", () => {
   })
 })
 
+describe('the arguments of a call that waits', () => {
+  const waiting: ClientInterceptor = (_call, next) => tick().then(() => next())
+
+  it('are sent as they were when it was made', async () => {
+    class Counter {
+      #count = 1
+      add = () => this.#count++
+      toJSON = () => this.#count
+    }
+    const seen: unknown[] = []
+    const changing: ClientInterceptor = ({ args }, next) => {
+      seen.push({ ...(args[0] as object) })
+      Object.assign(args[0] as object, { to: 'interceptor' })
+      return next()
+    }
+    const { client } = await providing(
+      { echo: (...args: unknown[]) => args },
+      { client: [waiting, changing] },
+    )
+    const [message, bytes, counter] = [{ to: 'ann' }, Buffer.from('a'), new Counter()]
+    const call = client.invoke('s', 'echo', [message, bytes, counter])
+    message.to = 'bob'
+    bytes.fill('b')
+    counter.add()
+    expect(await call).toEqual([{ to: 'ann' }, Buffer.from('a'), 1])
+    expect([seen, message]).toEqual([[{ to: 'ann' }], { to: 'bob' }])
+  })
+
+  it('are fixed in a broadcast that waits for the instances', async () => {
+    const { client } = await providing({ echo: (message: unknown) => message }, {})
+    const message = { to: 'ann' }
+    const answers = client.broadcast('s', 'echo', [message])
+    message.to = 'bob'
+    expect(await answers).toMatchObject([{ value: { to: 'ann' } }])
+  })
+
+  it('may hold a stream that fails, or that is destroyed because nothing is sent', async () => {
+    const missing = createReadStream(new URL('./no-such-file', import.meta.url))
+    const failed = new Promise<void>((resolve) => missing.once('close', resolve))
+    const interceptor: ClientInterceptor = ({ method }, next) =>
+      method === 'cached' ? { type: 'value', value: 1 } : failed.then(() => next())
+    const { client } = await providing({ put() {} }, { client: [interceptor] })
+    await expect(client.invoke('s', 'put', [{ body: missing }])).rejects.toMatchObject({
+      code: 'RPC_VALUE_UNENCODABLE',
+    })
+    const body = Readable.from([1])
+    await client.invoke('s', 'cached', [{ body }])
+    expect(body.destroyed).toBe(true)
+  })
+})
+
+describe("the wait for a client's interceptor", () => {
+  const pairWith = (interceptor: ClientInterceptor) =>
+    new VirtualPair({ get: () => 1 }, { client: { interceptors: [interceptor] } })
+
+  it.each([
+    ['before', 'not-executed', () => never],
+    ['after', 'unknown', (next: () => Promise<unknown>) => next().then(() => never)],
+  ] as const)('%s next() ends at the timeout, with the outcome %s', async (_, outcome, run) => {
+    let signal: AbortSignal | undefined
+    const pair = pairWith((call, next) => {
+      signal = call.signal
+      return run(next)
+    })
+    const call = pair.client.invoke('s', 'get', [], { timeoutMs: 1_000 })
+    await pair.settled(call, 1_100)
+    await expect(call).rejects.toMatchObject({ code: 'RPC_DEADLINE_EXCEEDED', outcome })
+    expect(signal?.aborted).toBe(true)
+  })
+
+  it('starts again after each next(), so that it can retry a call that timed out', async () => {
+    const pause = () => new Promise<void>((resolve) => pair.time.after(900, resolve))
+    let calls = 0
+    const pair: VirtualPair = new VirtualPair(
+      { get: () => (++calls === 1 ? never : calls) },
+      {
+        client: {
+          interceptors: [(_call, next) => pause().then(() => next().catch(() => pause().then(() => next())))],
+        },
+      },
+    )
+    expect(await pair.soon(pair.client.invoke('s', 'get', [], { timeoutMs: 1_000 }))).toBe(2)
+  })
+
+  it('ends when the client closes', async () => {
+    const { client } = pairWith(() => never)
+    const refused = { code: 'RPC_CLOSED', outcome: 'not-executed' }
+    const proxy = client.service<{ get(): Promise<number> }>('s')
+    await Promise.all([expect(proxy.get()).rejects.toMatchObject(refused), client.close()])
+    await expect(proxy.get()).rejects.toMatchObject(refused)
+  })
+
+  it('ends when the parent call is cancelled', async () => {
+    const [waits, ended] = [gate<AbortSignal>(), gate<unknown>()]
+    const interceptor: ClientInterceptor = ({ method, signal }, next) => {
+      if (method === 'outer') return next()
+      waits.open(signal)
+      return never
+    }
+    const { client } = await providing(
+      { outer: (): unknown => client.invoke('s', 'inner').catch(ended.open) },
+      { client: [interceptor] },
+    )
+    const abort = new AbortController()
+    client.invoke('s', 'outer', [], { signal: abort.signal }).catch(() => {})
+    const signal = await waits.opened
+    abort.abort()
+    expect(await ended.opened).toMatchObject({ code: 'RPC_CANCELLED' })
+    expect(signal.aborted).toBe(true)
+  })
+
+  it('does not make the call a child of the request that calls next()', async () => {
+    let resume = () => {}
+    const queueing: ClientInterceptor = ({ method }, next) =>
+      method === 'lane' ? new Promise((resolve) => (resume = () => resolve(next()))) : next()
+    const { client } = await providing(
+      { lane: () => currentCall().metadata.baggage ?? 'none', refresh: () => resume() },
+      { client: [queueing] },
+    )
+    const queued = client.invoke('s', 'lane')
+    await client.invoke('s', 'refresh', [], { metadata: { baggage: 'user=bob' } })
+    expect(await queued).toBe('none')
+  })
+})
+
 describe("a provider's interceptor", () => {
+  it('passes its stores to onHandlerFailure', async () => {
+    const id = new AsyncLocalStorage<string>()
+    const seen: unknown[] = []
+    const fail = () => Promise.reject(new Error('broken'))
+    const { client } = await providing(
+      {
+        value: fail,
+        refused() {},
+        async *stream() {
+          yield await fail()
+        },
+      },
+      {
+        onHandlerFailure: () => seen.push(id.getStore()),
+        interceptors: [
+          ({ method }, next) => id.run(method, next),
+          ({ method }, next) => (method === 'refused' ? fail() : next()),
+        ],
+      },
+    )
+    for (const method of ['value', 'stream', 'refused'])
+      await expect(read(client.invoke('s', method))).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
+    expect(seen).toEqual(['value', 'stream', 'refused'])
+  })
+
   it('runs after authorization, and before deduplication and validation', async () => {
     const seen: unknown[] = []
     const { client, server } = await providing(

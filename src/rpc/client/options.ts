@@ -373,11 +373,12 @@ export interface OutgoingCall {
   readonly service: string
   readonly group: string
   readonly method: string
-  /** An upload is the last one, as a plain async iterable. */
+  /** A copy of the arguments; pass changes to `next`. An upload is the last one, as a plain async iterable. */
   readonly args: readonly unknown[]
-  /** The metadata of the service, the call and the earlier interceptors. */
+  /** The metadata of the service, the call and the earlier interceptors. Frozen; pass changes to `next`. */
   readonly metadata: Metadata
-  readonly signal: AbortSignal | undefined
+  /** Aborts with the caller's signal or the parent call, and when a timeout or `close` ends the wait for an interceptor. */
+  readonly signal: AbortSignal
 }
 
 /** The changes that a client's interceptor can pass to `next`: other arguments, and options as for `with`. */
@@ -386,8 +387,8 @@ export interface OutgoingCallChanges extends Omit<CallOptions, 'signal'> {
 }
 
 /**
- * Runs once around every call, in the caller's async context: outside its timeout, limits, breakers, retries and fallback.
- * An error that it throws reaches the caller unchanged.
+ * Runs once around every call, in the caller's async context: outside its limits, breakers, retries and fallback.
+ * Each `next`, and each wait before or after one, has the call's timeout. An error that it throws reaches the caller unchanged.
  */
 export type ClientInterceptor = Interceptor<OutgoingCall, OutgoingCallChanges>
 

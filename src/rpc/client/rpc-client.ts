@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { AsyncContext } from '../../async-context/index.ts'
 import {
   checkKnownOptions,
+  copyOf,
   type FenbuError,
   invalidOption,
   TIMER_MS_MAX,
@@ -40,13 +41,14 @@ import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { codecIds, codecNamed } from '../transport/codecs.ts'
+import { destroyStreamsIn, watchStreamsIn } from '../transport/stream-kinds.ts'
 import { nodeRpcWorld, type RpcWorld } from '../world.ts'
 import { ArgumentCopies } from './call/argument-copies.ts'
 import { asCall, type Call } from './call/call.ts'
 import { CallerCallbacks } from './call/callbacks.ts'
-import { interceptedCall } from './call/interceptors.ts'
+import { ClientInterceptors } from './call/interceptors.ts'
 import { Invocation, type InvocationWorld } from './call/invocation.ts'
-import type { CalledMethod, Request } from './call/request.ts'
+import { type CalledMethod, type Request, timeoutMsOf } from './call/request.ts'
 import { callMetadata, encodeSent } from './call/sent-metadata.ts'
 import { releaseArguments, uploadOf } from './call/upload.ts'
 import type { ChannelWorld } from './connection/channel-world.ts'
@@ -149,6 +151,7 @@ class CallingClient implements RpcClient {
   readonly #world: InvocationWorld & ChannelWorld & { options: ResolvedClientOptions }
   readonly #spans: ConsumerSpans | undefined = consumerSpans()
   readonly #listener: CallTraceListener | undefined
+  readonly #interceptors: ClientInterceptors | undefined
   readonly #scratch = new ByteWriter(1024)
   readonly #argumentCopies = new ArgumentCopies()
   #book: RuleBook | undefined
@@ -187,6 +190,11 @@ class CallingClient implements RpcClient {
     }
     this.#channels = new Channels(this.#world)
     this.#targets = new Targets(world, registry, this.#channels, options.maxQueued, options.limitStore)
+    if (options.interceptors.length > 0)
+      this.#interceptors = new ClientInterceptors(world, options.interceptors, {
+        encode: (called, args) => this.#encodeAhead(called, args),
+        start: (called, args) => this.#start(called, args.values, args.encoded),
+      })
     this.#followRules(options.rules)
   }
 
@@ -235,9 +243,14 @@ class CallingClient implements RpcClient {
     }
     const { target } = called
     const { timeoutMs, signal } = called.options
+    // The calls may start later, when the instances are known.
+    const streams = watchStreamsIn(args)
+    const copy = copyOf(args)
     const at = (only: Instance, leftMs: number): Call<unknown> =>
-      this.call({ ...called, options: { ...called.options, timeoutMs: leftMs }, only }, args)
-    return broadcast({ world: this.#world, target, method, timeoutMs, signal, at })
+      this.call({ ...called, options: { ...called.options, timeoutMs: leftMs }, only }, copy)
+    return broadcast({ world: this.#world, target, method, timeoutMs, signal, at }).finally(() =>
+      destroyStreamsIn(streams),
+    )
   }
 
   #called(
@@ -280,12 +293,11 @@ class CallingClient implements RpcClient {
 
   /** Starts a call. Invalid input rejects the returned promise. */
   call(called: CalledMethod, args: readonly unknown[]): Call<unknown> {
-    const { interceptors } = this.#options
-    if (interceptors.length === 0) return this.#start(called, args)
-    return interceptedCall(interceptors, this.#start.bind(this), called, args)
+    if (this.#interceptors === undefined || this.#closed !== undefined) return this.#start(called, args)
+    return this.#interceptors.call(called, args)
   }
 
-  #start(called: CalledMethod, args: readonly unknown[]): Call<unknown> {
+  #start(called: CalledMethod, args: readonly unknown[], encodedAhead?: () => Uint8Array): Call<unknown> {
     let invocation: Invocation | undefined
     const promise = new Promise<unknown>((resolve, reject) => {
       if (this.#closed !== undefined) throw this.#closed
@@ -295,7 +307,7 @@ class CallingClient implements RpcClient {
         errors === undefined
           ? reject
           : (error: unknown) => context.run(() => errors.deserialize(error, reject))
-      invocation = this.#begin(called, args, context, resolve, fail)
+      invocation = this.#begin(called, args, context, resolve, fail, encodedAhead)
     })
     if (invocation === undefined) releaseArguments(args)
     else invocation.promise = promise
@@ -308,6 +320,7 @@ class CallingClient implements RpcClient {
     context: AsyncContext,
     resolve: (value: unknown) => void,
     reject: (error: unknown) => void,
+    encodedAhead: (() => Uint8Array) | undefined,
   ): Invocation {
     const { target, method, options } = called
     const upload = uploadOf(args)
@@ -319,10 +332,10 @@ class CallingClient implements RpcClient {
     const inherited = inheritedMetadata(ambient?.metadata ?? NO_METADATA, options.tag !== false)
     const policy = target.policies.of(method)
     const { choices } = policy
-    const timeoutMs = options.timeoutGiven ? options.timeoutMs : (choices.timeoutMs ?? options.timeoutMs)
+    const timeoutMs = timeoutMsOf(called, policy)
     const deadlineMs = Math.min(nowMs + timeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY)
     policy.serviceTimeoutMs = Math.max(policy.serviceTimeoutMs, options.serviceTimeoutMs)
-    const encoded = this.#encode(target, method, callbacks?.wireArgs ?? values)
+    const encoded = encodedAhead?.() ?? this.#encode(target, method, callbacks?.wireArgs ?? values)
     // Validate the metadata before starting a span, which would otherwise never be ended.
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
     const span = this.#startSpan(target, method, own.metadata)
@@ -424,8 +437,19 @@ class CallingClient implements RpcClient {
   async #close(timeoutMs: number): Promise<void> {
     this.#unsubscribe()
     this.#closed = rpcError('RPC_CLOSED', 'this RPC client was closed')
+    this.#interceptors?.close(this.#closed)
     this.#targets.close(this.#closed)
     await this.#channels.close(this.#closed, timeoutMs)
+  }
+
+  /** Encodes the arguments of a call that starts later. */
+  #encodeAhead({ target, method }: CalledMethod, args: readonly unknown[]): Uint8Array {
+    const values = uploadOf(args) === undefined ? args : args.slice(0, -1)
+    return this.#encode(
+      target,
+      method,
+      CallerCallbacks.from(target.service, method, values)?.wireArgs ?? values,
+    )
   }
 
   #encode({ service }: ServiceTarget, method: string, args: readonly unknown[]): Uint8Array {

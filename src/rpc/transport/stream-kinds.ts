@@ -6,7 +6,7 @@ interface NodeStream {
   destroy(): unknown
 }
 
-/** The depth to which `destroyStreamsIn` searches, and the number of members that it reads. */
+/** The depth to which `forStreamsIn` searches, and the number of members that it reads. */
 const SEARCH_DEPTH_MAX = 4
 const SEARCH_MEMBERS_MAX = 10_000
 
@@ -42,18 +42,35 @@ export function destroyNodeStream(source: object): void {
 
 /** Destroys the Node and web streams within arguments or a result that will not be sent. Never throws. */
 export function destroyStreamsIn(value: unknown): void {
+  forStreamsIn(value, (stream) => {
+    if (isWebStream(stream)) iteratorOf(stream).return!().catch(ignore)
+    else {
+      watchFailure(stream, ignore)
+      destroyNodeStream(stream)
+    }
+  })
+}
+
+/** Returns the Node and web streams within arguments, and keeps their errors from ending the process. Never throws. */
+export function watchStreamsIn(value: unknown): object[] {
+  const streams: object[] = []
+  forStreamsIn(value, (stream) => {
+    streams.push(stream)
+    watchFailure(stream, ignore)
+  })
+  return streams
+}
+
+function forStreamsIn(value: unknown, found: (stream: object) => void): void {
   let membersLeft = SEARCH_MEMBERS_MAX
   const search = (member: unknown, depth: number): void => {
     if (membersLeft-- <= 0 || typeof member !== 'object' || member === null) return
     try {
-      if (isWebStream(member)) iteratorOf(member).return!().catch(ignore)
-      else if (isNodeStream(member)) {
-        watchFailure(member, ignore)
-        destroyNodeStream(member)
-      } else if (depth < SEARCH_DEPTH_MAX && isContainer(member))
+      if (isWebStream(member) || isNodeStream(member)) found(member)
+      else if (depth < SEARCH_DEPTH_MAX && isContainer(member))
         for (const inner of Object.values(member)) search(inner, depth + 1)
     } catch {
-      // A getter of the application threw, or the stream is locked. The call already has its error.
+      // A getter of the application threw, or the stream is locked. The call has its own error.
     }
   }
   search(value, 0)

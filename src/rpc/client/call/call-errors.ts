@@ -14,6 +14,11 @@ export function callTimedOut(request: Request, last: Attempt | undefined, mayHav
   return deadlineExceeded(`${nameOf(request)} was not answered${where} ${limit}`, mayHaveRun)
 }
 
+export function interceptorTimedOut(called: CalledMethod, waitMs: number, mayHaveRun: boolean): FenbuError {
+  const message = `${nameOf(called)}: an interceptor neither called next() nor returned within the call's timeout of ${waitMs} ms`
+  return deadlineExceeded(message, mayHaveRun)
+}
+
 export function streamTimedOut(request: Request, mayHaveRun: boolean): FenbuError {
   const message = `${nameOf(request)}: the stream exceeded streamTimeoutMs (${Math.round(request.streamTimeoutMs)} ms) or the deadline of the parent call`
   return deadlineExceeded(message, mayHaveRun)

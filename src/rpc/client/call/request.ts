@@ -74,6 +74,14 @@ export function nameOf({ target, method }: Request | CalledMethod): string {
   return `${target.service}.${method}`
 }
 
+/** The timeout of a call: its own, or else that of a rule or of its service. */
+export function timeoutMsOf(
+  { target, method, options }: CalledMethod,
+  { choices }: MethodPolicy = target.policies.of(method),
+): number {
+  return options.timeoutGiven ? options.timeoutMs : (choices.timeoutMs ?? options.timeoutMs)
+}
+
 /** True if the call has an upload or callbacks. These allow only one attempt at a time, and no background retry. */
 export function hasLiveArguments({ upload, callbacks }: Request): boolean {
   return upload !== undefined || callbacks !== undefined

@@ -1,3 +1,4 @@
+import { AsyncContext } from '../../../async-context/index.ts'
 import { checkKnownOptions, invalidOption, isFenbuError } from '../../../base/index.ts'
 import type { CurrentCall } from '../../call-context.ts'
 import { BUILT_IN_PREFIX } from '../../core/index.ts'
@@ -55,6 +56,10 @@ function stepOf(
 ): ChainStep<IncomingCall, IncomingCallChanges> {
   return {
     call: describe(call, args),
+    entered() {
+      // So that `onHandlerFailure` sees the stores of the interceptors.
+      call.context = AsyncContext.current()
+    },
     with(changes) {
       checkKnownOptions('next', changes, ['args'])
       const { args: changed = args } = changes
@@ -81,14 +86,14 @@ async function resultOf(chain: Chain, call: ServerCall, args: readonly unknown[]
 function describe(call: ServerCall, args: readonly unknown[]): IncomingCall {
   const { service, method, group, version, attempt, idempotent, metadata, idempotencyKey, principal, peer } =
     call
-  return {
+  return Object.freeze({
     service,
     method,
     group,
     version,
     attempt,
     idempotent,
-    metadata,
+    metadata: Object.freeze(Object.setPrototypeOf({ ...metadata }, null)),
     idempotencyKey,
     principal,
     peer,
@@ -100,5 +105,5 @@ function describe(call: ServerCall, args: readonly unknown[]): IncomingCall {
       return call.deadline
     },
     remainingMs: () => call.remainingMs(),
-  }
+  })
 }

@@ -56,8 +56,8 @@ export class ServerCall implements AmbientCall, Deadline {
   args: readonly unknown[]
   readonly provided: ProvidedMethod
   readonly owner: CallOwner
-  /** The async context of the call's hooks, handler and stream. */
-  readonly context: AsyncContext = AsyncContext.empty()
+  /** The async context of the call's hooks, handler and stream. Each interceptor replaces it with its own. */
+  context: AsyncContext = AsyncContext.empty()
   /** Arrival time of the request, in monotonic ms. */
   readonly arrivedMs: number
   ended = false
