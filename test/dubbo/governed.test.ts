@@ -88,6 +88,20 @@ it('applies rate limits on both sides', async () => {
   }
 })
 
+it('does not open a breaker for shortened timeouts', async () => {
+  const { client, provide } = await setUp()
+  await provide('demo.Hurried', {
+    run: (hangs) => (hangs ? new Promise((done) => currentCall().signal.addEventListener('abort', done)) : 1),
+  })
+  const service = client.service('demo.Hurried', { breaker: { windowCalls: 2 } })
+  await service.run(false)
+  for (let n = 0; n < 3; n++)
+    await expect(service.with({ timeoutMs: 30 }).run(true)).rejects.toMatchObject({
+      code: 'RPC_DEADLINE_EXCEEDED',
+    })
+  expect(await service.run(false)).toBe(1)
+})
+
 it('passes on the deadline, the trace context and a cancellation', async () => {
   const { client, provide } = await setUp()
   let call: CurrentCall

@@ -80,6 +80,17 @@ it('retries a GET that was cut off, and never a POST', async () => {
   expect(methods).toEqual(['GET', 'GET', 'POST'])
 })
 
+it('does not open a breaker for shortened timeouts', async () => {
+  await serve('hurried', ({ url }, response) => url === '/hang' || response.end())
+  const service = client.service('hurried', { breaker: { windowCalls: 2 } })
+  await service.fetch('/')
+  for (let n = 0; n < 3; n++)
+    await expect(service.fetch('/hang', { timeoutMs: 30 })).rejects.toMatchObject({
+      code: 'RPC_DEADLINE_EXCEEDED',
+    })
+  expect((await service.fetch('/')).status).toBe(200)
+})
+
 it('opens the circuit breaker after responses with status 500, and limits their size', async () => {
   await serve('broken', ({ url }, response) =>
     response.writeHead(500).end(url === '/large' ? 'x'.repeat(5_000) : ''),

@@ -15,6 +15,7 @@ export {
   type ResolvedBreakerOptions,
   resolveBreakerOptions,
 } from './breaker/breaker-options.ts'
+export { type CallerCause, callerCauseOf, causedByCaller } from './caller-errors.ts'
 export {
   ADAPTIVE_DEFAULTS,
   AdaptiveConcurrency,
@@ -160,8 +161,6 @@ export { diffRules } from './rules/rule-diff.ts'
 export { RULES_CHARACTERS_MAX, type RuleProblem, RulesError } from './rules/rule-document.ts'
 export { type GovernanceOptions, ServiceGovernance, type UnhealthyReason } from './service-governance.ts'
 export {
-  causedByCaller,
-  isCausedByCaller,
   isShortened,
   OWN_PAUSE_MS,
   ShortTimeouts,

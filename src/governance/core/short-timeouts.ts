@@ -6,8 +6,6 @@ const TIMEOUTS_MIN = 5
 const UNANSWERED_MS_MAX = 5_000
 /** Interval at which one call still reaches a skipped instance, in ms. */
 const PROBE_INTERVAL_MS = 1_000
-/** Depth to which the causes of an error are searched. */
-const CAUSES_MAX = 4
 
 /** True if a call has much less time than the configured timeout, so that its expiry does not show a failure. */
 export function isShortened(timeoutMs: number, configuredMs: number): boolean {
@@ -52,24 +50,6 @@ export class ShortTimeouts {
     // The shortest, so that calls with a very short timeout cannot lock out the others by taking every probe.
     this.#skippedUpToMs = Math.min(...latest) / FULL_SHARE
   }
-}
-
-const callerErrors = new WeakSet<object>()
-
-/** Marks an error that a caller's deadline or cancellation caused. A guard that catches it does not blame its function. */
-export function causedByCaller<Failure extends object>(error: Failure): Failure {
-  callerErrors.add(error)
-  return error
-}
-
-/** True for an error of `causedByCaller`, and for one that wraps it, such as Node's `AbortError`. */
-export function isCausedByCaller(error: unknown): boolean {
-  let cause = error
-  for (let depth = 0; depth < CAUSES_MAX && typeof cause === 'object' && cause !== null; depth++) {
-    if (callerErrors.has(cause)) return true
-    cause = (cause as Error).cause
-  }
-  return false
 }
 
 /** A timer that fires later than this, in ms, follows a pause of this process, for which no callee is blamed. */

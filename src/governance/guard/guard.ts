@@ -8,10 +8,10 @@ import {
 } from '../../base/index.ts'
 import {
   type CallOutcome,
+  callerCauseOf,
   GovernanceRefusal,
   governanceError,
   inCheckOrder,
-  isCausedByCaller,
   isShortened,
   mayHedge,
   OWN_PAUSE_MS,
@@ -306,15 +306,16 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
     const timedOut = this.#abortedOrTimedOut(call, error, signal)
     if (!timedOut && !signal?.aborted) this.#counters.failed++
-    const isExcused = timedOut ? this.#now() - endMs > OWN_PAUSE_MS : this.#wasCutShort(call, error)
+    const isExcused = timedOut ? this.#now() - endMs > OWN_PAUSE_MS : this.#isCallersFault(call, error)
     if (signal?.aborted || isExcused) this.#ended(call, 'ignored', false)
     else this.#ended(call, timedOut || this.#isFailure(error) ? 'failure' : 'success', timedOut)
   }
 
-  /** True if the function failed early because of its caller's deadline, such as that of an RPC handler. */
-  #wasCutShort(call: GuardedCall, error: unknown): boolean {
+  /** True if the function failed because of its caller's key, or early because of the deadline of an RPC caller. */
+  #isCallersFault(call: GuardedCall, error: unknown): boolean {
     const { timeoutMs = REFERENCE_TIMEOUT_MS } = this.#options.policy
-    return isCausedByCaller(error) && isShortened(this.#now() - call.startMs, timeoutMs)
+    const cause = callerCauseOf(error)
+    return cause === 'deadline' ? isShortened(this.#now() - call.startMs, timeoutMs) : cause === 'key'
   }
 
   /** Releases the permits of a call that never started. */

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/index.ts'
 import {
+  callerCauseOf,
   Fields,
   pushBackMs,
   RETRIES_DEFAULT,
@@ -18,7 +19,7 @@ export interface RetryOptions {
   readonly retries?: number
   /**
    * Selects the errors to retry. Default: those whose `outcome` is `not-executed`. For an idempotent function use `()
-   * => true`. The guard's own rejections are never retried.
+   * => true`. The guard's own rejections and those of a per-key limit are never retried.
    */
   readonly when?: (error: unknown) => boolean
   /**
@@ -62,7 +63,7 @@ export class Retrier {
   /** Returns the backoff after a failed attempt, in ms; undefined if there is no retry. */
   afterMs(attempt: number, error: unknown, nowMs: number, endMs: number): number | undefined {
     const { retries, when, delayMs } = this.#options
-    if (attempt > retries || !when(error)) return undefined
+    if (attempt > retries || callerCauseOf(error) === 'key' || !when(error)) return undefined
     const delay = backoffMs(delayMs, Number.POSITIVE_INFINITY, attempt - 1, this.#world.random())
     const afterMs = Math.max(delay, pushBackMs(error) ?? 0)
     if (nowMs + afterMs >= endMs || afterMs === Number.POSITIVE_INFINITY) return undefined

@@ -38,9 +38,9 @@ export interface MethodPolicy {
   serviceTimeoutMs: number
 }
 
-/** The timeout that a method is expected to meet, in ms. */
-export function configuredTimeoutMs({ choices, serviceTimeoutMs }: MethodPolicy): number {
-  return choices.timeoutMs ?? serviceTimeoutMs
+/** The timeout that a call is expected to meet, in ms: that of its method, or its own `timeoutMs` if that is longer. */
+export function configuredTimeoutMs({ choices, serviceTimeoutMs }: MethodPolicy, timeoutMs: number): number {
+  return Math.max(choices.timeoutMs ?? serviceTimeoutMs, timeoutMs)
 }
 
 /**

@@ -357,7 +357,7 @@ class CallingClient implements RpcClient {
       timeoutMs,
       timeoutSource: (!options.timeoutGiven && choices.timeoutRule) || options.timeoutSource,
       deadlineMs,
-      shortened: isShortened(deadlineMs - nowMs, configuredTimeoutMs(policy)),
+      shortened: isShortened(deadlineMs - nowMs, configuredTimeoutMs(policy, timeoutMs)),
       streamTimeoutMs: options.streamTimeoutMs,
       upload,
       callbacks,
@@ -417,12 +417,13 @@ class CallingClient implements RpcClient {
   #retryInBackground(request: Request): void {
     if (this.#closed !== undefined) return
     const nowMs = this.#world.clock.monotonicMs()
-    const { target, method } = request
+    const { target, method, policy, timeoutMs } = request
     // Keeps the trace context of the earlier attempts.
     const sent = { metadata: decodeMetadata(request.metadata), metadataBytes: request.metadata }
     const span = this.#startSpan(target, method, sent.metadata)
     const { metadata, metadataBytes } = encodeSent(sent, span?.carried)
-    const retry = { ...request, metadata: metadataBytes, deadlineMs: nowMs + request.timeoutMs }
+    const shortened = isShortened(timeoutMs, configuredTimeoutMs(policy, timeoutMs))
+    const retry = { ...request, metadata: metadataBytes, deadlineMs: nowMs + timeoutMs, shortened }
     const { clock } = this.#world
     const recorder = CallTraceRecorder.start(clock, this.#listener, span, retry, metadata, nowMs)
     const ignore = (): void => {}

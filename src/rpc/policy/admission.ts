@@ -1,6 +1,7 @@
 import { GovernanceRefusal, type LimitStore } from '../../governance/index.ts'
 import {
   Bulkhead,
+  causedByCaller,
   inCheckOrder,
   isShared,
   type KeyedLimiter,
@@ -22,6 +23,19 @@ interface PendingLimit {
   readonly decision: Promise<number>
 }
 
+/** A call as the rate limits see it. */
+interface LimitedCall {
+  /** `service.method`, for messages. */
+  readonly name: string
+  readonly key: string
+  /** True if all calls of the client have this key, so that its retries cost no other key anything. */
+  readonly isClientKey: boolean
+  /** In monotonic ms. */
+  readonly deadlineMs: number
+  /** Notes a pacing slot, which the call must release unless it starts. */
+  reserved(limiter: Limiter, startMs: number): void
+}
+
 /** The rate limits of one policy. A call must pass all of them. */
 export class RateLimits {
   readonly #limits: readonly ResolvedLimitOptions[]
@@ -39,39 +53,49 @@ export class RateLimits {
    * Takes a token from each limiter and returns the delay before the call may start, in ms, or the shared limit that it
    * must wait for. Throws `GOVERNANCE_LIMITED`.
    */
-  take(nowMs: number, key: string, name: string, from = 0, waitMsSoFar = 0): number | PendingLimit {
+  take(nowMs: number, call: LimitedCall, from = 0, waitMsSoFar = 0): number | PendingLimit {
+    const { key } = call
+    const leftMs = call.deadlineMs - nowMs
     let waitMs = waitMsSoFar
     for (let i = from; i < this.#limiters.length; i++) {
       const limiter = this.#limiters[i]!
-      const admission = 'keys' in limiter ? limiter.take(nowMs, key) : limiter.take(nowMs)
+      const admission =
+        limiter instanceof SharedLimiter
+          ? limiter.take(nowMs, key)
+          : 'keys' in limiter
+            ? limiter.take(nowMs, key, 1, leftMs)
+            : limiter.take(nowMs, 1, leftMs)
+      if (admission === 0) continue
       if (typeof admission !== 'number') return { at: i, waitMs, decision: admission }
-      if (admission < 0) throw this.#refusal(i, key, name, retryAfterMsOf(admission))
+      if (admission < 0) throw this.#refusal(i, call, leftMs, retryAfterMsOf(admission))
+      if (!(limiter instanceof SharedLimiter))
+        call.reserved('keys' in limiter ? limiter.limiterOf(key) : limiter, nowMs + admission)
       if (admission > waitMs) waitMs = admission
     }
     return waitMs
   }
 
   /** Continues `take` with the decision of a shared limit. */
-  resume(
-    nowMs: number,
-    key: string,
-    name: string,
-    pending: PendingLimit,
-    decision: number,
-  ): number | PendingLimit {
-    if (decision < 0) throw this.#refusal(pending.at, key, name, retryAfterMsOf(decision))
-    return this.take(nowMs, key, name, pending.at + 1, pending.waitMs)
+  resume(nowMs: number, call: LimitedCall, pending: PendingLimit, decision: number): number | PendingLimit {
+    if (decision < 0) throw this.#refusal(pending.at, call, call.deadlineMs - nowMs, retryAfterMsOf(decision))
+    return this.take(nowMs, call, pending.at + 1, pending.waitMs)
   }
 
-  #refusal(at: number, key: string, name: string, afterMs: number): Error {
-    const [{ type, keysMax }, limiter] = [this.#limits[at]!, this.#limiters[at]]
+  #refusal(at: number, { name, key, isClientKey }: LimitedCall, leftMs: number, afterMs: number): Error {
+    const [options, limiter] = [this.#limits[at]!, this.#limiters[at]]
+    const { type, keysMax } = options
     const forKey = keysMax === undefined ? '' : ` of ${JSON.stringify(key)}`
     const limit = `${limiter instanceof SharedLimiter ? limiter.description : `${type} limit`}${forKey}`
+    // `afterMs` is rounded up.
+    const lacksTime = 'maxWaitMs' in options && leftMs + afterMs - 1 < options.maxWaitMs
+    const state = lacksTime ? "has no slot before the call's deadline" : 'is reached'
     const reason =
       afterMs === Number.POSITIVE_INFINITY
         ? `the ${limit} admits no calls at all`
-        : `the ${limit} is reached; try again in ${afterMs} ms`
-    return new GovernanceRefusal('GOVERNANCE_LIMITED', `${name}: ${reason}`, afterMs)
+        : `the ${limit} ${state}; try again in ${afterMs} ms`
+    const refusal = new GovernanceRefusal('GOVERNANCE_LIMITED', `${name}: ${reason}`, afterMs)
+    if (keysMax !== undefined && !isClientKey) return causedByCaller(refusal, 'key')
+    return lacksTime ? causedByCaller(refusal) : refusal
   }
 }
 
@@ -102,14 +126,18 @@ export interface AdmissionWaiter {
  * One call's passage through the rate limits and the bulkhead, and the permit that it holds until it ends. It has no
  * timer: the owner calls `due` at `dueMs`.
  */
-export class Admission {
+export class Admission implements LimitedCall {
   /** Time at which the owner must call `due`, in monotonic ms. */
   dueMs: number = Number.POSITIVE_INFINITY
+  readonly name: string
+  key = ''
+  isClientKey = false
+  deadlineMs: number = Number.POSITIVE_INFINITY
   readonly #limits: RateLimits | undefined
   readonly #permits: Permits | undefined
   readonly #waiter: AdmissionWaiter
-  readonly #name: string
   #state: 'before' | 'pending' | 'paced' | 'queued' | 'placed' | 'over' = 'before'
+  #slots: { readonly limiter: Limiter; readonly startMs: number }[] | undefined
   /** Continues with the rate limits, once the store of a shared limit has answered. */
   #resume: ((nowMs: number) => boolean) | undefined
 
@@ -122,15 +150,28 @@ export class Admission {
     this.#limits = limits
     this.#permits = permits
     this.#waiter = waiter
-    this.#name = name
+    this.name = name
   }
 
   /** Returns true if the call may start at once. Throws a `GovernanceRefusal`. */
-  take(nowMs: number, key: string): boolean {
-    return this.#afterLimits(nowMs, key, this.#limits?.take(nowMs, key, this.#name) ?? 0)
+  take(nowMs: number, key: string, deadlineMs: number, isClientKey = false): boolean {
+    this.key = key
+    this.isClientKey = isClientKey
+    this.deadlineMs = deadlineMs
+    try {
+      return this.#afterLimits(nowMs, this.#limits?.take(nowMs, this) ?? 0)
+    } catch (refusal) {
+      this.end()
+      throw refusal
+    }
   }
 
-  #afterLimits(nowMs: number, key: string, taken: number | PendingLimit): boolean {
+  reserved(limiter: Limiter, startMs: number): void {
+    this.#slots ??= []
+    this.#slots.push({ limiter, startMs })
+  }
+
+  #afterLimits(nowMs: number, taken: number | PendingLimit): boolean {
     if (taken === 0) return this.#enter(nowMs)
     if (typeof taken === 'number') {
       this.#state = 'paced'
@@ -140,8 +181,7 @@ export class Admission {
     this.#state = 'pending'
     void taken.decision.then((decision) => {
       if (this.#state !== 'pending') return
-      this.#resume = (atMs) =>
-        this.#afterLimits(atMs, key, this.#limits!.resume(atMs, key, this.#name, taken, decision))
+      this.#resume = (atMs) => this.#afterLimits(atMs, this.#limits!.resume(atMs, this, taken, decision))
       this.dueMs = nowMs
       this.#waiter.due()
     })
@@ -157,13 +197,16 @@ export class Admission {
     if (this.#state !== 'queued') return false
     this.end()
     const { options } = this.#permits!
-    throw this.#permits!.refusal(this.#name, `no bulkhead permit became free within ${options.maxWaitMs} ms`)
+    throw this.#permits!.refusal(this.name, `no bulkhead permit became free within ${options.maxWaitMs} ms`)
   }
 
-  /** Releases the permit or leaves the queue. Idempotent. */
+  /** Releases the permit, the place in the queue or the pacing slots. Idempotent. */
   end(): void {
     const state = this.#state
     this.#state = 'over'
+    if (this.#slots !== undefined)
+      for (const { limiter, startMs } of this.#slots) limiter.release?.(startMs, 1)
+    this.#slots = undefined
     if (state === 'queued') this.#permits!.bulkhead.giveUp(this)
     else if (state === 'placed') this.#leave(this.#permits!)
   }
@@ -174,6 +217,7 @@ export class Admission {
   }
 
   #enter(nowMs: number): boolean {
+    this.#slots = undefined
     const permits = this.#permits
     if (permits === undefined || permits.bulkhead.enter()) {
       this.#state = permits === undefined ? 'over' : 'placed'
@@ -182,7 +226,7 @@ export class Admission {
     const { maxConcurrent, maxQueued, maxWaitMs } = permits.options
     if (!permits.bulkhead.queue(this))
       throw permits.refusal(
-        this.#name,
+        this.name,
         `the bulkhead is full: ${maxConcurrent} calls are in flight and ${maxQueued} waiting`,
       )
     this.#state = 'queued'

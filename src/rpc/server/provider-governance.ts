@@ -284,7 +284,8 @@ export class ProviderGovernance {
       `${call.service}.${call.method}`,
     )
     try {
-      call.waits = !admission.take(this.#clock.monotonicMs(), keyOf(call, settings))
+      const key = keyOf(call, settings)
+      call.waits = !admission.take(this.#clock.monotonicMs(), key, call.deadline, key === call.principal)
       call.admission = admission
     } catch (refusal) {
       call.adaptive?.onEnd(this.#clock.monotonicMs(), 0, 'ignored')

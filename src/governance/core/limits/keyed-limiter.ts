@@ -22,13 +22,18 @@ export class KeyedLimiter {
     return this.#limiters.size
   }
 
-  take(nowMs: number, key: string, permits = 1): Admission {
+  take(nowMs: number, key: string, permits = 1, leftMs?: number): Admission {
     const limiter = this.#limiters.get(key) ?? this.#newcomer(nowMs)
     if (limiter !== this.#shared) {
       this.#limiters.delete(key)
       this.#limiters.set(key, limiter)
     }
-    return limiter.take(nowMs, permits)
+    return limiter.take(nowMs, permits, leftMs)
+  }
+
+  /** The limiter that has just decided on this key. */
+  limiterOf(key: string): Limiter {
+    return this.#limiters.get(key) ?? this.#shared
   }
 
   #newcomer(nowMs: number): Limiter {

@@ -5,8 +5,10 @@
 export type Admission = number
 
 export interface Limiter {
-  /** Takes all `permits` (default 1) or none. Taken permits are never returned. */
-  take(nowMs: number, permits?: number): Admission
+  /** Takes all `permits` (default 1) or none. A call that would wait for all its remaining `leftMs` is rejected. */
+  take(nowMs: number, permits?: number, leftMs?: number): Admission
+  /** Returns the slot of a call that was admitted with a delay and will not start. */
+  release?(startMs: number, permits: number): void
   /** True if the limiter is in its initial state, so that it can be evicted. */
   rested(nowMs: number): boolean
 }

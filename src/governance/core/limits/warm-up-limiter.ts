@@ -1,3 +1,4 @@
+import { FreeSlots } from './free-slots.ts'
 import { type Admission, type Limiter, refusal } from './limiter.ts'
 
 const EPSILON_MS = 1e-6
@@ -13,6 +14,7 @@ export class WarmUpLimiter implements Limiter {
   readonly #savedMax: number
   readonly #warmUpMs: number
   readonly #maxWaitMs: number
+  readonly #free = new FreeSlots()
   #saved: number
   #nextMs = Number.NEGATIVE_INFINITY
 
@@ -27,15 +29,22 @@ export class WarmUpLimiter implements Limiter {
     this.#maxWaitMs = maxWaitMs
   }
 
-  take(nowMs: number, permits = 1): Admission {
+  take(nowMs: number, permits = 1, leftMs: number = Number.POSITIVE_INFINITY): Admission {
     if (this.#warmMs === Number.POSITIVE_INFINITY) return Number.NEGATIVE_INFINITY
+    const freeInMs = this.#free.take(nowMs, permits, leftMs)
+    if (freeInMs !== undefined) return freeInMs
     this.#cool(nowMs)
     const waitMs = Math.max(0, this.#nextMs - nowMs)
     const surplusMs = waitMs - this.#maxWaitMs - EPSILON_MS
     if (surplusMs > 0) return refusal(surplusMs)
+    if (waitMs > 0 && waitMs >= leftMs) return refusal(waitMs - leftMs)
     this.#nextMs = nowMs + waitMs + this.#costMs(permits)
     this.#saved = Math.max(0, this.#saved - permits)
     return waitMs
+  }
+
+  release(startMs: number, permits: number): void {
+    this.#free.add(startMs, permits)
   }
 
   rested(nowMs: number): boolean {

@@ -1,6 +1,7 @@
 import { invalidOption } from '../../../base/index.ts'
 import {
   type Admission,
+  causedByCaller,
   GovernanceRefusal,
   isShared,
   type KeyedLimiter,
@@ -48,14 +49,24 @@ export class LimitHook implements Hook {
 
   #apply(admission: Admission, call: GuardedCall): Promise<void> | undefined {
     if (admission === 0) return undefined
-    if (admission > 0) return call.sleep(this.#world, admission)
+    if (admission > 0) return this.#awaitSlot(admission, call)
     const whose = this.#options.keysMax === undefined ? '' : ` of ${JSON.stringify(call.key)}`
     const limit = this.#shared?.description ?? `${this.#options.type} limit`
-    throw new GovernanceRefusal(
+    const refusal = new GovernanceRefusal(
       'GOVERNANCE_LIMITED',
       `${this.#name}: the ${limit}${whose} is reached; ${again(admission)}`,
       retryAfterMsOf(admission),
     )
+    throw this.#options.keysMax === undefined ? refusal : causedByCaller(refusal, 'key')
+  }
+
+  #awaitSlot(waitMs: number, call: GuardedCall): Promise<void> {
+    const limiter = this.#limiter ?? this.#keyed?.limiterOf(call.key)
+    const startMs = this.#world.clock.monotonicMs() + waitMs
+    return call.sleep(this.#world, waitMs).catch((reason: unknown) => {
+      limiter?.release?.(startMs, call.permits)
+      throw reason
+    })
   }
 
   #take(nowMs: number, call: GuardedCall): Admission | Promise<Admission> {

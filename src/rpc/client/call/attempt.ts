@@ -260,13 +260,13 @@ export class Attempt implements ChannelCall {
    * `shortTimeouts`. Nor does a timeout after a pause of this process.
    */
   timedOut(nowMs: number): AttemptOutcome {
-    const { shortened, policy } = this.#call.request
+    const { shortened, policy, timeoutMs } = this.#call.request
     this.#noticePause(nowMs)
     const isSilent = !this.isResponsive() && (this.#probed || !this.written)
     if (isSilent && !this.#paused && this.#isSilenceConclusive(nowMs)) return 'failed'
     if (this.#paused) return 'withdrawn'
     if (!shortened) return 'late'
-    this.#method.shortTimeouts.onTimeout(nowMs, this.#allowedMs, configuredTimeoutMs(policy))
+    this.#method.shortTimeouts.onTimeout(nowMs, this.#allowedMs, configuredTimeoutMs(policy, timeoutMs))
     return 'withdrawn'
   }
 

@@ -5,6 +5,7 @@ import type { DependentCall } from '../../call-context.ts'
 import { type Deadline, OK_CODE, rpcError } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'
 import { Admission, type AdmissionWaiter } from '../../policy/admission.ts'
+import { remoteCallerCause } from '../../policy/caller-cause.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import { StreamReader } from '../../transport/stream-reader.ts'
 import type { RpcWorld } from '../../world.ts'
@@ -119,7 +120,8 @@ export class Invocation
     else {
       this.#admission = new Admission(limits, permits, this, nameOf(this.request))
       this.request.policy.counters.checked++
-      if (this.#isAdmitted((admission) => admission.take(nowMs, this.request.key))) this.#lookUp(nowMs)
+      if (this.#isAdmitted((admission) => admission.take(nowMs, this.request.key, this.#deadlineMs)))
+        this.#lookUp(nowMs)
       else if (!this.#settled) this.#arm()
     }
   }
@@ -202,14 +204,10 @@ export class Invocation
     const nowMs = this.#now()
     // The provider got the same deadline, and its error for it can arrive before the timer here fires.
     const isCutShort = this.request.shortened && outcome !== 'withdrawn' && this.#isExpiring(nowMs)
-    if (isCutShort) causedByCaller(error)
-    this.#attempts.ended(
-      attempt,
-      error.code,
-      isCutShort ? attempt.timedOut(nowMs) : outcome,
-      handlerMicros,
-      nowMs,
-    )
+    const cause = isCutShort ? 'deadline' : remoteCallerCause(error, this.request.shortened)
+    if (cause !== undefined) causedByCaller(error, cause)
+    const counted = cause === undefined ? outcome : isCutShort ? attempt.timedOut(nowMs) : 'withdrawn'
+    this.#attempts.ended(attempt, error.code, counted, handlerMicros, nowMs)
     if (outcome === 'error') this.#retry().ran()
     if (outcome === 'ok') {
       if (this.#attempts.running.some(({ written }) => written)) this.#retry().ran()
@@ -223,11 +221,15 @@ export class Invocation
 
   refused(attempt: Attempt, error: FenbuError): void {
     const nowMs = this.#now()
-    this.#attempts.ended(attempt, error.code, 'refused', undefined, nowMs)
+    const cause = remoteCallerCause(error, this.request.shortened)
+    this.#attempts.ended(attempt, error.code, cause === undefined ? 'refused' : 'withdrawn', undefined, nowMs)
     const retryState = this.#retry()
     const pushBackMs = retryState.pushedBack(attempt.instance, pushBackOf(error), nowMs)
-    const worthwhile = pushBackMs !== undefined || retryState.untried
-    this.#continue(attempt, refusalOf(error), true, worthwhile, pushBackMs)
+    const refusal = refusalOf(error)
+    if (cause !== undefined) causedByCaller(refusal, cause)
+    // A retry would spend the retry budget and hold a bulkhead permit, which other callers need.
+    const worthwhile = cause === undefined && (pushBackMs !== undefined || retryState.untried)
+    this.#continue(attempt, refusal, true, worthwhile, pushBackMs)
   }
 
   failed(attempt: Attempt, error: FenbuError, surelyNotRun: boolean, outcome: AttemptOutcome): void {
@@ -429,7 +431,9 @@ export class Invocation
     const { written } = attempt
     if (this.#irrevocable || !this.#retry().mayAbandon(attempt, nowMs)) return
     attempt.withdraw('silent')
-    this.failed(attempt, attempt.unresponsiveError(nowMs), !written, attempt.timedOut(nowMs))
+    const [error, outcome] = [attempt.unresponsiveError(nowMs), attempt.timedOut(nowMs)]
+    if (this.request.shortened && outcome === 'withdrawn') causedByCaller(error)
+    this.failed(attempt, error, !written, outcome)
   }
 
   #timeOut(): void {

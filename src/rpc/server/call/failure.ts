@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { FenbuError } from '../../../base/index.ts'
 import { inspected, isLogging, log } from '../../../telemetry/index.ts'
 import { ERROR_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
+import { withCallerCause } from '../../policy/caller-cause.ts'
 import { pushBackDetails } from '../../policy/push-back.ts'
 import { publicFailureOf } from '../../public-failure.ts'
 import { isInvalidAnswer } from '../schema/invalid-answer.ts'
@@ -26,11 +27,11 @@ export function failureForCaller(
   report: (failure: HandlerFailure) => void,
 ): RemoteFailure {
   const visible = publicFailureOf(error)
-  if (visible !== undefined) return visible
+  if (visible !== undefined) return withCallerCause(visible, error)
   const id = randomBytes(4).toString('hex')
   reportSafely({ id, service, method, error }, report)
   const name = `${service}.${method}`
-  return isInvalidAnswer(error)
+  const hidden: RemoteFailure = isInvalidAnswer(error)
     ? {
         code: 'RPC_OUTPUT_INVALID',
         outcome: 'executed',
@@ -43,6 +44,7 @@ export function failureForCaller(
         message: `${name} failed; the error is in its provider's log, under id ${id}`,
         details: undefined,
       }
+  return withCallerCause(hidden, error)
 }
 
 /** Returns the code for the metrics of a handler's error, which is the code that the caller receives. */
@@ -75,7 +77,8 @@ export function streamsUnsupported(service: string, method: string): FenbuError 
 /** Converts an error raised by the server itself to its wire form. */
 export function failureOf(error: FenbuError): RemoteFailure {
   const { code, outcome, message } = error
-  return { code, outcome, message, details: pushBackDetails(error) }
+  const details = pushBackDetails(error)
+  return withCallerCause({ code, outcome, message, details }, error, details)
 }
 
 /** The default `onHandlerFailure`: a log record or, without a logger, a process warning. */
