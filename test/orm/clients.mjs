@@ -134,7 +134,13 @@ function drizzle(dialect, url, postgresDriver = 'node-postgres') {
     nested: (tx, work) => tx.transaction(work),
     insert: async (tx, itemId) => tx.insert(item).values({ itemId }),
     raw: async (tx, sql) => tx.execute(sql),
-    close: () => (dialect === 'sqlite' ? client.close() : (client.promise?.() ?? client).end()),
+    close() {
+      if (dialect === 'sqlite') return client.close()
+      // Without a timeout, postgres-js waits for ever for a statement whose connection has closed.
+      return postgresDriver === 'postgres-js'
+        ? client.end({ timeout: 1 })
+        : (client.promise?.() ?? client).end()
+    },
   }
 }
 

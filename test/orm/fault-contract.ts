@@ -162,7 +162,8 @@ export function itHandlesMessagesAtomicallyUnderFaults(name: string, dialect: st
     expect(await state()).toEqual([attempts.all, attempts.all, attempts.all])
   })
 
-  if (!/^(?:prisma|kysely)/.test(name))
+  // Prisma, Kysely and postgres-js keep their connections.
+  if (!/^(?:prisma|kysely|drizzlePostgresJs)/.test(name))
     it("destroys a silent connection when one of the relay's statements is abandoned", async () => {
       const { client, proxy, ids } = await openBehindProxy(name, dialect)
       const database = await LocalDatabase.open('test', client, {})

@@ -9,7 +9,7 @@ const onBoth = (names) => names.flatMap((name) => ['postgres', 'mysql'].map((dia
 
 describe.each(onBoth(ORMS))('tx.use: %s on %s', itCommitsAtomicallyUnderFaults)
 
-describe.each(onBoth([...ORMS, 'sequelize']))(
+describe.each([...onBoth([...ORMS, 'sequelize']), ['drizzlePostgresJs', 'postgres']])(
   'outbox and inbox: %s on %s',
   itHandlesMessagesAtomicallyUnderFaults,
 )
