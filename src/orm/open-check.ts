@@ -34,12 +34,16 @@ export async function isOpen(dialect: SqlDialect, send: Send): Promise<boolean> 
   return !(await failsWith(dialect, 'no-transaction', send(RELEASE)))
 }
 
-/** Runs one of fenbu's inserts in the transaction that `query` belongs to, or fails with `TransactionEnded`. */
+/**
+ * Runs one of fenbu's inserts in the transaction that `query` belongs to, or fails with `TransactionEnded`. `onUnprotected` is
+ * called if the client's protocol lets a ROLLBACK come between the check and the insert.
+ */
 export async function insertWhileOpen(
   orm: Orm,
   transaction: object,
   query: Query,
   [text, values]: Parameters<Query>,
+  onUnprotected: () => void,
 ): ReturnType<Query> {
   if (orm.dialect === 'postgres')
     try {
@@ -49,7 +53,9 @@ export async function insertWhileOpen(
     }
   if (orm.noticesRollback) return query(text, values)
   const insert = (): ReturnType<Query> =>
-    orm.dialect === 'mysql' ? insertInMysql(query, text) : insertInSqlite(transaction, query, text)
+    orm.dialect === 'mysql'
+      ? insertInMysql(query, text, onUnprotected)
+      : insertInSqlite(transaction, query, text)
   // After the end of the transaction, the connection may soon be in another one.
   const unlessEnded = (error: unknown): ReturnType<Query> =>
     error instanceof TransactionEnded ? Promise.reject(error) : insert()
@@ -65,12 +71,13 @@ export async function insertWhileOpen(
 /**
  * MySQL has no expression that shows an open transaction. The insert is therefore queued directly behind the check, and its
  * key is null unless the statement before it has succeeded without changing a row. Nothing that ends the transaction can come
- * between the two.
+ * between the two. With the binary protocol the insert takes two round trips, and the check cannot be tied to it.
  */
-async function insertInMysql(query: Query, text: string): ReturnType<Query> {
+async function insertInMysql(query: Query, text: string, onUnprotected: () => void): ReturnType<Query> {
   const send: Send = (statement) => query(statement, [])
   for (let attempt = 1; ; attempt++) {
     if (await failsWith('mysql', 'not-preparable', send(SAVEPOINT))) {
+      onUnprotected()
       if (await isOpen('mysql', send)) return query(text, [])
       throw new TransactionEnded()
     }

@@ -2,9 +2,10 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import mysql from 'mysql2/promise'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { runStep } from '../../src/transaction/saga/running-step.ts'
+import { defaultBuild } from '../interop/conda.ts'
 import { closing, failWhileWriting, openShop, recordingTopic } from './databases.ts'
 
 const DECLINED = new Error('declined')
@@ -136,8 +137,25 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
       expect([await shop.ids(), await shop.query('select * from fenbu_barrier')]).toEqual([[], []])
     })
 
-  // With the binary protocol, Prisma's ROLLBACK can come between the prepare and the execution of a statement.
-  if (name !== 'prismaBinary')
+  // Prisma's ROLLBACK can come between the prepare and the execution of a statement. To MariaDB the driver sends both at once.
+  const isUnprotected = name === 'prismaBinary' && defaultBuild !== 'debian'
+
+  if (name.startsWith('prisma') && dialect === 'mysql')
+    it('warns once, and only if the protocol lets an insert commit after the rollback', async () => {
+      const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+      onTestFinished(() => warn.mockRestore())
+      const { client, transaction } = await open()
+      const topic = recordingTopic()
+      const outbox = await closing(openOutbox(client, { topics: [topic] }))
+      for (const event of [1, 2]) await transaction((tx) => outbox.publish(tx, topic, event))
+      await outbox.flush()
+      expect(topic.events().toSorted()).toEqual([1, 2])
+      expect(warn.mock.calls.filter(([, options]) => options?.type === 'FenbuBinaryProtocol')).toEqual(
+        isUnprotected ? [[expect.stringContaining('useTextProtocol'), expect.anything()]] : [],
+      )
+    })
+
+  if (!isUnprotected)
     it('stores no event and no inbox row that is in flight when the transaction fails', async () => {
       const { client, transaction, query } = await open()
       const topic = recordingTopic()

@@ -18,6 +18,7 @@ import {
   type Query,
   TransactionEnded,
 } from '../../orm/internal.ts'
+import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { TABLE_SQL } from '../resource/definitions.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
@@ -51,6 +52,7 @@ export class LocalDatabase implements TableDatabase {
   /** The adapter for statements outside of the application's transactions. */
   readonly #own: Orm
   #isClosed = false
+  #hasWarned = false
 
   private constructor(orm: Orm, own: Orm, createsTables: boolean) {
     this.orm = orm
@@ -112,7 +114,9 @@ export class LocalDatabase implements TableDatabase {
     const checked: Query = (text, values) =>
       (isOwn || !INSERT.test(text)
         ? query(text, values)
-        : insertWhileOpen(orm, transaction as object, query, [text, values])
+        : insertWhileOpen(orm, transaction as object, query, [text, values], () =>
+            this.#warnOfBinaryProtocol(),
+          )
       ).catch((error) => Promise.reject(error instanceof TransactionEnded ? refusal() : error))
     return { query: queryOf(orm.dialect, checked, false) }
   }
@@ -136,6 +140,15 @@ export class LocalDatabase implements TableDatabase {
   /** Refuses later statements of fenbu's own, for which some ORMs would reconnect. `within` keeps working. */
   close(): void {
     this.#isClosed = true
+  }
+
+  #warnOfBinaryProtocol(): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    warn(
+      `${this.orm.name} uses the binary protocol of MySQL, with which a publish(), once() or guard() that is in flight when your transaction rolls back can commit by itself: create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })`,
+      { type: 'FenbuBinaryProtocol' },
+    )
   }
 
   async #queryAlone(
