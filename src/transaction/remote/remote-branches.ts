@@ -1,5 +1,5 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
-import { boundedWait, isFenbuError, sleep, type Timer } from '../../base/index.ts'
+import { boundedWait, isFenbuError, sleep, type Timer, withTimeout } from '../../base/index.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
@@ -22,6 +22,7 @@ export const BRANCH_TABLE: TableColumns & { readonly retentionMs: number } = {
 /** Retry interval while MariaDB has not detached a branch from its connection, in ms. */
 const RETRY_MS = 100
 
+type BranchMethod = 'prepare' | 'commit' | 'abort' | 'detach'
 type Work<Result> = (tx: OpenTransaction) => Promise<Result>
 
 /** The services that `RemoteBranches` needs from the `Transactions` that owns the database. */
@@ -94,7 +95,7 @@ export class RemoteBranches {
     await Promise.allSettled([this.#working.get(name)])
     const decision = wanted === 'committed' ? 'commit' : 'abort'
     const held = this.#take(name)
-    const isCompleted = held !== undefined && (await held[decision]()) && !held.wasMissing
+    const isCompleted = held !== undefined && (await this.#call(held, decision)) && !held.wasMissing
     if (!isCompleted) await this.#endRecovered(name, decision)
     if (wanted === 'committed') this.#host.sendEvents()
     return isCompleted && wanted === 'committed' ? wanted : this.#seal(name)
@@ -103,7 +104,7 @@ export class RemoteBranches {
   /** Prepared branches stay prepared, for other instances to complete. */
   async close(): Promise<void> {
     await Promise.allSettled(this.#working.values())
-    await Promise.all([...this.#held.keys()].map((name) => this.#take(name)!.detach()))
+    await Promise.all([...this.#held.keys()].map((name) => this.#detach(name)))
   }
 
   async #prepare<Result>(name: TransactionId, signal: AbortSignal, work: Work<Result>): Promise<Result> {
@@ -119,20 +120,17 @@ export class RemoteBranches {
       })
     } catch (error) {
       transaction.revoke()
-      await branch.abort()
+      await this.#call(branch, 'abort')
       throw transaction.endedWithin ?? error
     }
-    if ((await branch.prepare()) !== 'yes') {
+    if ((await this.#call(branch, 'prepare')) !== 'yes') {
       // If the branch was prepared despite the error, the caller rolls it back.
       if (!isConflict(branch.problem)) await checkCanPrepare(this.#database)
       throw branch.problem
     }
     // The decision may reach another instance, and MariaDB lets that complete the branch only once this connection
     // closes.
-    const expiry = this.#world.timers.after(
-      this.#options.lockTimeoutMs,
-      () => void this.#take(name)?.detach(),
-    )
+    const expiry = this.#world.timers.after(this.#options.lockTimeoutMs, () => void this.#detach(name))
     this.#held.set(name, { branch, expiry })
     return result
   }
@@ -160,6 +158,25 @@ export class RemoteBranches {
     throw found.transaction === name ? cameTooLate(name) : txError('TX_NESTED', text)
   }
 
+  /** No coordinator of this process knows a remote branch, so the deadline of each of its calls is enforced here. */
+  async #call<Method extends BranchMethod>(
+    branch: Branch,
+    method: Method,
+  ): Promise<Awaited<ReturnType<Branch[Method]>>> {
+    const { clock, timers } = this.#world
+    const { commitTimeoutMs } = this.#options
+    const called = branch[method]() as ReturnType<Branch[Method]>
+    const ended = called.then(() => true)
+    do branch.enforceDeadline(clock.monotonicMs(), 2 * commitTimeoutMs)
+    while (!(await withTimeout(timers, commitTimeoutMs / 4, ended, () => false)))
+    return await called
+  }
+
+  async #detach(name: string): Promise<void> {
+    const branch = this.#take(name)
+    if (branch) await this.#call(branch, 'detach')
+  }
+
   #take(name: string): Branch | undefined {
     const held = this.#held.get(name)
     this.#held.delete(name)
@@ -169,7 +186,7 @@ export class RemoteBranches {
 
   async #endRecovered(name: TransactionId, decision: 'commit' | 'abort'): Promise<void> {
     const branch = Branch.recovered(this.#database, name)
-    for (let waitedMs = 0; !(await branch[decision]()); waitedMs += RETRY_MS) {
+    for (let waitedMs = 0; !(await this.#call(branch, decision)); waitedMs += RETRY_MS) {
       if (!isFenbuError(branch.problem, 'TX_UNAVAILABLE') || waitedMs >= this.#options.commitTimeoutMs)
         throw branch.problem
       await sleep(this.#world.timers, RETRY_MS)
