@@ -109,3 +109,13 @@ it('a lease is renewed while completed decisions cannot be deleted, and then del
   await allow(1_000)
   await expect.poll(() => lease.renew().then(left)).toBe(0)
 })
+
+it('a lease is renewed ahead of the statements that are queued on the connection of the log', async () => {
+  const log = await closing(PostgresDecisionLog.open((await openDatabase('postgres')).url, [], 10_000))
+  const lease = await log.acquire()
+  let answered = 0
+  const queued = Array.from({ length: 50 }, () => log.known([lease.name]).then(() => answered++))
+  expect(await lease.renew()).toBe(true)
+  expect(answered).toBeLessThan(2)
+  await Promise.all(queued)
+})

@@ -297,7 +297,8 @@ class PostgresLease implements CoordinatorLease {
 
   async renew(): Promise<boolean> {
     const values = [this.name, this.#leaseMs, this.#epoch]
-    const rows = await this.#engine.query(statements.RENEW, values)
+    // It may overtake queued writes, because each checks the epoch itself. A later release does not overtake it.
+    const rows = await this.#engine.query(statements.RENEW, values, { isRenewal: true })
     this.#startForgetting()
     return rows.length > 0
   }
