@@ -1,13 +1,5 @@
 // Conventions of this module's background tasks.
-import { AsyncResource } from 'node:async_hooks'
-import {
-  BackgroundTask,
-  type TaskOptions,
-  type TaskReporter,
-  type TaskWorld,
-  type Timers,
-  withTimeout,
-} from '../base/index.ts'
+import { type BackgroundTask, type TaskReporter, type Timers, withTimeout } from '../base/index.ts'
 
 /** Deadline of a run, in ms. A statement on a connection that has gone silent is abandoned after this time. */
 export const RUN_TIMEOUT_MS = 30_000
@@ -16,14 +8,6 @@ const CLOSE_MS = 2_000
 
 /** The reporter of a task whose `problem` its owner shows in `problems`, from where `stuckWorkLogger` logs it. */
 export const IN_PROBLEM_LIST: TaskReporter = { failed() {}, recovered() {} }
-
-/**
- * Creates a task that runs in the async context of this call. The context of a request that wakes it may hold an RPC
- * deadline, or the current transaction of an ORM.
- */
-export function createTask(world: TaskWorld, options: TaskOptions): BackgroundTask {
-  return new BackgroundTask(world, { ...options, run: AsyncResource.bind(options.run, 'fenbu.transaction') })
-}
 
 /** Stops a task. The run in flight may first complete, because an abort destroys a connection of the application's pool. */
 export async function closeTask(timers: Timers, task: BackgroundTask): Promise<void> {

@@ -65,7 +65,7 @@ const PLATFORM_TIMERS = {
 }
 
 /** They give the tasks of one module their common settings. */
-const TASK_FACTORIES = ['src/registry/registry-task.ts', 'src/transaction/tasks.ts']
+const TASK_FACTORIES = ['src/registry/registry-task.ts']
 
 const SQL_ERRORS = 'engines/sql-errors.ts'
 /** The modules that reach an SQL database. */
@@ -125,7 +125,7 @@ describe('the source', () => {
   it('has every background task on the page that lists them', () => {
     const listed = readFileSync('docs/internals/background-tasks.md', 'utf8').matchAll(/^\| `(\S+\.ts)`/gm)
     const creating = [...sources.keys()].filter((file) =>
-      /new BackgroundTask\(|\b(registry|create)Task\(/.test(readFileSync(file, 'utf8')),
+      /new BackgroundTask\(|\bregistryTask\(/.test(readFileSync(file, 'utf8')),
     )
     const files = new Set([...listed].map(([, file]) => `src/${file}`))
     expect([...files, ...TASK_FACTORIES].sort()).toEqual(creating.sort())

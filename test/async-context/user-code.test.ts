@@ -2,7 +2,7 @@
 import 'reflect-metadata'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -16,6 +16,7 @@ const user = new AsyncLocalStorage<string>()
 const {
   fenbu,
   base,
+  cluster,
   coordination,
   dubbo,
   governance,
@@ -29,6 +30,7 @@ const {
 } = await user.run('importer', async () => ({
   fenbu: await import('../../src/index.ts'),
   base: await import('../../src/base/index.ts'),
+  cluster: await import('../../src/server/cluster-options.ts'),
   coordination: await import('../../src/coordination/index.ts'),
   dubbo: await import('../../src/dubbo/index.ts'),
   governance: await import('../../src/governance/index.ts'),
@@ -124,6 +126,11 @@ const providerPlaces = (transport: string): Record<string, Place> => ({
     const service = await serve(transport, name, { run: ignore }, { provide })
     return () => service.run()
   },
+  [`provider's interceptor, ${transport}`]: async (probe, name) => {
+    const provide = { interceptors: [(_, next) => probe() && next()] }
+    const service = await serve(transport, name, { run: ignore }, { provide })
+    return () => service.run()
+  },
   [`onHandlerFailure, ${transport}`]: async (probe, name) => {
     const service = await serve(transport, name, { run: fail }, { provide: { onHandlerFailure: probe } })
     return () => service.run().catch(ignore)
@@ -168,6 +175,20 @@ const IN_AN_EMPTY_CONTEXT: Record<string, Place> = {
       () => 'client',
       () => probe() && 'token',
     ),
+  principalOf: async (probe, name) => {
+    const pem = (file) => readFileSync(new URL(`../host/certificates/${file}`, import.meta.url), 'utf8')
+    const tlsOf = (ca, own) => ({ ca: pem(`${ca}.crt`), cert: pem(`${own}.crt`), key: pem(`${own}.key`) })
+    const provide = { tls: tlsOf('names-ca', 'server'), principalOf: () => probe() && 'client' }
+    const provider = kept(await fenbu.connect(server.url, { provide }))
+    await provider.provide(name, { run: ignore })
+    const options = { registry: provider.registry, timeoutMs: 60_000, tls: tlsOf('ca', 'many') }
+    return () => kept(rpc.createRpcClient(options)).invoke(name, 'run')
+  },
+  // A cluster reports only after seconds, so this calls the function that the server's parts are given.
+  "a cluster's onProblem": async (probe) => {
+    const options = { members: ['127.0.0.1:7000'], onProblem: probe }
+    return cluster.resolveClusterOptions(options, { host: '127.0.0.1', port: 7000 }, false).onProblem
+  },
   'Dubbo provider': async (probe) => {
     const registry = kept(await dubbo.openDubboRegistry(server.url, { coalesceMs: 1, cacheFolder: false }))
     await kept(await dubbo.createDubboServer({ registry })).provide('demo.Context', { run: probe })
@@ -310,6 +331,16 @@ const clientPlaces = (transport: string): Record<string, Place> => ({
   [`fallback after a timeout, ${transport}`]: async (probe, name) => {
     const options = { timeoutMs: 20, fallback: { type: 'call', call: probe } }
     const service = await serve(transport, name, { run: untilAborted }, { options })
+    return () => service.run()
+  },
+  [`client's interceptor, ${transport}`]: async (probe, name) => {
+    const consume = { interceptors: [(_, next) => probe() && next()] }
+    const service = await serve(transport, name, { run: ignore }, { consume })
+    return () => service.run()
+  },
+  [`client's interceptor after the reply, ${transport}`]: async (probe, name) => {
+    const consume = { interceptors: [(_, next) => next().finally(probe)] }
+    const service = await serve(transport, name, { run: ignore }, { consume })
     return () => service.run()
   },
   [`onCallTrace, ${transport}`]: async (probe, name) => {

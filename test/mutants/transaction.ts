@@ -473,15 +473,6 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     ...SAGA_LOG,
   },
   {
-    id: 'transaction is still joined by what a handler has left running',
-    file: 'src/transaction/run/context.ts',
-    find: '(call === undefined ||',
-    replace: '(call === undefined || call.ended ||',
-    why: 'Work that was called committed would be rolled back with an unrelated transaction.',
-    tests: ['test/transaction/app.long.test.ts'],
-    title: 'has left running',
-  },
-  {
     id: 'partially committed message passes for handled',
     file: 'src/transaction/saga/barrier.ts',
     find: 'if (added.length === inserted.length) throw',

@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
+import { runDetached } from '../../src/async-context/index.ts'
 import { sleep } from '../../src/base/index.ts'
 import { RecoveryManager } from '../../src/transaction/coordinator/recovery.ts'
 import { LocalDatabase } from '../../src/transaction/local/local-database.ts'
@@ -23,7 +24,7 @@ function virtualWorld() {
   const time = new VirtualTime()
   const world = {
     clock: time.clock,
-    timers: time.timers,
+    timers: { after: time.timers.after, detach: runDetached },
     random: seededRandom(1),
     /** Number of `keepAlive` calls in effect. */
     holds: 0,

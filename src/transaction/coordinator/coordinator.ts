@@ -12,7 +12,7 @@ import {
   twoPhaseCommit,
   type Vote,
 } from '../../atomic-commit/index.ts'
-import { abortable, assert, type BackgroundTask, withTimeout } from '../../base/index.ts'
+import { abortable, assert, BackgroundTask, withTimeout } from '../../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
@@ -20,7 +20,7 @@ import type { CoordinatorLease } from '../log/decision-log.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { Branch } from '../resource/branch.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import { LastAgentWriter } from './last-agent-writer.ts'
@@ -122,7 +122,7 @@ export class TransactionCoordinator {
       trace() {},
     }
     // `gapMs` sets the pace. A slow renewal does not delay the next, and the backoff is too short to cost the lease.
-    this.#renewal = createTask(world, {
+    this.#renewal = new BackgroundTask(world, {
       run: (signal) => this.#renew(signal),
       timeoutMs: RUN_TIMEOUT_MS,
       intervalMs: 0,

@@ -1,10 +1,10 @@
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
-import type { BackgroundTask, TaskWorld } from '../../base/index.ts'
+import { BackgroundTask, type TaskWorld } from '../../base/index.ts'
 import { type Position, type Span, settledSpans } from '../core/index.ts'
 import { ownerOf } from '../resource/commit-markers.ts'
 import { withSession } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 
 /** The progress of a coordinator in one database. */
 export interface Progress {
@@ -44,7 +44,7 @@ export class MarkerTracker {
     this.database = database
     this.#progress = progress
     this.#intervalMs = intervalMs
-    this.#task = createTask(world, {
+    this.#task = new BackgroundTask(world, {
       run: (signal) => this.#compact(signal),
       timeoutMs: RUN_TIMEOUT_MS,
       backoffMs: intervalMs,

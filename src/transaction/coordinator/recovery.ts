@@ -1,10 +1,10 @@
-import { abortable, type BackgroundTask, runWithTimeout, shownError, type Timer } from '../../base/index.ts'
+import { abortable, BackgroundTask, runWithTimeout, shownError, type Timer } from '../../base/index.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { preparedIn } from '../resource/operations.ts'
 import type { PreparedBranch, ResourceManager } from '../resource/resource-manager.ts'
-import { createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { withConnectionLimit } from './connection-limit.ts'
 import { type CoordinatorOptions, TransactionCoordinator } from './coordinator.ts'
@@ -62,7 +62,7 @@ export class RecoveryManager {
     const renewalMs = Math.max(TICK_MS, options.leaseMs / RENEWALS_PER_LEASE)
     this.#options = { ...options, renewalMs }
     this.#world = world
-    this.#scans = createTask(world, {
+    this.#scans = new BackgroundTask(world, {
       run: (signal) => this.#scan(signal),
       // The databases have `commitTimeoutMs` to list their branches.
       timeoutMs: options.commitTimeoutMs + RUN_TIMEOUT_MS,

@@ -1,7 +1,7 @@
-import { type BackgroundTask, onAbort, type Timer } from '../../base/index.ts'
+import { BackgroundTask, onAbort, type Timer } from '../../base/index.ts'
 import { Relay, type Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
-import { createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import { toPromise } from '../waiters.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { EventSource } from './event-source.ts'
@@ -64,7 +64,7 @@ export class RelayTask<Event> {
       },
       postpone: (events, waiter) => this.#batch!.query(waiter, (signal) => source.postpone(events, signal)),
     })
-    this.#task = createTask(world, {
+    this.#task = new BackgroundTask(world, {
       run: (signal) => this.#run(signal),
       timeoutMs: RUN_TIMEOUT_MS,
       backoffMs: BACKOFF_MS,

@@ -1,5 +1,5 @@
-import type { BackgroundTask, TaskReporter, TaskWorld } from '../../base/index.ts'
-import { createTask, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { BackgroundTask, type TaskReporter, type TaskWorld } from '../../base/index.ts'
+import { RUN_TIMEOUT_MS } from '../tasks.ts'
 import { withSession } from './operations.ts'
 import type { TableDatabase } from './resource-manager.ts'
 import type { Session } from './session.ts'
@@ -20,7 +20,7 @@ export function createSweep(
   world: TaskWorld,
   { intervalMs, reporter, removeBatch }: SweepOptions,
 ): BackgroundTask {
-  return createTask(world, {
+  return new BackgroundTask(world, {
     run: async (signal) => ((await withSession(database, removeBatch, signal)) ? 0 : intervalMs),
     timeoutMs: RUN_TIMEOUT_MS,
     backoffMs: BACKOFF_MS,

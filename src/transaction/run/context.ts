@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { AsyncContext } from '../../async-context/index.ts'
-import { ambientCall } from '../../rpc/internal.ts'
 import type { RunningStep } from '../saga/step.ts'
 import type { AmbientTransaction } from './transaction.ts'
 
@@ -22,19 +21,13 @@ export interface Context {
 
 export const NO_CONTEXT: Context = { enclosing: [] }
 
-/**
- * One store for steps and transactions, because on Node 20 each slows all promises. `call`: the RPC call being handled.
- */
-const storage = new AsyncLocalStorage<{ readonly context: Context; readonly call: unknown }>()
+/** One store for steps and transactions, because on Node 20 each slows all promises. */
+const storage = new AsyncLocalStorage<Context>()
 
 export function currentContext(): Context {
-  const here = storage.getStore()
-  const call = ambientCall()
-  // The handler of an in-process RPC call may inherit the async context of an unrelated call, so a context counts only
-  // within the call that set it. This also applies to tasks that the handler leaves running.
-  return here && (call === undefined || call === here.call) ? here.context : NO_CONTEXT
+  return storage.getStore() ?? NO_CONTEXT
 }
 
 export function inContext<Result>(context: Context, action: () => Result): Result {
-  return storage.run({ context, call: ambientCall() }, action)
+  return storage.run(context, action)
 }

@@ -1,4 +1,4 @@
-import { abortable, assert, type BackgroundTask, shownError, withTimeout } from '../../base/index.ts'
+import { abortable, assert, BackgroundTask, shownError, withTimeout } from '../../base/index.ts'
 import { classifySqlError } from '../../engines/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
@@ -10,7 +10,7 @@ import { withSession } from '../resource/operations.ts'
 import type { BranchChanges, ResourceManager } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
 import { inContext, NO_CONTEXT } from '../run/context.ts'
-import { closeTask, createTask, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { closeTask, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BARRIER_TABLE, type Barrier } from './barrier.ts'
 import { fencePivot, isPivotDatabase, peekPivot, pivotNameOf, pivotStepOf } from './pivot-rows.ts'
@@ -122,8 +122,8 @@ export class Pivots {
   }
 
   #createOpener(barrier: Barrier<ResourceManager>, onAttempt: () => void): BackgroundTask {
-    return createTask(this.#world, {
-      run: (signal) => inContext(NO_CONTEXT, () => this.#openTable(barrier, signal)).finally(onAttempt),
+    return new BackgroundTask(this.#world, {
+      run: (signal) => this.#openTable(barrier, signal).finally(onAttempt),
       timeoutMs: RUN_TIMEOUT_MS,
       backoffMs: RETRY_MS,
       backoffMsMax: RETRY_MS_MAX,

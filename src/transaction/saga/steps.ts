@@ -2,7 +2,7 @@ import { channel } from 'node:diagnostics_channel'
 import { AsyncContext } from '../../async-context/index.ts'
 import {
   abortable,
-  type BackgroundTask,
+  BackgroundTask,
   checkFunction,
   checkRecord,
   invalidOption,
@@ -22,7 +22,7 @@ import {
 import { txError } from '../errors.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { closeTask, createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'
@@ -83,7 +83,7 @@ export class Steps {
     this.#pivots = pivots
     this.#timeoutMs = timeoutMs
     this.#world = world
-    this.#polls = createTask(world, {
+    this.#polls = new BackgroundTask(world, {
       run: (signal) => this.#poll(signal),
       timeoutMs: RUN_TIMEOUT_MS,
       intervalMs: POLL_MS,
