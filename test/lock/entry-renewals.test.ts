@@ -1,6 +1,7 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as settled } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { engineError } from '../../src/engines/index.ts'
+import { engineError, nodeUnrefTimers } from '../../src/engines/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { ManualTime } from '../coordination/manual-time.ts'
@@ -18,12 +19,13 @@ function sharded() {
   }
   const session = {
     ttlMs: 10_000,
-    enqueue: (queue, entry) => answer('enqueue', queue, { entries: [entry] }),
+    enqueue: (queue, entry) => answer('enqueue', queue, { entries: [entry], remainingMs: async () => 9_500 }),
     dequeue: (queue) => answer('dequeue', queue),
     renew: () => answer('ping', 'engine'),
     renewEntries: (entries) => entries.map(({ queue }) => answer('renew', queue, true)),
     close: async () => {},
   }
+  time.detach = nodeUnrefTimers.detach
   const world = { clock: time, timers: time, randomInt: () => 0, keepAlive: () => () => {} }
   const locks = new QueueLocks(
     { url: 'test:', open: async () => session, close: async () => {} },
@@ -37,7 +39,7 @@ function sharded() {
     }
     await settled()
   }
-  return { locks, faults, requests, pass }
+  return { locks, time, faults, requests, pass }
 }
 
 const stateOf = (promise) =>
@@ -78,21 +80,54 @@ describe('on an engine without sessions', () => {
     expect(lease.isHeld()).toBe(true)
   })
 
-  it('a lease counts from the request that enqueued it, or is renewed first if that was slow', async () => {
+  it('a lease counts from the request that enqueued it, or by the clock of the engine if that was slow', async () => {
     for (const [delayMs, remainingMs] of [
       [2_000, 7_900],
-      [9_000, 9_900],
+      [9_000, 9_400],
+      [15_000, 9_400],
     ]) {
       const { locks, faults, pass } = sharded()
       let reply = () => {}
       faults.set('lock:a', (kind, value) =>
         kind === 'enqueue' ? new Promise((resolve) => (reply = () => resolve(value))) : undefined,
       )
-      const acquiring = locks.lock('a')
+      const acquiring = locks.lock('a', { timeoutMs: 60_000 })
       await pass(delayMs)
       reply()
       expect((await acquiring).remainingMs()).toBe(remainingMs)
     }
+  })
+
+  it('an entry that has expired before its enqueue is confirmed is replaced, although a renewal would succeed', async () => {
+    const { locks, faults, requests, pass } = sharded()
+    let reply = () => {}
+    faults.set(
+      'lock:a',
+      (_, value) =>
+        new Promise((resolve) => (reply = () => resolve({ ...value, remainingMs: async () => -1 }))),
+    )
+    const acquiring = locks.lock('a', { timeoutMs: 60_000 })
+    await pass(11_000)
+    faults.clear()
+    reply()
+    await acquiring
+    expect(requests.filter((each) => each.endsWith('lock:a'))).toEqual([
+      'enqueue lock:a',
+      'dequeue lock:a',
+      'enqueue lock:a',
+    ])
+  })
+
+  it('the timers of a session do not retain the async context of its first caller', async () => {
+    const { locks, time, pass } = sharded()
+    const [user, seen, after] = [new AsyncLocalStorage(), new Set(), time.after.bind(time)]
+    time.after = (ms, action) => {
+      seen.add(user.getStore())
+      return after(ms, action)
+    }
+    await user.run('first', () => locks.ready({ timeoutMs: 0 }))
+    await pass(100)
+    expect([...seen]).toEqual([undefined])
   })
 
   it.each([500, 0])(

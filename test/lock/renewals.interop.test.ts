@@ -1,9 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openEngine } from '../../src/lock/connect.ts'
+import { connect } from '../../src/lock/index.ts'
+import { startRealRedis } from '../interop/real-redis.ts'
 import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 
 const TTL_MS = 3_600_000
@@ -97,4 +100,75 @@ it('a renewal on PostgreSQL waits for a row that is locked briefly', async () =>
   await free
   await admin.query('commit')
   expect(await busy).toBe(true)
+})
+
+it('a renewal on PostgreSQL that finds its row locked goes ahead of a backlog of acquisitions', async () => {
+  const { url } = await sharedPostgres()
+  const [admin, session] = [await clientOf(url), await sessionWith(url, [own('busy'), own('free')])]
+  await admin.query(`begin; select from fenbu_lock where queue = 'busy' for update`)
+  const backlog = Promise.all(['x', 'y', 'z'].map((id) => session.enqueue('busy', own('busy', id).entry)))
+  const [busy, free] = session.renewEntries([own('busy'), own('free')])
+  await free
+  const first = Promise.race([busy.then(() => 'renewal'), backlog.then(() => 'backlog')])
+  await admin.query('commit')
+  expect(await first).toBe('renewal')
+  await backlog
+})
+
+it.each([
+  ['Redis', sharedRedis],
+  ['PostgreSQL', sharedPostgres],
+])('an enqueue on %s reports the time until its entry expires', async (_, start) => {
+  const session = await sessionWith((await start()).url, [])
+  for (const id of ['first', 'second']) {
+    const { remainingMs } = await session.enqueue('timed', own('timed', id).entry)
+    expect(await remainingMs()).toBeLessThanOrEqual(TTL_MS)
+    expect(await remainingMs()).toBeGreaterThan(TTL_MS - 600_000)
+  }
+})
+
+it('a lock on PostgreSQL is not granted for an entry that expired while a statement waited for its commit', async () => {
+  const { url } = await sharedPostgres()
+  const [admin, client, ttlMs] = [await clientOf(url), await clientOf(url), 1_000]
+  const other = await sessionWith(url, [])
+  const [waiter, enqueues] = [own('lock:slow', 'waiter'), []]
+  const isFirst = async () => (await other.list(waiter.queue))[0].id === 'waiter'
+  // The reply to the first enqueue is late, and the next statement becomes visible only after that entry has expired.
+  let isCommitSlow = false
+  const query = async (text, values) => {
+    if (isCommitSlow && text !== 'select 1') {
+      isCommitSlow = false
+      await admin.query('begin')
+      const result = await admin.query(text, values)
+      while (!(await isFirst())) await sleep(20)
+      await admin.query('commit')
+      return result
+    }
+    const result = await client.query(text, values)
+    if (text.startsWith('insert') && values?.[0] === waiter.queue && enqueues.push(text) === 1) {
+      await other.enqueue(waiter.queue, waiter.entry)
+      await sleep(ttlMs / 2)
+      isCommitSlow = true
+    }
+    return result
+  }
+  const locks = connect({ postgres: { query, on: client.on.bind(client) } })
+  onTestFinished(() => locks.close())
+  const outcome = await locks.lock('slow', { ttlMs, timeoutMs: 0 }).then(
+    () => 'granted',
+    ({ code }) => code,
+  )
+  // On a slow machine the delayed statement may time out.
+  expect(outcome).toMatch(/^LOCK_(TIMEOUT|UNREACHABLE)$/)
+})
+
+it('locks work on a Redis client that the application has authenticated with a command', async () => {
+  const server = await startRealRedis()
+  onTestFinished(() => server.stop())
+  const redis = new Redis(server.url)
+  onTestFinished(() => redis.disconnect())
+  await redis.config('SET', 'requirepass', 'secret')
+  await redis.auth('secret')
+  const session = await sessionWith({ redis }, [own('a')])
+  expect(await session.renewEntries([own('a')])[0]).toBe(true)
 })

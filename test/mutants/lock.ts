@@ -55,6 +55,15 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     title: 'ends only its own leases',
   },
   {
+    id: 'lock counts a late enqueue from its reply',
+    file: 'src/lock/session/entry-renewals.ts',
+    find: 'Math.max(0, this.#ttlMs - remainingMs)',
+    replace: '0',
+    why: 'The lease would outlast its entry, and two processes would hold the lock.',
+    tests: ['test/lock/entry-renewals.test.ts'],
+    title: 'a lease counts from the request',
+  },
+  {
     id: 'lock release waits for the engine after the lease has ended',
     file: 'src/lock/session/keep-alive-session.ts',
     find: 'return expiry.onEnd(resolve)',

@@ -26,6 +26,7 @@ const NODE_CHECK_SHARE = 0.25
 const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
 /** The error of a client without an offline queue that is not connected. The command was not sent. */
 const NOT_CONNECTED = /enableOfflineQueue/
+const NOT_AUTHENTICATED = /\b(NOAUTH|WRONGPASS)\b/
 const REDIRECTED = /^(MOVED|ASK) /
 
 /** A Lua script, which the server runs atomically. */
@@ -98,6 +99,8 @@ class Redis implements RedisEngine {
   /** Number of commands that await their reply. */
   #inFlight = 0
   #isClosed = false
+  /** True if a duplicate cannot log in, because the application authenticated its client with a command. */
+  #isDuplicateRefused = false
   #nodeCheck: Promise<void> | undefined
   /** An open engine keeps the process alive, also while it has no connection. */
   #stopKeepAlive: (() => void) | undefined
@@ -215,7 +218,8 @@ class Redis implements RedisEngine {
   }
 
   #connectionFor(options: EngineCallOptions | undefined): RedisConnection {
-    return options?.isRenewal && this.#borrowed?.status !== 'end' ? this.#renewals : this.#commands
+    const canDuplicate = !this.#isDuplicateRefused && this.#borrowed?.status !== 'end'
+    return options?.isRenewal && canDuplicate ? this.#renewals : this.#commands
   }
 
   /** Renewals on a Cluster keep their client, which also carries those of healthy shards. A resent renewal is harmless. */
@@ -245,6 +249,11 @@ class Redis implements RedisEngine {
       if (client === this.#borrowed && NOT_CONNECTED.test(message)) {
         connection.discard(client)
         return await this.#send(connection, command, { timeoutMs, ...(signal && { signal }) })
+      }
+      if (connection === this.#renewals && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
+        this.#isDuplicateRefused = true
+        connection.discard(client)
+        return await this.#send(this.#commands, command, { timeoutMs, ...(signal && { signal }) })
       }
       // The second kind of timeout is the `commandTimeout` of the application's client.
       if (cause instanceof TimeLimitError || message === 'Command timed out')

@@ -39,6 +39,10 @@ export async function acquire(
   let queued: Queued | undefined
   try {
     queued = await waitLimit.await(enqueueing)
+    if (queued === undefined) {
+      void session.dequeue(queue, entry)
+      return undefined
+    }
     const { entries } = queued
     if (statusOf(entries, entry.id).state !== 'held') {
       waitLimit.queued = true
@@ -58,19 +62,20 @@ export async function acquire(
 
 /**
  * Retries with the same entry id. A request whose reply was lost may have run, and a second entry would wait behind the
- * first one forever. A try-lock, which has no timeout, retries for one TTL.
+ * first one forever. A try-lock, which has no timeout, retries for one TTL. Returns undefined if the entry is too old to be kept.
  */
 async function enqueue(
   session: KeepAliveSession,
   { what, queue, entry }: AcquireRequest,
   waitLimit: WaitLimit,
   world: LockWorld,
-): Promise<Queued> {
+): Promise<Queued | undefined> {
   const sentAt = momentOf(world)
   for (;;) {
     try {
-      const { entries, token } = await session.engine.enqueue(queue, entry)
-      return { entries, token, expiry: await session.keep(queue, entry, sentAt) }
+      const enqueued = await session.engine.enqueue(queue, entry)
+      const expiry = await session.keep(queue, entry, sentAt, enqueued)
+      return expiry && { entries: enqueued.entries, token: enqueued.token, expiry }
     } catch (cause) {
       if (!session.alive) throw session.expiry.end
       const isOverdue =

@@ -1,9 +1,9 @@
 import { BackgroundTask } from '../../base/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
-import { lockError, type Moment, type QueueEntry } from '../core/index.ts'
+import type { Moment, QueueEntry } from '../core/index.ts'
 import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import { Expiry } from './expiry.ts'
-import type { OwnEntry, RenewEntries } from './lock-session.ts'
+import type { Enqueued, OwnEntry, RenewEntries } from './lock-session.ts'
 
 /** An entry is due this share of the TTL after its last renewal was sent, whether or not that has been answered. */
 const DUE_SHARE = 1 / 4
@@ -64,16 +64,21 @@ export class EntryRenewals {
     })
   }
 
-  /** Starts renewing an entry whose enqueue was sent at `sentAt` and is confirmed. On a failure, repeat the enqueue. */
-  async add(own: OwnEntry, sentAt: Moment): Promise<Expiry> {
+  /**
+   * Starts renewing an entry whose enqueue was sent at `sentAt` and is confirmed. Returns undefined if the entry is too old to
+   * be renewed in time. On a failure, repeat the enqueue.
+   */
+  async add(own: OwnEntry, sentAt: Moment, enqueued: Enqueued): Promise<Expiry | undefined> {
     const now = momentOf(this.#world)
-    // A request that waited long may have used up the TTL, or not even have started it.
-    const isLate = now.monotonicMs - sentAt.monotonicMs > DUE_SHARE * this.#ttlMs
-    if (isLate && !(await this.#renew([own])[0]))
-      throw lockError('LOCK_LOST', `the entry in ${own.queue} expired before its first renewal`, {
-        outcome: 'unknown',
-      })
-    const startedAt = isLate ? now : sentAt
+    let startedAt = sentAt
+    // A request that waited long may have used up the TTL, or not even have started it. A renewal cannot tell which: it also
+    // succeeds for an entry that a waiter has seen as expired, or that a delayed attempt has added again.
+    if (now.monotonicMs - sentAt.monotonicMs > DUE_SHARE * this.#ttlMs) {
+      const remainingMs = await enqueued.remainingMs!()
+      if (remainingMs < DUE_SHARE * this.#ttlMs) return undefined
+      const ageMs = Math.max(0, this.#ttlMs - remainingMs)
+      startedAt = { monotonicMs: now.monotonicMs - ageMs, wallMs: now.wallMs - ageMs }
+    }
     this.#session.renewed(startedAt)
     if (this.#session.end !== undefined) return this.#session
     const renewed = new RenewedEntry(own, this.#ttlMs, startedAt, this.#world)

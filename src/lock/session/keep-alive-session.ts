@@ -5,7 +5,7 @@ import type { Moment, QueueEntry } from '../core/index.ts'
 import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import { EntryRenewals } from './entry-renewals.ts'
 import { Expiry } from './expiry.ts'
-import type { LockSession } from './lock-session.ts'
+import type { Enqueued, LockSession } from './lock-session.ts'
 
 /** Renewals per TTL, and the least number of attempts per TTL after a failure. */
 const RENEWALS_PER_TTL = 3
@@ -77,9 +77,14 @@ export class KeepAliveSession {
     return this.expiry.alive
   }
 
-  /** Renews an entry, whose enqueue was first sent at `sentAt`, until it is dequeued. Returns its expiry. */
-  keep(queue: string, entry: QueueEntry, sentAt: Moment): Expiry | Promise<Expiry> {
-    return this.#entries?.add({ queue, entry }, sentAt) ?? this.expiry
+  /** Renews an entry, whose enqueue was first sent at `sentAt`, until it is dequeued. Returns its expiry, unless it is too old. */
+  keep(
+    queue: string,
+    entry: QueueEntry,
+    sentAt: Moment,
+    enqueued: Enqueued,
+  ): Expiry | Promise<Expiry | undefined> {
+    return this.#entries?.add({ queue, entry }, sentAt, enqueued) ?? this.expiry
   }
 
   /**

@@ -17,6 +17,11 @@ export interface Enqueued {
   readonly entries: readonly QueueEntry[]
   /** Higher than the token of every earlier entry of this queue; undefined if the engine cannot guarantee that. */
   readonly token: bigint | undefined
+  /**
+   * Present if the entry expires by itself. Reads the engine's clock, like a renewal without waiting for other requests, and
+   * returns the time in ms until the expiry that this enqueue reported.
+   */
+  readonly remainingMs?: (() => Promise<number>) | undefined
 }
 
 /** An entry of this process, whose enqueue is confirmed. */

@@ -1,3 +1,4 @@
+import { runDetached } from '../../async-context/index.ts'
 import { invalidOption, isFenbuError, shownError } from '../../base/index.ts'
 import { lockError } from '../core/index.ts'
 import { type LockWorld, momentOf } from '../world.ts'
@@ -51,7 +52,8 @@ export class SessionPool {
       throw invalidOption('lock', 'ttlMs', ttlMs, `at most ${TTLS_MAX} different values in one process`)
     void former?.close()
     this.#opened.delete(ttlMs)
-    const opening = this.#open(ttlMs)
+    // The timers of the session outlive the request that needs it first.
+    const opening = runDetached(() => this.#open(ttlMs))
     this.#byTtl.set(ttlMs, opening)
     opening.catch(() => {
       if (this.#byTtl.get(ttlMs) === opening) this.#byTtl.delete(ttlMs)

@@ -70,7 +70,12 @@ export class PostgresLockSession implements LockSession {
     const [row] = await writeRow<Row>(this.#engine, this.#statements.enqueue, values)
     this.#sweeper.countEntry()
     const entries = entriesOf(row)
-    return { entries, token: BigInt(entries.find((entry) => entry.id === id)!.token) }
+    const { token, ends } = entries.find((entry) => entry.id === id)!
+    const remainingMs = async (): Promise<number> => {
+      const [clock] = await this.#renewals.query<Row>(this.#statements.clock, [], renewalLimit(this.ttlMs))
+      return ends - Number(clock!.now)
+    }
+    return { entries, token: BigInt(token), remainingMs }
   }
 
   async list(queue: string): Promise<readonly QueueEntry[]> {
@@ -123,7 +128,7 @@ export class PostgresLockSession implements LockSession {
 
   /**
    * One statement renews all rows that are not locked. A contended row may be locked at every attempt, so each locked row is
-   * then awaited as an ordinary statement, which delays no renewal.
+   * then awaited on the connection for commands: ahead of their backlog, unless that would delay the other renewals.
    */
   renewEntries(entries: readonly OwnEntry[]): readonly Promise<boolean>[] {
     const values = [
@@ -138,11 +143,11 @@ export class PostgresLockSession implements LockSession {
       const places = (await renewing).get(queue)
       const [row] =
         places === null
-          ? await this.#engine.query<Row>(this.#statements.renewLocked, [
-              queue,
-              own.map(({ id }) => id),
-              this.ttlMs,
-            ])
+          ? await this.#engine.query<Row>(
+              this.#statements.renewLocked,
+              [queue, own.map(({ id }) => id), this.ttlMs],
+              { isRenewal: this.#engine !== this.#renewals },
+            )
           : [{ places: places ?? '[]' }]
       const kept = new Set(entriesOf(row).map(({ id }) => id))
       return ({ id }) => kept.has(id)

@@ -8,6 +8,8 @@ import { POSTGRES_ON_DISK } from '../../../engines/index.ts'
  */
 export interface LockStatements {
   readonly domain: string
+  /** Returns the server's time. */
+  readonly clock: string
   /**
    * Queue, id, kind, TTL in ms, permits or null. Returns the entries; the new one is last unless it already existed.
    */
@@ -75,6 +77,7 @@ export function lockStatements(schema: string, rowWaitMs: number): LockStatement
   )
   return {
     domain: `select domain from ${schema}.fenbu_lock_domain`,
+    clock: `select ${CLOCK_MS}::text as now`,
     enqueue: `insert into ${locks} as queues (queue, token, places, used_at)
 select $1::text, ${NOW_US}, ${newEntry(NOW_US)}, now() where ${limitWait}
 on conflict (queue) do update set

@@ -3,7 +3,7 @@ import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/i
 import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
-import { DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
+import { CLOCK, DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
 
 /**
  * Redis has no sessions: each entry has an expiry time, which renewals extend. There are no fencing tokens, because a
@@ -24,11 +24,13 @@ export class RedisLockSession implements LockSession {
 
   async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
     this.#own.set(entry.id, { queue, entry })
-    const members = (await this.#run(ENQUEUE, queue, [
+    const [endsMs, ...members] = (await this.#run(ENQUEUE, queue, [
       memberOf(entry),
       String(this.ttlMs),
     ])) as readonly string[]
-    return { entries: members.length === 1 ? [entry] : entriesOf(members), token: undefined }
+    const remainingMs = async (): Promise<number> =>
+      Number(endsMs) - Number(await this.#engine.run(CLOCK, keysOf(queue), [], renewalLimit(this.ttlMs)))
+    return { entries: members.length === 1 ? [entry] : entriesOf(members), token: undefined, remainingMs }
   }
 
   async list(queue: string): Promise<readonly QueueEntry[]> {

@@ -25,7 +25,7 @@ for _, dead in ipairs(redis.call('ZRANGEBYSCORE', ends, '-inf', now)) do drop(de
 `
 const BEGIN = `${NOW}${SWEEP}`
 
-/** Arguments: entry, TTL in ms. Returns the queue in FIFO order. An uncontended lock takes a fast path. */
+/** Arguments: entry, TTL in ms. Returns the entry's expiry time, then the queue in FIFO order. An uncontended lock takes a fast path. */
 export const ENQUEUE: RedisScript = redisScript(`${NOW}
 if redis.call('EXISTS', places, ends) == 0 then
   redis.call('ZADD', places, '1', ARGV[1])
@@ -33,7 +33,7 @@ if redis.call('EXISTS', places, ends) == 0 then
   redis.call('ZADD', ends, expiry, ARGV[1])
   redis.call('PEXPIREAT', places, expiry)
   redis.call('PEXPIREAT', ends, expiry)
-  return {ARGV[1]}
+  return {expiry, ARGV[1]}
 end${SWEEP}
 if not redis.call('ZSCORE', places, ARGV[1]) then
   local last = redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0
@@ -41,7 +41,13 @@ if not redis.call('ZSCORE', places, ARGV[1]) then
 end
 redis.call('ZADD', ends, now + ARGV[2], ARGV[1])
 keep()
-return redis.call('ZRANGE', places, 0, -1)`)
+local reply = redis.call('ZRANGE', places, 0, -1)
+table.insert(reply, 1, now + ARGV[2])
+return reply`)
+
+/** Returns the time of the server that stores the queue. */
+export const CLOCK: RedisScript = redisScript(`${NOW}
+return now`)
 
 export const LIST: RedisScript = redisScript(`${BEGIN}
 return redis.call('ZRANGE', places, 0, -1)`)

@@ -27,11 +27,7 @@ export class ZooKeeperLocks implements LockEngine {
    */
   async open(ttlMs: number): Promise<LockSession> {
     const tls = this.#tls && { tls: this.#tls }
-    const engine = await openCoordinationEngine(this.#fullUrl, {
-      sessionTimeoutMs: ttlMs,
-
-      ...tls,
-    })
+    const engine = await openCoordinationEngine(this.#fullUrl, { sessionTimeoutMs: ttlMs, ...tls })
     try {
       await engine.ready()
       const domain = await tokenDomain(engine)
