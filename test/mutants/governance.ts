@@ -94,6 +94,22 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     tests: ['test/governance/guard.test.ts'],
   },
   {
+    id: 'governance ignores the longer timeout of a call',
+    file: 'src/rpc/client/policies.ts',
+    find: 'serviceTimeoutMs, timeoutMs)',
+    replace: 'serviceTimeoutMs, 0)',
+    why: 'One impatient client would open the breaker of a slow, healthy method.',
+    tests: ['test/rpc/caller-isolation.test.ts'],
+  },
+  {
+    id: 'governance does not send the cause of an error',
+    file: 'src/rpc/policy/caller-cause.ts',
+    find: '{ ...ownDetails, causedBy }',
+    replace: 'ownDetails',
+    why: "One caller's deadline or key would open guards and spend retries upstream.",
+    tests: ['test/rpc/caller-isolation.test.ts'],
+  },
+  {
     id: 'governance keeps the permits of calls that never started',
     file: 'src/governance/guard/guard.ts',
     find: 'this.#hooks.slice(0, call.admissions)',
