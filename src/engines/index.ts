@@ -53,6 +53,7 @@ export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,
   isMysqlNowait,
+  isPgQueryTimeout,
   isSocketError,
   isSqlRefusal,
   mayBeStaleStatement,

@@ -74,6 +74,11 @@ export function isMysqlNowait(error: unknown): boolean {
   return Object(error).errno === 3572
 }
 
+/** True if `pg` has given up at its `query_timeout`. The statement is still running, or was never sent. */
+export function isPgQueryTimeout(error: unknown): boolean {
+  return /Query read timeout/.test(String(Object(error).message))
+}
+
 /** True for the errors that a prepared statement of PostgreSQL can give after a change of its tables or `discard all`. */
 export function mayBeStaleStatement(error: unknown): boolean {
   return /^(?:0A|22|26|42)/.test(String(Object(error).code))

@@ -1,5 +1,6 @@
 import { sleep } from '../base/index.ts'
 import { nodeTimers, type SqlDialect } from '../engines/index.ts'
+import { releasing } from './failed-transaction.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
 import { TransactionEnded } from './open-check.ts'
@@ -86,8 +87,9 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
     transaction(work, options = {}) {
       const { isolation } = options
       const config = isolation && { isolationLevel: isolation }
+      if (dialect === 'sqlite') return db.transaction(work, config)
       if (checkout) return onOwnConnection(dialect, checkout, options, () => db.transaction(work, config))
-      return dialect === 'sqlite' ? db.transaction(work, config) : onPostgresJs(db, config, options, work)
+      return onPostgresJs(db, config, options, work)
     },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
@@ -120,25 +122,23 @@ function insertOf(transaction: Drizzle): Query {
  * does not listen to its `error` event.
  */
 async function onOwnConnection<Result>(
-  dialect: SqlDialect,
+  dialect: Exclude<SqlDialect, 'sqlite'>,
   checkout: Method,
   options: TransactionOptions,
   transact: () => Promise<Result>,
 ): Promise<Result> {
-  const { connection, release } = await take(dialect, checkout)
+  const taken = await take(dialect, checkout)
+  const { connection } = taken
   const ignore = (): void => {}
   connection.on('error', ignore)
-  try {
-    const style = dialect === 'postgres' ? 'promises' : 'callbacks'
-    return await lending(
-      checkout,
-      interceptedConnection(connection, style, options, { release: ignore }),
-      transact,
-    )
-  } finally {
-    release()
+  const release = (): void => {
+    taken.release()
     connection.off('error', ignore)
   }
+  const style = dialect === 'postgres' ? 'promises' : 'callbacks'
+  return releasing(dialect, { connection, release }, () =>
+    lending(checkout, interceptedConnection(connection, style, options, { release: ignore }), transact),
+  )
 }
 
 /**

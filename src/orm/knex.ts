@@ -1,4 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
+import { releasing } from './failed-transaction.ts'
 import { mysqlQuery } from './mysql2.ts'
 import type { BorrowedConnection, Interceptor, Orm, Query } from './orm.ts'
 import { pgQuery } from './pg.ts'
@@ -30,6 +31,9 @@ const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   'better-sqlite3': 'sqlite',
 }
 
+/** By the client of an intercepted transaction. */
+const interceptors = new WeakMap<Client, Interceptor>()
+
 export function isKnex(client: object): client is Knex {
   return typeof client === 'function' && hasMethods(client, 'transaction', 'queryBuilder', 'raw')
 }
@@ -57,21 +61,29 @@ export function knexOrm(where: string, knex: Knex): Orm {
       const query = (dialect === 'postgres' ? pgQuery : mysqlQuery)(
         await transaction.client.acquireConnection(),
       )
-      // Knex rejects a statement after the end of its transaction.
-      return async (text, values) => (transaction.isCompleted() ? rawQuery(transaction) : query)(text, values)
+      const interceptor: Interceptor = interceptors.get(transaction.client) ?? ((_, proceed) => proceed())
+      return async (text, values) =>
+        // Knex rejects a statement after the end of its transaction.
+        transaction.isCompleted()
+          ? rawQuery(transaction)(text, values)
+          : (interceptor(text, () => query(text, values)) as ReturnType<Query>)
     },
-    transaction: (work, { isolation, intercept } = {}) =>
-      knex.transaction(async (transaction) => {
+    async transaction(work, { isolation, intercept } = {}) {
+      const begun = async (transaction: Knex): ReturnType<typeof work> => {
         if (intercept) {
           const [own, connection] = [transaction.client, await transaction.client.acquireConnection()]
           const send = own._query.bind(own)
-          interceptClient(
-            own,
-            intercept((sql) => send(connection, { sql })),
-          )
+          const interceptor = intercept((sql) => send(connection, { sql }))
+          interceptClient(own, connection, interceptor)
         }
         return work(transaction)
-      }, isolation && { isolationLevel: isolation }),
+      }
+      const config = isolation && { isolationLevel: isolation }
+      if (dialect === 'sqlite') return knex.transaction(begun, config)
+      const pooled = await borrow(knex)
+      const { connection } = pooled
+      return releasing(dialect, pooled, () => knex.transaction(begun, { ...config, connection }))
+    },
     take: () => borrow(knex),
     borrow: () => borrow(knex),
     checkout: [client, 'acquireConnection'],
@@ -79,13 +91,16 @@ export function knexOrm(where: string, knex: Knex): Orm {
 }
 
 /** Each transaction has a client of its own, and so has each nested one. */
-function interceptClient(client: Client, interceptor: Interceptor): void {
+function interceptClient(client: Client, own: object, interceptor: Interceptor): void {
   const [send, nest] = [client._query.bind(client), client.transaction.bind(client)]
-  client._query = (connection, query) => interceptor(query.sql, () => send(connection, query))
+  interceptors.set(client, interceptor)
+  // Knex cancels a query with a statement on another connection, which must not wait for that query.
+  client._query = (connection, query) =>
+    connection === own ? interceptor(query.sql, () => send(connection, query)) : send(connection, query)
   client.transaction = (work, ...rest) =>
     nest(
       (nested) => {
-        interceptClient(nested.client, interceptor)
+        interceptClient(nested.client, own, interceptor)
         return work(nested)
       },
       ...rest,
@@ -103,7 +118,11 @@ async function borrow(knex: Knex): Promise<BorrowedConnection> {
   const connection = await knex.client.acquireConnection()
   return {
     connection,
-    release: () => void knex.client.releaseConnection(connection),
+    release() {
+      // Knex leaves this on a connection that it was given, and would report it with later queries.
+      Reflect.deleteProperty(connection, '__knexTxId')
+      knex.client.releaseConnection(connection)
+    },
     bind: (proxy) => knex.transaction({ connection: proxy }),
   }
 }

@@ -1,4 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
+import { isUnanswered, untilAnswered } from './failed-transaction.ts'
 import type { Orm, TransactionOptions } from './orm.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
@@ -11,6 +12,7 @@ export interface Kysely {
   withoutPlugins(): Kysely
   executeQuery(query: object): Promise<{ readonly rows: readonly object[] }>
   transaction(): TransactionBuilder
+  connection(): { execute(work: (bound: Kysely) => Promise<void>): Promise<void> }
 }
 
 interface TransactionBuilder {
@@ -45,11 +47,32 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
       }
     },
     transaction(work, { isolation, intercept } = {}) {
-      const builder = isolation ? kysely.transaction().setIsolationLevel(isolation) : kysely.transaction()
-      return builder.execute(intercept ? (transaction) => intercepted(transaction, work, intercept) : work)
+      const transact = (db: Kysely): ReturnType<typeof work> => {
+        const builder = isolation ? db.transaction().setIsolationLevel(isolation) : db.transaction()
+        return builder.execute(intercept ? (transaction) => intercepted(transaction, work, intercept) : work)
+      }
+      return dialect === 'postgres' ? onHeldConnection(kysely, transact) : transact(kysely)
     },
     checkout: [kysely.getExecutor(), 'provideConnection'],
   }
+}
+
+/** After a failure, keeps the connection from the pool until a rollback has been answered. The caller does not wait for that. */
+function onHeldConnection<Result>(
+  kysely: Kysely,
+  transact: (bound: Kysely) => Promise<Result>,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const hold = async (bound: Kysely): Promise<void> => {
+      const connection = await bound.getExecutor().provideConnection(async (provided) => provided)
+      await transact(bound).then(resolve, async (error) => {
+        reject(error)
+        // Kysely passes on the failure of its BEGIN or ROLLBACK.
+        if (isUnanswered(error)) await untilAnswered(() => connection.executeQuery(compiledQuery('rollback')))
+      })
+    }
+    kysely.connection().execute(hold).catch(reject)
+  })
 }
 
 /**

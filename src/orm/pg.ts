@@ -18,6 +18,9 @@ export interface PgClient {
 /** Overrides the application's type parsers. With the option `binary`, text arrives as bytes. */
 export const AS_TEXT = { getTypeParser: (): StringConstructor => String }
 
+/** After a failed statement COMMIT would roll back and still report success; the SELECT fails instead. */
+export const CHECKED_COMMIT = 'select; commit'
+
 export function isPgPool(client: object): client is PgPool {
   return hasMethods(client, 'connect', 'query') && 'totalCount' in client
 }
@@ -47,8 +50,7 @@ export function pgOrm(pool: PgPool): Orm {
       try {
         await send(isolation ? `begin isolation level ${isolation}` : 'begin')
         const result = await abortable(work(interceptedConnection(client, 'promises', options)), signal)
-        // After a failed statement COMMIT would roll back and still report success; the SELECT fails instead.
-        await send('select; commit')
+        await send(CHECKED_COMMIT)
         return result
       } catch (error) {
         await send('rollback').catch(() => (isLost = true))

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { shownError, TIMER_MS_MAX } from '../base/index.ts'
 import type { SqlDialect } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
+import { untilAnswered } from './failed-transaction.ts'
 import type { HeldConnection, Interceptor, Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
@@ -53,18 +54,48 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     timeoutMs,
     transaction(work, { isolation, intercept } = {}) {
       const options = isolation && { isolationLevel: LEVELS[isolation] }
-      if (!intercept) return prisma.$transaction(work, options)
+      // At its timeout Prisma would roll back between the statements of a nested write, or behind a running statement.
+      const isLifted = timeoutMs !== undefined && (intercept !== undefined || dialect === 'postgres')
+      const config = isLifted ? { ...options, timeout: TIMER_MS_MAX } : options
+      const transact = (
+        client: PrismaClient,
+        begun: (own: Queryable) => ReturnType<typeof work>,
+      ): ReturnType<typeof work> =>
+        dialect === 'postgres'
+          ? holdingAfterFailure(client, begun, config)
+          : client.$transaction(begun, config)
+      if (!intercept) return transact(prisma, work)
       let interceptor: Interceptor
-      const begun = (client: Queryable): ReturnType<typeof work> => {
-        interceptor = intercept((text) => ownQuery(client)(text, []))
-        return work(client)
-      }
-      // At its timeout Prisma would roll back between the statements of a nested write, and the rest would commit.
-      const lifted = timeoutMs === undefined ? options : { ...options, timeout: TIMER_MS_MAX }
-      return intercepted(prisma, (text, proceed) => interceptor(text, proceed)).$transaction(begun, lifted)
+      const client = intercepted(prisma, (text, proceed) => interceptor(text, proceed))
+      return transact(client, (own) => {
+        interceptor = intercept((text) => ownQuery(own)(text, []))
+        return work(own)
+      })
     },
     hold: (intercept) => hold(prisma, intercept),
   }
+}
+
+/**
+ * If `work` fails, keeps the connection from the pool until a rollback has been answered. The caller waits only for the first
+ * attempt. Prisma's own ROLLBACK ends the empty transaction that follows.
+ */
+function holdingAfterFailure<Result>(
+  prisma: PrismaClient,
+  work: (client: Queryable) => Promise<Result>,
+  options: object | undefined,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const begun = (client: Queryable): Promise<Result> =>
+      work(client).catch(async (error) => {
+        await untilAnswered(
+          () => ownQuery(client)('rollback and chain', []),
+          () => reject(error),
+        )
+        throw error
+      })
+    prisma.$transaction(begun, options).then(resolve, reject)
+  })
 }
 
 /** Keeps an interactive transaction open. */

@@ -1,21 +1,25 @@
 import type { SqlDialect } from '../engines/index.ts'
+import { releasing } from './failed-transaction.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import { TransactionEnded } from './open-check.ts'
-import type { BorrowedConnection, Orm, TransactionOptions } from './orm.ts'
-import { pgInsert } from './pg.ts'
+import type { BorrowedConnection, Orm, PooledConnection, TransactionOptions } from './orm.ts'
+import { CHECKED_COMMIT, pgInsert } from './pg.ts'
 import { hasMethods, unsupported } from './shape.ts'
 import { type SqliteHandle, sqliteOrm, whenIdle } from './sqlite.ts'
 
-export interface DataSource {
+export interface DataSource extends Transactor {
   readonly options: { readonly type: string }
   readonly isInitialized: boolean
   createQueryRunner(): QueryRunner
+}
+
+interface Transactor {
   transaction<Result>(work: (manager: object) => Promise<Result>): Promise<Result>
   transaction<Result>(isolation: string, work: (manager: object) => Promise<Result>): Promise<Result>
 }
 
 interface QueryRunner {
-  readonly manager: object
+  readonly manager: Transactor
   readonly isTransactionActive: boolean
   readonly isReleased: boolean
   connect(): Promise<object>
@@ -63,14 +67,15 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
       if (runner.isTransactionActive && !runner.isReleased) return insert(text, values)
       throw new TransactionEnded()
     },
-    transaction(work, options = {}) {
+    async transaction(work, options = {}) {
+      const runner = source.createQueryRunner()
       const begun = (manager: object): ReturnType<typeof work> =>
-        options.intercept
-          ? intercepted(runnerOf(manager), dialect, options, () => work(manager))
-          : work(manager)
-      return options.isolation
-        ? source.transaction(options.isolation.toUpperCase(), begun)
-        : source.transaction(begun)
+        options.intercept ? intercepted(runner, dialect, options, () => work(manager)) : work(manager)
+      return releasing(dialect, await connectionOf(runner), () =>
+        options.isolation
+          ? runner.manager.transaction(options.isolation.toUpperCase(), begun)
+          : runner.manager.transaction(begun),
+      )
     },
     take: () => borrow(source),
     borrow: () => borrow(source),
@@ -90,17 +95,14 @@ async function intercepted<Result>(
   options: TransactionOptions,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const { connect } = runner
-  const proxy = interceptedConnection(
-    await runner.connect(),
-    dialect === 'mysql' ? 'callbacks' : 'promises',
-    options,
-  )
+  const connection = await runner.connect()
+  const proxy = interceptedConnection(connection, dialect === 'mysql' ? 'callbacks' : 'promises', options)
   runner.connect = async () => proxy
   try {
     const result = await work()
     // Subscribers may send statements before and after the commit.
-    runner.connect = connect
+    const committing = dialect === 'postgres' ? withCheckedCommit(connection) : connection
+    runner.connect = async () => committing
     return result
   } catch (error) {
     // TypeORM would release an open transaction if a subscriber fails, or if a nested transaction was abandoned.
@@ -108,6 +110,12 @@ async function intercepted<Result>(
     if (runner.isTransactionActive) await runner.query('ROLLBACK', [], true).catch(() => {})
     throw error
   }
+}
+
+function withCheckedCommit(connection: object): object {
+  return interceptedConnection(connection, 'promises', {
+    intercept: (direct) => (text, proceed) => (text === 'COMMIT' ? direct(CHECKED_COMMIT) : proceed()),
+  })
 }
 
 /** All users of an SQLite source share one query runner, on which a second transaction would become a savepoint. */
@@ -133,11 +141,19 @@ async function onSqlite(source: DataSource): Promise<Orm> {
   }
 }
 
+async function connectionOf(runner: QueryRunner): Promise<PooledConnection> {
+  const release = (): void => void runner.release()
+  try {
+    return { connection: await runner.connect(), release }
+  } catch (error) {
+    release()
+    throw error
+  }
+}
+
 async function borrow(source: DataSource): Promise<BorrowedConnection> {
-  const owner = source.createQueryRunner()
   return {
-    connection: await owner.connect(),
-    release: () => void owner.release(),
+    ...(await connectionOf(source.createQueryRunner())),
     async bind(proxy) {
       const runner = Object.assign(source.createQueryRunner(), { connect: async () => proxy })
       await runner.startTransaction()

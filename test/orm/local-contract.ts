@@ -7,6 +7,7 @@ import { openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { runStep } from '../../src/transaction/saga/running-step.ts'
 import { defaultBuild } from '../interop/conda.ts'
 import { closing, failWhileWriting, openShop, recordingTopic } from './databases.ts'
+import { failAtQueryTimeout } from './query-timeout.ts'
 
 const DECLINED = new Error('declined')
 /** Texts that some quoting, placeholder syntax or collation gets wrong. */
@@ -180,6 +181,8 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     })
 
   itFailsAfterServerRollback(name, dialect)
+  if (dialect === 'postgres') itChecksCommitAndRollback(name)
+  if (name === 'knex' && dialect !== 'sqlite') itLetsKnexCancel(dialect)
 
   it('runs a step once, skips an empty compensation and rejects a late action', async () => {
     const { client, transaction, insert, ids } = await open()
@@ -238,6 +241,61 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
       await query('select * from fenbu_outbox'),
     ]
     expect([topic.sent, ...rows]).toEqual([[], [], [], []])
+  })
+}
+
+/** The part of the contract that concerns a COMMIT or ROLLBACK of PostgreSQL that does not do what it says. */
+function itChecksCommitAndRollback(name: string): void {
+  // postgres-js has no timeout of its own.
+  if (name !== 'drizzlePostgresJs')
+    it('does not let the next message commit a handler whose ROLLBACK has timed out', async () => {
+      const shop = await openShop(name, 'postgres')
+      const inbox = await closing(openInbox(shop.client))
+      const deliver = (messageId, work) => inbox.idempotent('c', (_, tx) => work(tx))(1, { messageId })
+      await failAtQueryTimeout(shop, (work) => deliver('failed', work))
+      await deliver('next', (tx) => shop.insert(tx, 3))
+      expect(await shop.ids()).toEqual([3])
+      await deliver('failed', (tx) => shop.insert(tx, 1))
+      expect(await shop.ids()).toEqual([1, 3])
+    })
+
+  it('resolves only if it has committed, when a statement that the handler did not await fails', async () => {
+    const { client, insert, raw, ids } = await openShop(name, 'postgres')
+    const inbox = await closing(openInbox(client))
+    const handle = inbox.idempotent('c', async (id, tx) => {
+      await insert(tx, id)
+      const audit = async () => {
+        for (let count = 0; count < id; count++) await raw(tx, 'select 1')
+        await raw(tx, 'select 1 / 0')
+      }
+      audit().catch(() => {})
+    })
+    const resolved = []
+    for (const id of [0, 1, 2, 3, 4, 5])
+      await handle(id, { messageId: `m${id}` }).then(
+        () => resolved.push(id),
+        () => {},
+      )
+    expect(await ids()).toEqual(resolved)
+  })
+}
+
+function itLetsKnexCancel(dialect: string): void {
+  it('lets Knex cancel a query of a handler, also in a nested transaction', async () => {
+    const { client, insert, ids } = await openShop('knex', dialect)
+    const inbox = await closing(openInbox(client))
+    const slow = async (tx) =>
+      tx.raw(`select ${dialect === 'postgres' ? 'pg_sleep' : 'sleep'}(3600)`).timeout(200, { cancel: true })
+    const timedOut = { name: 'KnexTimeoutError' }
+    await expect(inbox.idempotent('c', (_, tx) => slow(tx))(1, { messageId: 'm' })).rejects.toMatchObject(
+      timedOut,
+    )
+    const handle = inbox.idempotent('c', async (id, tx) => {
+      await expect(tx.transaction(slow)).rejects.toMatchObject(timedOut)
+      await insert(tx, id)
+    })
+    await handle(1, { messageId: 'm' })
+    expect(await ids()).toEqual([1])
   })
 }
 

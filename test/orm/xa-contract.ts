@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
 import { closing, failWhileWriting, openDatabase, openShop, recordingTopic } from './databases.ts'
+import { failAtQueryTimeout } from './query-timeout.ts'
 
 const DECLINED = new Error('declined')
 
@@ -143,6 +144,17 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
       [1, 2, 3],
     ])
   })
+
+  if (dialect === 'postgres')
+    it('does not let the next transaction commit one whose ROLLBACK has timed out', async () => {
+      const { start, left } = await open()
+      const transactions = await start()
+      const run = (work) => transactions.run(async (tx) => work(await tx.use(left.client)))
+      await failAtQueryTimeout(left, run)
+      await run((tx) => left.insert(tx, 3))
+      await run((tx) => left.insert(tx, 1))
+      expect(await left.ids()).toEqual([1, 3])
+    })
 
   it('reports a lock timeout as TX_CONFLICT', async () => {
     const { start, ids, insertInBoth } = await open()

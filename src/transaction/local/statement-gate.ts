@@ -28,7 +28,8 @@ export class StatementGate {
   send(text: string | undefined, proceed: () => Promise<unknown>, direct: Send): Promise<unknown> {
     if (this.#state !== 'open' && ENDING[this.#state].test(text ?? '')) return proceed()
     return this.#queue.run(async () => {
-      if (this.#unchecked || this.#rolledBack) {
+      // PostgreSQL refuses the statements of a failed transaction itself, until a rollback to a savepoint.
+      if (this.#dialect !== 'postgres' && (this.#unchecked || this.#rolledBack)) {
         await this.#checkNotRolledBack()
         this.#queue.checkOpen()
       }
@@ -60,17 +61,22 @@ export class StatementGate {
     }
   }
 
-  /** PostgreSQL refuses the statements of a failed transaction itself. */
   #mayRollBack(error: unknown): boolean {
-    return this.#dialect !== 'postgres' && classifySqlError('mysql', driverErrorOf(error)) !== 'duplicate-key'
+    const cause = driverErrorOf(error)
+    if (this.#dialect !== 'postgres') return classifySqlError('mysql', cause) !== 'duplicate-key'
+    // The earlier error says why.
+    return !this.#unchecked || classifySqlError('postgres', cause) !== 'transaction-aborted'
   }
 
   async #checkNotRolledBack(): Promise<void> {
     if (this.#unchecked) {
       const { error: cause, direct } = this.#unchecked
       this.#unchecked = undefined
+      // PostgreSQL turns the COMMIT of a failed transaction into a ROLLBACK, and the ORM would report success.
+      const canCommit =
+        this.#dialect === 'postgres' ? direct('select 1').then(() => true) : isOpen(this.#dialect, direct)
       // Without an answer, nothing shows that the transaction is open.
-      if (!(await isOpen(this.#dialect, direct).catch(() => false))) {
+      if (!(await canCommit.catch(() => false))) {
         const text = `the transaction cannot commit: the server has rolled it back (${shownError(driverErrorOf(cause))})`
         this.#rolledBack = txError(isConflict(cause) ? 'TX_CONFLICT' : 'TX_ABORTED', text, { cause })
       }

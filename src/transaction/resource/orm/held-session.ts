@@ -13,6 +13,7 @@ import {
   plainRows,
   type Query,
   unsupported,
+  untilAnswered,
 } from '../../../orm/internal.ts'
 import type { KyselyInstance } from '../handle.ts'
 import { mysqlGuard } from '../mysql/session.ts'
@@ -82,7 +83,9 @@ export async function prismaSession(orm: Orm): Promise<Session> {
   }
   // PostgreSQL logs a warning for Prisma's ROLLBACK unless there is a transaction.
   const release =
-    dialect === 'postgres' ? () => void send('begin', []).then(held.release, held.release) : held.release
+    dialect === 'postgres'
+      ? () => void untilAnswered(() => send('begin', [])).then(held.release)
+      : held.release
   const session: Session = sessionOn(dialect, queue, send, () => held.client, release)
   try {
     await session.query(dialect === 'postgres' ? 'commit' : COMMIT)
@@ -134,7 +137,9 @@ function sessionOn(
   // The ORM reuses the connection as it is. MySQL keeps a prepared branch on it until it is closed; the second statement
   // makes the pool notice the close.
   const reset = (): Promise<unknown> =>
-    isPostgres ? execute('rollback') : execute('kill connection_id()').finally(() => execute('do 0'))
+    isPostgres
+      ? untilAnswered(() => execute('rollback'))
+      : execute('kill connection_id()').finally(() => execute('do 0'))
   return {
     handle: send,
     guard,

@@ -1,0 +1,51 @@
+// An ORM returns its connection to the pool even if its ROLLBACK has failed. With `query_timeout`, pg drops a ROLLBACK that
+// waits behind a running statement, and the next user of the connection would commit the failed transaction.
+import { classifySqlError, isPgQueryTimeout, type SqlDialect } from '../engines/index.ts'
+import { releasePgClient } from './driver-beneath.ts'
+import { driverErrorOf } from './driver-error.ts'
+import type { PooledConnection } from './orm.ts'
+
+interface Connection {
+  query(text: string, callback: (error: unknown) => void): unknown
+  /** MySQL only. */
+  destroy(): void
+}
+
+/** Ends the transaction, if there is one. PostgreSQL would log a warning for a ROLLBACK outside of one. */
+const ROLLBACK = { postgres: 'begin; rollback', mysql: 'rollback and no chain no release' }
+
+/**
+ * Runs a transaction of the ORM on a connection that fenbu has taken, and releases it. After a failure the connection is
+ * destroyed unless a rollback succeeds; the caller does not wait for that.
+ */
+export async function releasing<Result>(
+  dialect: Exclude<SqlDialect, 'sqlite'>,
+  pooled: PooledConnection,
+  transact: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    const result = await transact()
+    pooled.release()
+    return result
+  } catch (error) {
+    const connection = pooled.connection as Connection
+    connection.query(ROLLBACK[dialect], (failure) => {
+      if (dialect === 'postgres') return releasePgClient(pooled, Boolean(failure))
+      if (failure) connection.destroy()
+      pooled.release()
+    })
+    throw error
+  }
+}
+
+/**
+ * For a PostgreSQL connection that fenbu cannot destroy: repeats a statement while it times out or is cancelled. Any other
+ * failure is the server's answer, or means that the connection is closed. Never rejects.
+ */
+export async function untilAnswered(send: () => Promise<unknown>, onRetry?: () => void): Promise<void> {
+  while (await send().then(() => false, isUnanswered)) onRetry?.()
+}
+
+export function isUnanswered(error: unknown): boolean {
+  return isPgQueryTimeout(error) || classifySqlError('postgres', driverErrorOf(error)) === 'cancelled'
+}
