@@ -4,9 +4,12 @@ import { hasMethods } from './shape.ts'
 type Method = (...args: unknown[]) => unknown
 type Callback = (error: unknown, ...results: unknown[]) => void
 
+/** The methods of `mysql2` that send through the object on which they are called. */
+const DELEGATING: readonly unknown[] = ['promise', 'beginTransaction', 'commit', 'rollback']
+
 /**
- * A proxy of a connection of `pg` or `mysql2` whose `query` and `execute` pass through the interceptor. Streams and cursors
- * do not. `style`: whether a call without a callback returns a promise. `replaced`: members that the proxy overrides.
+ * A proxy of a client of `pg` or a callback connection of `mysql2` whose statements pass through the interceptor. Streams and
+ * cursors do not. `style`: whether a call without a callback returns a promise. `replaced`: members that the proxy overrides.
  */
 export function interceptedConnection<Connection extends object>(
   connection: Connection,
@@ -23,13 +26,25 @@ export function interceptedConnection<Connection extends object>(
       if (Object.hasOwn(replaced, name)) return Reflect.get(replaced, name)
       const member: unknown = Reflect.get(connection, name)
       if (typeof member !== 'function' || name === 'constructor') return member
-      // The promise wrapper of mysql2 sends through the object that has created it.
-      const method = member.bind(name === 'promise' ? proxy : connection) as Method
-      return interceptor && (name === 'query' || name === 'execute')
-        ? intercepting(method, style, interceptor)
-        : method
+      const method = member.bind(DELEGATING.includes(name) ? proxy : connection) as Method
+      if (!interceptor) return method
+      if (name === 'prepare') return preparing(method, interceptor)
+      return name === 'query' || name === 'execute' ? intercepting(method, style, interceptor) : method
     },
   })
+}
+
+/** `prepare` of `mysql2`. The connection caches the statement for later transactions, so it stays unchanged. */
+function preparing(prepare: Method, interceptor: Interceptor): Method {
+  const wrapping: Method = (options, callback) => {
+    const done = callback as Callback | undefined
+    return prepare(options, (error: unknown, statement: { readonly execute: Method }) => {
+      if (error) return done?.(error)
+      const execute = intercepting(statement.execute.bind(statement), 'callbacks', interceptor)
+      return done?.(null, Object.assign(Object.create(statement), { execute }))
+    })
+  }
+  return intercepting(wrapping, 'callbacks', interceptor)
 }
 
 function intercepting(method: Method, style: 'promises' | 'callbacks', interceptor: Interceptor): Method {

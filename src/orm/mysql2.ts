@@ -1,6 +1,6 @@
 import { abortable } from '../base/index.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
-import type { Orm, Query } from './orm.ts'
+import type { Orm, Query, TransactionOptions } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
 interface Pool {
@@ -8,6 +8,8 @@ interface Pool {
 }
 
 interface Connection {
+  /** The callback connection, through which this one sends everything. */
+  readonly connection: { promise(): object }
   query(
     statement: string | object,
     values?: readonly [],
@@ -49,7 +51,7 @@ export function mysqlOrm(client: object): Orm {
       try {
         if (isolation) await send(`set transaction isolation level ${isolation}`)
         await send('begin')
-        const result = await abortable(work(interceptedConnection(connection, 'promises', options)), signal)
+        const result = await abortable(work(intercepted(connection, options)), signal)
         await send('commit and no chain no release')
         connection.release()
         return result
@@ -62,6 +64,12 @@ export function mysqlOrm(client: object): Orm {
       }
     },
   }
+}
+
+function intercepted(wrapper: Connection, options: TransactionOptions): object {
+  return options.intercept
+    ? interceptedConnection(wrapper.connection, 'callbacks', options).promise()
+    : wrapper
 }
 
 export function mysqlQuery(connection: object): Query {

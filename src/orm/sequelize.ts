@@ -1,5 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
-import type { Orm, PooledConnection, Query } from './orm.ts'
+import type { Interceptor, Orm, PooledConnection, Query } from './orm.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Sequelize {
@@ -9,9 +9,24 @@ export interface Sequelize {
     releaseConnection(connection: object): unknown
   }
   getDialect(): string
+  addHook(type: 'beforeQuery', hook: (options: object, statement: Statement) => void): unknown
   query(text: string, options: object): Promise<readonly [rows: unknown, metadata: unknown]>
   transaction<Result>(options: object, work: (transaction: object) => Promise<Result>): Promise<Result>
 }
+
+interface Transaction {
+  /** Set in a nested transaction. */
+  readonly parent?: Transaction
+}
+
+/** Sequelize creates one for each attempt of a query. */
+interface Statement {
+  readonly options: { transaction?: Transaction | null }
+  run(text: string, values: unknown): Promise<unknown>
+}
+
+/** By instance that has the hook: the interceptors of its transactions. */
+const interceptors = new WeakMap<Sequelize, WeakMap<Transaction, Interceptor>>()
 
 const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   postgres: 'postgres',
@@ -56,8 +71,42 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
     queryAlone,
     // With `prependSearchPath`, only the statements of Sequelize find fenbu's tables.
     take: sequelize.options.dialectOptions?.prependSearchPath ? undefined : () => take(sequelize),
-    transaction: (work, { isolation } = {}) =>
-      sequelize.transaction(isolation ? { isolationLevel: isolation.toUpperCase() } : {}, work),
+    transaction: (work, { isolation, intercept } = {}) =>
+      sequelize.transaction(isolation ? { isolationLevel: isolation.toUpperCase() } : {}, (transaction) => {
+        if (intercept) {
+          // The derived object has the same connection, and no interceptor.
+          const direct = queryOf(sequelize, Object.create(transaction))
+          const interceptor = intercept((text) => direct(text, []))
+          interceptorsOf(sequelize).set(transaction, interceptor)
+        }
+        return work(transaction)
+      }),
+  }
+}
+
+/** Adds the hook that passes the statements of a transaction, and of those nested in it, to its interceptor. */
+function interceptorsOf(sequelize: Sequelize): WeakMap<Transaction, Interceptor> {
+  const known = interceptors.get(sequelize)
+  if (known) return known
+  const byTransaction = new WeakMap<Transaction, Interceptor>()
+  interceptors.set(sequelize, byTransaction)
+  sequelize.addHook('beforeQuery', (_, statement) => {
+    let outermost = statement.options.transaction
+    while (outermost?.parent) outermost = outermost.parent
+    const interceptor = outermost && byTransaction.get(outermost)
+    if (interceptor) interceptStatement(statement, interceptor)
+  })
+  return byTransaction
+}
+
+function interceptStatement(statement: Statement, interceptor: Interceptor): void {
+  const { run } = statement
+  // After a deadlock `run` would await a ROLLBACK, which the interceptor queues behind that same `run`.
+  statement.options.transaction = null
+  statement.run = (text, values) => {
+    // With `showWarnings`, `run` calls itself.
+    statement.run = run
+    return interceptor(text, () => statement.run(text, values))
   }
 }
 

@@ -211,11 +211,9 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
     const outbox = await closing(openOutbox(client, { topics: [topic] }))
     const inbox = await closing(openInbox(client))
     const loseTransaction = await transactionLoser(shop, dialect)
-    // Sequelize does not let fenbu see its statements, and notices only a deadlock.
-    const stopsHandler = !sharesConnection && !(name === 'sequelize' && dialect === 'sqlite')
     const goOn = async (tx) => {
       await loseTransaction(tx)
-      if (stopsHandler) await expect(insert(tx, 3)).rejects.toThrow()
+      if (!sharesConnection) await expect(insert(tx, 3)).rejects.toThrow()
     }
     const action = (work) => runStep({ gid: 'g', number: 1, operation: 'action' }, work)
     const attempts = [
