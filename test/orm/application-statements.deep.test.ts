@@ -63,9 +63,9 @@ describe.each([
   it('cannot write after its end', async () => {
     const shop = await openShop(name, 'mysql')
     const inbox = await closing(openInbox(shop.client))
-    let kept
-    await inbox.idempotent('c', async (_, tx) => void (kept = tx))(1, DELIVERY)
-    await expect(write(shop, kept, 1)).rejects.toThrow(/handler had ended|no longer use it/)
+    const kept = []
+    await inbox.idempotent('c', async (_, tx) => kept.push(tx))(1, DELIVERY)
+    await expect(write(shop, kept[0], 1)).rejects.toThrow(/handler had ended|no longer use it/)
     expect(await shop.ids()).toEqual([])
   })
 })
