@@ -9,9 +9,6 @@ export class TransactionEnded extends Error {
   override readonly message = 'the transaction has ended'
 }
 
-/** Outside of a transaction MySQL drops a savepoint at once, so that its release fails. */
-const SAVEPOINT = 'savepoint fenbu_open'
-const RELEASE = 'release savepoint fenbu_open'
 /** The first value of an insert, as `mysqlStatement` writes it. It is part of the primary key in each of fenbu's tables. */
 const FIRST_VALUE = /_utf8mb4 x'\w*'/
 /** Most attempts of an insert on MySQL. One is repeated if a statement of the application ran just before it. */
@@ -19,6 +16,8 @@ const ATTEMPTS_MAX = 20
 
 /** By transaction: the last of its inserts that are in flight. */
 const lastInserts = new WeakMap<object, Promise<unknown>>()
+/** By client: whether it prepares each statement on MySQL. */
+const usesBinaryProtocol = new WeakMap<Orm, boolean>()
 /** SQLite transactions in whose place `isOpen` has begun another. */
 const replaced = new WeakSet<object>()
 
@@ -26,12 +25,13 @@ const replaced = new WeakSet<object>()
  * Whether the connection is in a transaction. For MySQL and SQLite; PostgreSQL keeps a failed transaction open, and refuses
  * its statements. On SQLite a new transaction is open afterwards, which the ORM's ROLLBACK ends.
  */
-export async function isOpen(dialect: SqlDialect, send: Send): Promise<boolean> {
-  if (dialect === 'sqlite') return failsWith(dialect, 'in-transaction', send('begin'))
-  // MySQL cannot prepare SAVEPOINT. The other statement is refused in a transaction, and changes nothing outside of one.
-  if (await failsWith(dialect, 'not-preparable', send(SAVEPOINT)))
-    return failsWith(dialect, 'in-transaction', send('set transaction read write'))
-  return !(await failsWith(dialect, 'no-transaction', send(RELEASE)))
+export function isOpen(dialect: SqlDialect, send: Send): Promise<boolean> {
+  // An open transaction refuses the statement and stays as it is. RELEASE SAVEPOINT would also remove later savepoints.
+  return failsWith(
+    dialect,
+    'in-transaction',
+    send(dialect === 'sqlite' ? 'begin' : 'set transaction read write'),
+  )
 }
 
 /**
@@ -54,7 +54,7 @@ export async function insertWhileOpen(
   if (orm.noticesRollback) return query(text, values)
   const insert = (): ReturnType<Query> =>
     orm.dialect === 'mysql'
-      ? insertInMysql(query, text, onUnprotected)
+      ? insertInMysql(orm, query, text, onUnprotected)
       : insertInSqlite(transaction, query, text)
   // After the end of the transaction, the connection may soon be in another one.
   const unlessEnded = (error: unknown): ReturnType<Query> =>
@@ -70,25 +70,33 @@ export async function insertWhileOpen(
 
 /**
  * MySQL has no expression that shows an open transaction. The insert is therefore queued directly behind the check, and its
- * key is null unless the statement before it has succeeded without changing a row. Nothing that ends the transaction can come
- * between the two. With the binary protocol the insert takes two round trips, and the check cannot be tied to it.
+ * key is null unless the statement before it has failed, as the check does in a transaction: `row_count()` is -1 then, and 0
+ * after a check that succeeds or a ROLLBACK. Without `autocommit`, the insert may itself begin the transaction. With the binary
+ * protocol the insert takes two round trips, and the check cannot be tied to it.
  */
-async function insertInMysql(query: Query, text: string, onUnprotected: () => void): ReturnType<Query> {
+async function insertInMysql(
+  orm: Orm,
+  query: Query,
+  text: string,
+  onUnprotected: () => void,
+): ReturnType<Query> {
   const send: Send = (statement) => query(statement, [])
+  // MySQL cannot prepare SHOW ERRORS.
+  if (!usesBinaryProtocol.has(orm))
+    usesBinaryProtocol.set(orm, await failsWith('mysql', 'not-preparable', send('show errors limit 0')))
+  if (usesBinaryProtocol.get(orm)) {
+    onUnprotected()
+    if (await isOpen('mysql', send)) return query(text, [])
+    throw new TransactionEnded()
+  }
+  const guarded = text.replace(FIRST_VALUE, 'if(row_count() < 0 or not @@autocommit, $&, null)')
   for (let attempt = 1; ; attempt++) {
-    if (await failsWith('mysql', 'not-preparable', send(SAVEPOINT))) {
-      onUnprotected()
-      if (await isOpen('mysql', send)) return query(text, [])
-      throw new TransactionEnded()
-    }
-    const [hasEnded, inserted] = await Promise.allSettled([
-      failsWith('mysql', 'no-transaction', send(RELEASE)),
-      query(text.replace(FIRST_VALUE, 'if(row_count() = 0, $&, null)'), []),
-    ])
-    if (hasEnded.status === 'rejected') throw hasEnded.reason
-    if (hasEnded.value) throw new TransactionEnded()
+    const [wasOpen, inserted] = await Promise.allSettled([isOpen('mysql', send), query(guarded, [])])
+    if (wasOpen.status === 'rejected') throw wasOpen.reason
     if (inserted.status === 'fulfilled') return inserted.value
-    if (attempt === ATTEMPTS_MAX || kindOf('mysql', inserted.reason) !== 'null-value') throw inserted.reason
+    if (kindOf('mysql', inserted.reason) !== 'null-value') throw inserted.reason
+    if (!wasOpen.value) throw new TransactionEnded()
+    if (attempt === ATTEMPTS_MAX) throw inserted.reason
   }
 }
 

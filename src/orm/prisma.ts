@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { setImmediate as inNextTurn } from 'node:timers/promises'
 import { shownError, TIMER_MS_MAX } from '../base/index.ts'
 import type { SqlDialect } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
@@ -47,7 +48,12 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     dialect,
     queryIn: async (transaction) =>
       hasMethods(transaction, '$queryRawUnsafe') && !hasMethods(transaction, '$connect')
-        ? async (text, values) => (transaction as Queryable).$queryRawUnsafe(text, ...values)
+        ? async (text, values) => {
+            // Prisma batches the statements of one tick, and silently skips those behind one that fails. On MySQL some of
+            // fenbu's are meant to fail.
+            if (dialect === 'mysql') await inNextTurn()
+            return (transaction as Queryable).$queryRawUnsafe(text, ...values)
+          }
         : undefined,
     // The client of libsql closes a transaction that SQLite has rolled back.
     noticesRollback: dialect === 'sqlite',
