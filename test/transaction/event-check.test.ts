@@ -74,10 +74,8 @@ describe.each(Object.entries(OUTBOXES))('publish of %s', (_, open) => {
         ['TX_EVENT_TOO_LARGE', plain, '键'.repeat(13)],
         ['TX_EVENT_TOO_LARGE', wrapper, 'x'.repeat(39)],
         ['TX_EVENT_TOO_LARGE', coded, { text: 'x'.repeat(21) }],
-        ['OPTION_INVALID', coded, { text: '', data: Buffer.of(1) }],
-        ['OPTION_INVALID', plain, { amount: Number.NaN }],
-        ['OPTION_INVALID', plain, [Number.POSITIVE_INFINITY]],
-        ['OPTION_INVALID', plain, { at: new Date(Number.NaN) }],
+        ['MQ_BODY_INVALID', slow, Number.NaN],
+        ['OPTION_INVALID', plain, { id: 1n }],
         ['OPTION_INVALID', wildcard, 1],
         ['OPTION_INVALID', long, 1, { delayMs: 60_000 }],
       ])
@@ -88,6 +86,16 @@ describe.each(Object.entries(OUTBOXES))('publish of %s', (_, open) => {
       await publish(plain, [null, '\0\ud800'])
     })
     expect(stored).toEqual(['valid', 1, 'x'.repeat(38), [null, '\0\ud800']])
+  })
+
+  it('accepts NaN, Infinity, an invalid Date and binary data in their JSON form', async () => {
+    const [plain, coded] = await topicsOf({ plain: {}, coded: { codec: textCodec } })
+    const run = await open({ topics: [plain, coded] })
+    const stored = await run(async (publish) => {
+      await publish(plain, [Number.NaN, Number.POSITIVE_INFINITY, new Date(Number.NaN)])
+      await publish(coded, { text: '', data: Buffer.of(1) })
+    })
+    expect(stored).toEqual([[null, null, null], { text: '', data: { type: 'Buffer', data: [1] } }])
   })
 
   it('keeps the order of a key when an asynchronous schema answers out of order', async () => {

@@ -50,17 +50,14 @@ export class MessageFormat {
     await this.#checked(value, 'MQ_BODY_INVALID')
   }
 
-  get isJson(): boolean {
-    return isJsonCodec(this.#options.codec)
-  }
-
   /** See `TopicCheck.bodyBytes`. */
   bodyBytes(json: string): number | Promise<number> {
-    if (this.isJson && !this.hasSchema) return Buffer.byteLength(json)
+    const isJson = isJsonCodec(this.#options.codec)
+    if (isJson && !this.hasSchema) return Buffer.byteLength(json)
     const value: unknown = JSON.parse(json)
     const sizeIfValid = (result: { readonly issues?: readonly SchemaIssue[] | undefined }): number => {
       if (result.issues !== undefined) throw this.#mismatch(result.issues, 'MQ_BODY_INVALID')
-      return this.isJson ? Buffer.byteLength(json) : this.encode(value).length
+      return isJson ? Buffer.byteLength(json) : this.encode(value).length
     }
     const result = this.#options.schema?.['~standard'].validate(value) ?? { issues: undefined }
     return 'then' in result ? Promise.resolve(result).then(sizeIfValid) : sizeIfValid(result)

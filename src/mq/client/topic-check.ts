@@ -5,8 +5,6 @@ export const TOPIC_CHECK: unique symbol = Symbol.for('fenbu.mq.topicCheck')
 
 /** Validates an event that is stored as JSON and published later. It needs no connection. */
 export interface TopicCheck {
-  /** True if the topic's codec is JSON too. */
-  readonly isJson: boolean
   /**
    * Fails as `publish` would for the parsed text, and returns the size of the body in bytes. The result is a promise only if
    * the schema is asynchronous.

@@ -129,7 +129,6 @@ export class TopicHandle<Event> implements Topic<Event> {
       destination: ({ delayMs }) => (delayMs > 0 ? ladder.entry(delayMs) : this.#destination),
     }
     const check: TopicCheck = {
-      isJson: this.#format.isJson,
       bodyBytes: (json, keyAndDelay) => {
         if (this.#hasWildcard) throw this.#wildcardError()
         // Refuses a name that is too long for the queues of a delay.

@@ -1,5 +1,5 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
-import { invalidOption, optionError, shown, wholeNumberOption } from '../../base/index.ts'
+import { invalidOption, shown, wholeNumberOption } from '../../base/index.ts'
 import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/internal.ts'
 import { txError } from '../errors.ts'
 import { jsonOf } from '../run/json.ts'
@@ -42,8 +42,6 @@ export function checkEvent(
 ): CheckedEvent {
   const check = (topic as { readonly [TOPIC_CHECK]?: TopicCheck })[TOPIC_CHECK]
   const text = jsonOf(where, 'event', event)
-  const hasOtherCodec = check?.isJson === false
-  if (hasOtherCodec || text.includes('null')) refuseLostValues(where, event, hasOtherCodec)
   const stored = storedOptionsOf(where, topic, options)
   const checkSize = (bytes: number): void => {
     if (bytes <= maxEventBytes) return
@@ -63,23 +61,4 @@ export function inCallOrder(
   pending: Promise<void> | undefined,
 ): Promise<void> | undefined {
   return previous ? Promise.allSettled([previous, pending]).then(() => pending) : pending
-}
-
-/** Refuses what JSON turns into `null`, and binary data that the topic's own codec would have kept. */
-function refuseLostValues(where: string, event: unknown, hasOtherCodec: boolean): void {
-  JSON.stringify(event, function (this: Readonly<Record<string, unknown>>, key: string, value: unknown) {
-    const original = this[key]
-    const refuse = (what: string, advice: string): never => {
-      const place = key === '' ? '' : ` at ${shown(key)}`
-      throw optionError(
-        'OPTION_INVALID',
-        `${where}: the event is kept as JSON, which loses ${what}${place}: ${advice}`,
-      )
-    }
-    if (typeof value === 'number' && !Number.isFinite(value)) refuse(String(value), 'pass null or a string')
-    if (value === null && original instanceof Date) refuse('the invalid Date', 'pass null or a valid one')
-    if (hasOtherCodec && ArrayBuffer.isView(original))
-      refuse('the type of the binary data', 'pass base64 text')
-    return value
-  })
 }
