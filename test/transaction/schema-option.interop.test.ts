@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
-import { connect, listInDoubt } from '../../src/transaction/index.ts'
+import { connect, listInDoubt, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { closing, recordingTopic } from '../orm/databases.ts'
 import { openFileBank } from './file-bank.ts'
@@ -85,6 +85,24 @@ describe.each([
     await start(after)
     await expect(start(before)).rejects.toMatchObject(CHANGED)
     expect(warnings).toEqual([])
+  })
+
+  it('makes openOutbox and openInbox warn, each of its own rows', async () => {
+    const { shop, rows, warnings } = await openShop()
+    const open = async (schema) => {
+      await (await openOutbox(shop, { topics: [recordingTopic()], schema })).close()
+      return closing(openInbox(shop, { schema }))
+    }
+    const old = before ?? 'public'
+    await (await open(before)).idempotent('delivery', async () => {})(1, { messageId: 'm' })
+    await rows(`insert into ${old}.fenbu_outbox values ('a/1', 'other', '1')`)
+    await open(before)
+    expect(warnings).toEqual([])
+    await open(after)
+    expect(warnings).toEqual([
+      expect.stringContaining(`has rows in ${old}.fenbu_outbox, which`),
+      expect.stringContaining(`has rows in ${old}.fenbu_barrier, which`),
+    ])
   })
 
   it('warns of the rows that stay behind, until their tables are moved', async () => {

@@ -21,6 +21,7 @@ import {
 import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { TABLE_SQL } from '../resource/definitions.ts'
+import { createSchemaSql, warnOfTablesLeftBehind } from '../resource/postgres/schemas.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
 import { locateTables } from '../resource/table-names.ts'
@@ -48,13 +49,15 @@ export class LocalDatabase implements TableDatabase {
   readonly name = 'the database'
   readonly dialect: TableDatabase['dialect']
   readonly createsTables: boolean
+  readonly schema: string | undefined
   readonly orm: Orm
   /** The adapter for statements outside of the application's transactions. */
   readonly #own: Orm
   #isClosed = false
   #hasWarned = false
 
-  private constructor(orm: Orm, own: Orm, createsTables: boolean) {
+  private constructor(orm: Orm, own: Orm, createsTables: boolean, schema: string | undefined) {
+    this.schema = schema
     this.orm = orm
     this.#own = own
     this.createsTables = createsTables
@@ -62,7 +65,13 @@ export class LocalDatabase implements TableDatabase {
     this.dialect = { tables: TABLE_SQL[orm.dialect], isRefusal: () => false }
   }
 
-  static async open(where: string, client: unknown, options: LocalOptions): Promise<LocalDatabase> {
+  /** `tables`: those whose rows must not be left in another schema without a warning. */
+  static async open(
+    where: string,
+    client: unknown,
+    options: LocalOptions,
+    tables: readonly string[] = [],
+  ): Promise<LocalDatabase> {
     const createTables = booleanOption(where, 'createTables', options.createTables, true)
     const orm = await reaching(
       where,
@@ -79,10 +88,11 @@ export class LocalDatabase implements TableDatabase {
     )
       throw invalidOption(where, 'schema', schema, 'up to 63 letters, digits, _ and -, on PostgreSQL only')
     const own = (await reaching(where, () => driverBeneath(orm))) ?? orm
-    const database = new LocalDatabase(orm, own, createTables)
+    const database = new LocalDatabase(orm, own, createTables, schema)
     await reaching(where, async () => {
-      if (schema !== undefined && createTables) await database.#createSchema(schema)
-      await locateTables(database, schema && `"${schema}"`)
+      if (schema !== undefined && createTables) await (await database.open()).query(createSchemaSql(schema))
+      await locateTables(database)
+      if (orm.dialect === 'postgres' && tables.length > 0) await warnOfTablesLeftBehind(database, tables)
     })
     return database
   }
@@ -168,15 +178,6 @@ export class LocalDatabase implements TableDatabase {
       return rows
     }
     return orm.transaction(work, { isolation: ISOLATION[orm.dialect], signal })
-  }
-
-  /** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */
-  async #createSchema(schema: string): Promise<void> {
-    const session = await this.open()
-    await session.query(`do $$ begin
-  perform pg_advisory_xact_lock(hashtext('fenbu_schema'));
-  if not exists (select from pg_namespace where nspname = '${schema}') then create schema "${schema}"; end if;
-end $$`)
   }
 }
 

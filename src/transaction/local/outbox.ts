@@ -108,7 +108,7 @@ export async function openOutbox<Client extends object>(
   const maxEventBytes = resolveMaxEventBytes(where, options.maxEventBytes)
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
-  const database = await LocalDatabase.open(where, client, options)
+  const database = await LocalDatabase.open(where, client, options, ['fenbu_outbox', 'fenbu_event'])
   await reaching(where, () => checkReadsEvents(database))
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
   return new LocalOutbox(database, byName, { pollMs, leaseMs, maxEventBytes }, NODE_WORLD).open(where)

@@ -1,4 +1,4 @@
-// The option `schema` of `connect`: the schema of fenbu's tables in a PostgreSQL database.
+// The option `schema`: the schema of fenbu's tables in a PostgreSQL database.
 import { invalidOption } from '../../../base/index.ts'
 import { classifySqlError } from '../../../engines/index.ts'
 import { warn } from '../../../telemetry/index.ts'
@@ -16,13 +16,8 @@ export const IS_READABLE = `relkind = 'r' and has_schema_privilege(relnamespace,
 export const IS_DEDICATED = `not exists (select from pg_class as sibling
   where sibling.relnamespace = pg_class.relnamespace and sibling.relkind in ('r', 'p') and sibling.relname !~ '^fenbu_')`
 
-/**
- * The tables that the `search_path` finds, and those in a schema that `connect` was once given. Unlike the schema of a tenant
- * or of `openOutbox`, that has `fenbu_receipt` and no tables of the application.
- */
-const CANDIDATES = `select relnamespace::regnamespace || '.' || relname as name from pg_class
-where relname in ('${TABLES.join(`', '`)}') and ${IS_READABLE} and (pg_table_is_visible(oid)
-  or (${IS_DEDICATED} and relnamespace in (select relnamespace from pg_class where relname = 'fenbu_receipt')))`
+/** Condition for a table in a schema that `connect` has used. */
+const HAS_RECEIPTS = `relnamespace in (select relnamespace from pg_class where relname = 'fenbu_receipt')`
 
 /** Validates the option. `isPostgres`: whether any of the tables are in PostgreSQL. */
 export function checkSchemaOption(where: string, schema: unknown, isPostgres: boolean): void {
@@ -46,15 +41,25 @@ exception when duplicate_schema or unique_violation then null;
 end $$`
 }
 
-/** Warns of events and deduplication rows that a process with another value of `schema` has stored. */
-export async function warnOfTablesLeftBehind(database: TableDatabase): Promise<void> {
+/**
+ * Warns of events and deduplication rows that a process with another value of `schema` has stored: on the `search_path`, or in
+ * a schema that, unlike a tenant's, has no tables of the application. `only`: the tables of an outbox or inbox; without it,
+ * those of `connect`.
+ */
+export async function warnOfTablesLeftBehind(
+  database: TableDatabase,
+  only?: readonly string[],
+): Promise<void> {
   const { schema } = database
   const isOther =
     schema === undefined
       ? 'not pg_table_is_visible(oid)'
       : `relnamespace is distinct from to_regnamespace('"${schema}"')::oid`
+  const candidates = `select relnamespace::regnamespace || '.' || relname as name from pg_class
+where relname in ('${(only ?? TABLES).join(`', '`)}') and ${IS_READABLE} and ${isOther}
+  and (pg_table_is_visible(oid) or (${IS_DEDICATED} and ${only ? 'true' : HAS_RECEIPTS})) order by 1`
   const tables = await withSession(database, (session) =>
-    selectJson<{ name: string }>(readCommitted(session), `${CANDIDATES} and ${isOther} order by 1`),
+    selectJson<{ name: string }>(readCommitted(session), candidates),
   )
   const filled: string[] = []
   for (const { name } of tables) if (await hasRows(database, name)) filled.push(name)
