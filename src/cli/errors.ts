@@ -7,6 +7,7 @@ export type CliErrorCode =
   | 'CLI_INTERRUPTED'
   | 'CLI_MANAGEMENT_FAILED'
   | 'CLI_NO_INSTANCES'
+  | 'CLI_OUTPUT_FAILED'
   | 'CLI_SCHEMA_OUTDATED'
   | 'CLI_TRANSACTIONS_LEFT'
 
@@ -46,6 +47,13 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
     outcome: 'not-executed',
     meaning: 'No instance of a service is registered.',
     remedy: 'Start a provider, or check the service name with: fenbu services --registry URL.',
+  },
+  CLI_OUTPUT_FAILED: {
+    outcome: 'unknown',
+    meaning:
+      'The command stopped because its output could not be written, as on a full disk. fenbu outbox drop has deleted only events that it had written.',
+    remedy:
+      'Keep the output so far. Free disk space or correct the reader of the pipe, and run the command again.',
   },
   CLI_SCHEMA_OUTDATED: {
     outcome: 'not-executed',

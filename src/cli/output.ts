@@ -1,3 +1,4 @@
+import { cliError } from './errors.ts'
 import { escapeControls } from './escape.ts'
 import { formatTable } from './table.ts'
 
@@ -39,11 +40,17 @@ export function printData(data: Uint8Array | string): void {
   else if (data.length > 0) printText(Buffer.from(data).toString().replace(/\n$/, ''))
 }
 
-/** Resolves when everything written to stdout has reached the operating system, and rejects if it cannot. */
-export function flushOutput(): Promise<void> {
-  return new Promise((resolve, reject) => {
-    process.stdout.write('', (error) => (error ? reject(error) : resolve()))
-  })
+/** Writes a line of JSON, and resolves when it has reached the operating system. Fails with `CLI_OUTPUT_FAILED`. */
+export async function saveJsonLine(value: object): Promise<void> {
+  // Node does not report a partial write to a file. If the disk fills up within the line, the write of its end fails.
+  for (const text of [escapeControls(JSON.stringify(value)), '\n'])
+    await new Promise<void>((resolve, reject) => {
+      process.stdout.write(text, (error) => (error ? reject(outputError(error)) : resolve()))
+    })
+}
+
+export function outputError(cause: Error): Error {
+  return cliError('CLI_OUTPUT_FAILED', `standard output cannot be written: ${cause.message}`, { cause })
 }
 
 function textOf(lines: readonly string[]): string {

@@ -1,3 +1,6 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
@@ -84,6 +87,19 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       'fenbu_prepared\tcurrent',
     )
   })
+
+  it('fenbu outbox lists and drops the events of a key in their order', async () => {
+    const { url, query } = await openDatabase(dialect)
+    await fenbu('schema', 'migrate', url, '--for', 'outbox')
+    const numbers = Array.from({ length: 30 }, (_, at) => at)
+    // Neither the ids nor the due times have that order.
+    const rows = numbers.map((n) => `('${99 - n}/1', 'steps', '${n}', '{"key":"k"}', 'h', ${n}, ${n % 3})`)
+    await query(`insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms) values ${rows}`)
+    const ids = numbers.map((n) => `${99 - n}/1`)
+    expect((await listed(url)).map(({ messageId }) => messageId)).toEqual(ids)
+    const { stdout } = await fenbu('outbox', 'drop', '--database', url, '--topic', 'steps', '--yes')
+    expect(stdout.trim().split('\n').map((line) => Number(JSON.parse(line).json))).toEqual(numbers)
+  })
 })
 
 describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
@@ -149,6 +165,23 @@ it('fenbu outbox works on a file of the transaction manager, with more events th
   expect(await listed(url, '--page', '11')).toHaveLength(1)
   const { stdout } = await fenbu('outbox', 'drop', '--database', url, '--topic', 'old', '--yes')
   expect([stdout.trim().split('\n').length, await listed(url)]).toEqual([1_001, []])
+})
+
+it.each([
+  ['a closed pipe', 'exec "$@"'],
+  ['a file that fills up within the line', 'ulimit -f 256; exec "$@" > "$0"'],
+])('fenbu outbox drop keeps an event that it cannot write to %s', async (_, script) => {
+  const { url, query } = await openDatabase('sqlite')
+  await fenbu('schema', 'migrate', url, '--for', 'outbox')
+  await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'old', hex(zeroblob(200000)))`)
+  await query('pragma wal_checkpoint(truncate)')
+  const command = [process.execPath, 'dist/cli/main.js', 'outbox', 'drop', '--database', url, 'a/1', '--yes']
+  const child = spawn('sh', ['-c', script, `${url.slice('sqlite:'.length)}.jsonl`, ...command])
+  child.stdout.destroy()
+  const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')])
+  expect([exitCode, stderr]).toEqual([EXIT.FAILED, expect.stringContaining('CLI_OUTPUT_FAILED')])
+  expect(stderr).not.toMatch(/^\s+at /m)
+  expect(await listed(url)).toHaveLength(1)
 })
 
 it('fenbu outbox reads the schema that is named', async () => {

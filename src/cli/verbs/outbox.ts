@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { WaitingEvent } from '../../transaction/internal.ts'
 import { cliError } from '../errors.ts'
-import { flushOutput, print, printJson, printMessage, printTable } from '../output.ts'
+import { print, printJson, printMessage, printTable, saveJsonLine } from '../output.ts'
 import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
 import type { NamedOutbox } from '../with-outboxes.ts'
 
@@ -134,10 +134,9 @@ async function drop(ids: readonly string[], flags: Flags): Promise<void> {
     }
     let count = 0
     for (const { database, events, selected } of all)
-      count += await events.drop(selected, ({ messageId, topic, key, atMs }, json) => {
-        printJson({ database, messageId, topic, key, atMs, json }, 0)
-        return flushOutput()
-      })
+      count += await events.drop(selected, ({ messageId, topic, key, atMs }, json) =>
+        saveJsonLine({ database, messageId, topic, key, atMs, json }),
+      )
     printMessage(`${count} dropped`)
   })
 }
@@ -155,6 +154,7 @@ function checkFound(all: readonly Selection[], ids: readonly string[]): void {
 
 type Listed = WaitingEvent & { readonly database: string }
 
+/** The sort is stable, so the events of a key stay in their order. */
 function eventsOf(all: readonly Selection[]): readonly Listed[] {
   const events = all.flatMap(({ database, selected }) => selected.map((event) => ({ database, ...event })))
   return events.sort((a, b) => b.ageMs - a.ageMs)

@@ -9,7 +9,7 @@ export interface WaitingEvent extends StoredOptions {
   readonly messageId: string
   readonly topic: string
   readonly table: EventTableName
-  /** Time since it was stored or, if it has failed, since its first attempt. */
+  /** Time since it was stored or, if it has failed, since its first attempt. At least that of the later events of its key. */
   readonly ageMs: number
   /** Time until a relay may take it: the rest of its backoff or of a work lease. */
   readonly dueInMs: number
@@ -34,7 +34,11 @@ interface Row {
   readonly error?: string | null
   readonly options?: string
   readonly behind?: string
+  readonly seq?: unknown
 }
+
+/** An event with its number within its key. */
+type Numbered = WaitingEvent & { readonly seq: number }
 
 /** Most event bodies that are read at once. */
 const BODIES_MAX = 20
@@ -74,9 +78,9 @@ export class WaitingEvents {
     )
   }
 
-  /** The committed events that match, oldest first. */
+  /** The committed events that match, oldest first, and those of a key in their order. */
   async list({ messageIds, topic }: EventFilter): Promise<readonly WaitingEvent[]> {
-    const events: WaitingEvent[] = []
+    const events: Numbered[] = []
     for (const table of this.#tables) {
       if (messageIds)
         for (const ids of chunksOf([...new Set(messageIds)]))
@@ -88,7 +92,7 @@ export class WaitingEvents {
           after = page.length === IDS_MAX ? page.at(-1)!.messageId : undefined
         }
     }
-    return events.sort((a, b) => b.ageMs - a.ageMs)
+    return oldestFirst(events)
   }
 
   /** Makes the events due now. One that a relay is publishing may then be published twice. */
@@ -96,7 +100,7 @@ export class WaitingEvents {
     for (const [table, ids] of this.#idsOf(events, IDS_MAX)) await this.#store.postpone(table, ids, 0)
   }
 
-  /** Deletes those of the events that still wait, each after `keep` has resolved for its JSON text. Returns their number. */
+  /** Deletes those of the events that still wait, in order, each after `keep` has resolved for its JSON text. Returns their number. */
   async drop(
     events: readonly WaitingEvent[],
     keep: (event: WaitingEvent, json: string) => Promise<void>,
@@ -107,7 +111,8 @@ export class WaitingEvents {
       const name = this.#store.nameOf(table)
       const text = `select message_id as id, event from ${name} where message_id in ${listOf(ids)}`
       const rows = await this.#store.query<{ id: string; event: string }>(text, ids)
-      for (const { id, event } of rows) await keep(byId.get(id)!, event)
+      const bodies = new Map(rows.map(({ id, event }) => [id, event]))
+      for (const id of ids) if (bodies.has(id)) await keep(byId.get(id)!, bodies.get(id)!)
       await this.#store.remove(name, ids)
       dropped += rows.length
     }
@@ -129,7 +134,7 @@ export class WaitingEvents {
     idCondition: string,
     values: readonly string[],
     topic: string | undefined,
-  ): Promise<readonly WaitingEvent[]> {
+  ): Promise<readonly Numbered[]> {
     const store = this.#store
     const { source, ageMs } = store.eventsSql(table, this.hasFailures)
     const earlier = `select 1 from ${store.nameOf(table)} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
@@ -137,7 +142,9 @@ export class WaitingEvents {
       `e.message_id as id, e.topic as topic, ${ageMs} as age, e.due_ms - ${store.sql.nowMs} as due`,
       ...(this.hasFailures ? ['f.attempts as attempts, f.error as error'] : []),
       ...(table === 'fenbu_event'
-        ? [`e.options as options, case when exists (${earlier}) then 'yes' else 'no' end as behind`]
+        ? [
+            `e.options as options, e.seq as seq, case when exists (${earlier}) then 'yes' else 'no' end as behind`,
+          ]
         : []),
     ]
     const ofTopic = topic === undefined ? '' : `and e.topic = $${values.length + 1}`
@@ -147,6 +154,7 @@ export class WaitingEvents {
       messageId: row.id,
       topic: row.topic,
       table,
+      seq: Number(row.seq ?? 0),
       ...(JSON.parse(row.options ?? '{}') as StoredOptions),
       ageMs: Math.max(0, Number(row.age)),
       dueInMs: Math.max(0, Number(row.due)),
@@ -155,4 +163,20 @@ export class WaitingEvents {
       ...(typeof row.error === 'string' && { lastError: row.error }),
     }))
   }
+}
+
+/** A lease or a backoff resets the measured age of a key's first event, so each event gets at least the age of the next. */
+function oldestFirst(events: readonly Numbered[]): readonly WaitingEvent[] {
+  const ages = new Map<string, number>()
+  const lastFirst = events
+    .toSorted((a, b) => a.seq - b.seq)
+    .reverse()
+    .map(({ seq: _, ...event }) => {
+      if (event.key === undefined) return event
+      const name = JSON.stringify([event.topic, event.key])
+      const ageMs = Math.max(event.ageMs, ages.get(name) ?? 0)
+      ages.set(name, ageMs)
+      return { ...event, ageMs }
+    })
+  return lastFirst.reverse().sort((a, b) => b.ageMs - a.ageMs)
 }
