@@ -104,9 +104,10 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   },
   TX_EVENT_TOO_LARGE: {
     outcome: 'not-executed',
-    meaning: 'An event is larger than maxEventBytes, so it was not stored in the outbox.',
+    meaning:
+      'An event is larger than maxEventBytes or than its database can take, so it was not stored in the outbox.',
     remedy:
-      "Publish a reference to the data, or raise both maxEventBytes and the broker's message size limit.",
+      "Publish a reference to the data, or raise both maxEventBytes and the broker's message size limit. MySQL and MariaDB need a max_allowed_packet above twice the size.",
   },
   TX_FILE_FAILED: {
     outcome: 'unknown',

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
+import mysql from 'mysql2/promise'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
@@ -94,11 +95,18 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     const numbers = Array.from({ length: 30 }, (_, at) => at)
     // Neither the ids nor the due times have that order.
     const rows = numbers.map((n) => `('${99 - n}/1', 'steps', '${n}', '{"key":"k"}', 'h', ${n}, ${n % 3})`)
-    await query(`insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms) values ${rows}`)
+    await query(
+      `insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms) values ${rows}`,
+    )
     const ids = numbers.map((n) => `${99 - n}/1`)
     expect((await listed(url)).map(({ messageId }) => messageId)).toEqual(ids)
     const { stdout } = await fenbu('outbox', 'drop', '--database', url, '--topic', 'steps', '--yes')
-    expect(stdout.trim().split('\n').map((line) => Number(JSON.parse(line).json))).toEqual(numbers)
+    expect(
+      stdout
+        .trim()
+        .split('\n')
+        .map((line) => Number(JSON.parse(line).json)),
+    ).toEqual(numbers)
   })
 })
 
@@ -155,6 +163,31 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
   })
 })
 
+it('refuses an event above the packet limit of MySQL, and keeps the transaction usable', async () => {
+  const { url, query } = await openDatabase('mysql')
+  const [{ half }] = await query('select @@max_allowed_packet div 2 as half')
+  const { topics, sent } = topicsOf()
+  const options = { topics, maxEventBytes: 2 * half }
+  const publishBoth = async (publish) => {
+    await expect(publish(topics[0], 'x'.repeat(half))).rejects.toMatchObject({
+      code: 'TX_EVENT_TOO_LARGE',
+      message: expect.stringContaining(`takes ${half - 512},`),
+    })
+    await publish(topics[1], 'x'.repeat(half - 600), { key: 'k' })
+  }
+  const { client, transaction } = await driver(url)
+  const outbox = await closing(openOutbox(client, options))
+  await transaction((tx) => publishBoth((...given) => outbox.publish(tx, ...given)))
+  await outbox.flush()
+  await outbox.close()
+  const shop = mysql.createPool(url)
+  onTestFinished(() => shop.end())
+  const { log } = await openFileBank()
+  const transactions = await closing(connect({ log, databases: { shop }, ...options }))
+  await transactions.run((tx) => publishBoth((...given) => tx.publish(...given)))
+  await expect.poll(() => sent.map(({ length }) => length), WAIT).toEqual([half - 600, half - 600])
+})
+
 it('fenbu outbox works on a file of the transaction manager, with more events than one statement takes', async () => {
   const { log, left, folder } = await openFileBank()
   await (await connect({ log, databases: { left }, topics: topicsOf().topics })).close()
@@ -173,7 +206,9 @@ it.each([
 ])('fenbu outbox drop keeps an event that it cannot write to %s', async (_, script) => {
   const { url, query } = await openDatabase('sqlite')
   await fenbu('schema', 'migrate', url, '--for', 'outbox')
-  await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'old', hex(zeroblob(200000)))`)
+  await query(
+    `insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'old', hex(zeroblob(200000)))`,
+  )
   await query('pragma wal_checkpoint(truncate)')
   const command = [process.execPath, 'dist/cli/main.js', 'outbox', 'drop', '--database', url, 'a/1', '--yes']
   const child = spawn('sh', ['-c', script, `${url.slice('sqlite:'.length)}.jsonl`, ...command])

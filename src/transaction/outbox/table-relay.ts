@@ -14,6 +14,7 @@ import type { EventTopic } from './event-topic.ts'
 import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
+import { readSizeLimit } from './stored-event.ts'
 
 const TABLE = 'fenbu_outbox'
 
@@ -90,8 +91,9 @@ export class TableRelay {
     this.#keyed = new KeyedEvents(database, setup, world)
   }
 
-  /** Creates the tables if they are absent. */
+  /** Creates the tables if they are absent, and reads the database's limit for an event. */
   async open(): Promise<void> {
+    await readSizeLimit(this.#database)
     await this.#withTable(({ columns }, session, name) =>
       ensureTable(this.#database, session, { name, columns, index: '(due_ms)', module: 'outbox' }),
     )

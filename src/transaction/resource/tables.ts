@@ -19,6 +19,8 @@ export interface TableSql {
   readonly types: { readonly key: string; readonly text: string }
   /** The quoted schema in which this connection finds or would create the table; absent where there are no schemas. */
   schemaOf?(session: Session, name: string): Promise<string | undefined>
+  /** Most bytes that the values of one insert may have together; absent where the server has no such setting. */
+  valueBytesMax?(session: Session): Promise<number>
   exists(session: Session, name: string): Promise<boolean>
   /** Creates a table and its index if absent. A role without the right to create tables can use an existing one. */
   createTable(session: Session, name: string, columns: string, index: string): Promise<void>

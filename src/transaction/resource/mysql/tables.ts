@@ -18,6 +18,8 @@ export const COMMIT = 'commit and no chain no release'
 const REPEATABLE_READ = 'set transaction isolation level repeatable read'
 /** Most rows that one statement deletes. */
 const REMOVED_MAX = 200
+/** Room for the text of an insert without its values, in bytes. */
+const STATEMENT_BYTES = 1_024
 
 /** Independent of the connection's time zone. */
 const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
@@ -115,6 +117,12 @@ export const mysqlTables: TableSql = {
       { name: string | null },
     ]
     return name === null ? undefined : `\`${name.replaceAll('`', '``')}\``
+  },
+
+  /** Values are sent in hexadecimal, and the server closes the connection after a statement above its limit. */
+  async valueBytesMax(session) {
+    const [row] = await session.query<{ bytes: string }>('select concat(@@max_allowed_packet) as bytes')
+    return Math.floor((Number(row!.bytes) - STATEMENT_BYTES) / 2)
   },
 
   exists,
