@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https'
-import type { Server, Socket } from 'node:net'
+import { Server, type Socket } from 'node:net'
 import { wholeNumberOption, withTimeout } from '../../base/index.ts'
 import type { Address } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
@@ -116,17 +116,29 @@ export class HttpListener {
   }
 
   async #close(drainTimeoutMs: number): Promise<void> {
-    const closed = new Promise<boolean>((resolve) => this.#server.close(() => resolve(true)))
+    // The `close` of an HTTP server also calls `closeIdleConnections`; that of its base class only stops accepting.
+    const closed = new Promise<boolean>((resolve) =>
+      Server.prototype.close.call(this.#server, () => resolve(true)),
+    )
+    this.#closeKeptAlive()
     const cut = nodeTimers.after(drainTimeoutMs, () => {
       for (const socket of this.#admission.sockets) socket.destroy()
     })
     // Connections become idle one after the other.
     while (!(await withTimeout(nodeTimers, 50, closed, () => false))) this.#closeIdle()
     cut.cancel()
+    // Stops Node's timer for the request timeouts.
+    this.#server.close()
+  }
+
+  /** Node counts a connection as idle once its response has ended, and would discard the bytes not yet sent. */
+  #closeKeptAlive(): void {
+    const sockets = [...this.#admission.sockets, ...this.#secured]
+    if (sockets.every((socket) => socket.writableLength === 0)) this.#server.closeIdleConnections()
   }
 
   #closeIdle(): void {
-    this.#server.closeIdleConnections()
+    this.#closeKeptAlive()
     // Node counts a connection as busy before its first request. Load balancers and browsers open some in advance.
     for (const socket of [...this.#admission.sockets, ...this.#secured])
       if (socket.bytesRead === 0) socket.destroy()
