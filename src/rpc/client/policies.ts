@@ -2,13 +2,13 @@ import type { LimitStore, RuleBook } from '../../governance/index.ts'
 import {
   LatencyHistogram,
   makeBalancer,
-  type ResolvedBulkheadOptions,
   type ResolvedLimitOptions,
   type ResolvedRetryBudgetOptions,
   RetryBudget,
   ServiceGovernance,
 } from '../../governance/internal.ts'
-import { Permits, RateLimits } from '../policy/admission.ts'
+import { type Permits, RateLimits } from '../policy/admission.ts'
+import { Bulkheads } from '../policy/bulkheads.ts'
 import { StateCache } from '../policy/state-cache.ts'
 import type { Instance } from './discovery/instance.ts'
 import { MethodCounters } from './monitoring/method-counters.ts'
@@ -58,7 +58,7 @@ export class Policies {
   readonly #limits = new StateCache(
     (options: readonly ResolvedLimitOptions[]) => new RateLimits(options, this.#limitStore),
   )
-  readonly #permits = new StateCache((options: ResolvedBulkheadOptions) => new Permits(options))
+  readonly #bulkheads = new Bulkheads<string>()
   readonly #budgets = new StateCache((options: ResolvedRetryBudgetOptions) => new RetryBudget(options))
   readonly #fallbacks = new StateCache((answer: FallbackAnswer) => new Fallback(answer))
   /** One for each combination of balancer and routing rules in use. */
@@ -97,8 +97,11 @@ export class Policies {
   of(method: string): MethodPolicy {
     const known = this.#methods.get(method)
     if (known !== undefined) return known
-    if (this.#methods.size >= METHODS_REMEMBERED_MAX) this.#methods.clear()
-    const made = this.#policy(this.#choices(method), undefined)
+    if (this.#methods.size >= METHODS_REMEMBERED_MAX) {
+      this.#methods.clear()
+      this.#bulkheads.prune(() => false)
+    }
+    const made = this.#policy(method, undefined)
     this.#methods.set(method, made)
     return made
   }
@@ -113,13 +116,12 @@ export class Policies {
   /** Applies new rules, from the next call on. */
   apply(book: RuleBook | undefined): void {
     this.#book = book
+    this.#bulkheads.reconfigure((method) => this.#choices(method).bulkhead)
     const before = this.#methods
     this.#methods = new Map()
-    for (const [method, policy] of before)
-      this.#methods.set(method, this.#policy(this.#choices(method), policy))
+    for (const [method, policy] of before) this.#methods.set(method, this.#policy(method, policy))
     const now = [...this.#methods.values()].map(({ choices }) => choices)
     this.#limits.retain(now.map(({ limits }) => limits))
-    this.#permits.retain(now.map(({ bulkhead }) => bulkhead))
     this.#budgets.retain(now.map(({ budget }) => budget))
     this.#fallbacks.retain(now.map(({ fallback }) => fallback))
     const used = new Set([this.#chosen.all, ...now].map(selectionKey))
@@ -142,19 +144,19 @@ export class Policies {
       : { ...choices, timeoutRule: `timeoutMs of the governance rule for ${rule}` }
   }
 
-  #policy(choices: ResolvedChoices, before: MethodPolicy | undefined): MethodPolicy {
+  #policy(method: string, before: MethodPolicy | undefined): MethodPolicy {
+    const choices = this.#choices(method)
     if (before !== undefined && sameChoices(choices, before.choices)) return before
     const old = before?.choices
     const { limits, bulkhead, budget, fallback, hedge } = choices
     this.#limits.keep(old?.limits, limits)
-    this.#permits.keep(old?.bulkhead, bulkhead)
     this.#budgets.keep(old?.budget, budget)
     this.#fallbacks.keep(old?.fallback, fallback)
     return {
       choices: old && sameJson(old.breaker, choices.breaker) ? { ...choices, breaker: old.breaker } : choices,
       governance: this.#governance(choices),
       limits: limits && this.#limits.of(limits),
-      permits: bulkhead && this.#permits.of(bulkhead),
+      permits: bulkhead && this.#bulkheads.permitsOf(method, bulkhead),
       budget: budget && this.#budgets.of(budget),
       fallback: fallback && this.#fallbacks.of(fallback),
       latencies: hedge && (before?.latencies ?? new LatencyHistogram()),

@@ -1,6 +1,6 @@
 import { GovernanceRefusal, type LimitStore } from '../../governance/index.ts'
 import {
-  Bulkhead,
+  type Bulkhead,
   causedByCaller,
   inCheckOrder,
   isShared,
@@ -99,19 +99,12 @@ export class RateLimits {
   }
 }
 
-/** A bulkhead together with its options, which the error messages quote. */
-export class Permits {
-  readonly options: ResolvedBulkheadOptions
-  readonly bulkhead: Bulkhead<Admission>
-
-  constructor(options: ResolvedBulkheadOptions) {
-    this.options = options
-    this.bulkhead = new Bulkhead(options)
-  }
-
-  refusal(name: string, reason: string): GovernanceRefusal {
-    return new GovernanceRefusal('GOVERNANCE_BULKHEAD_FULL', `${name}: ${reason}`)
-  }
+/** One method's use of a bulkhead. `Bulkheads` replaces the bulkhead and its options when the rules change. */
+export interface Permits {
+  options: ResolvedBulkheadOptions
+  bulkhead: Bulkhead<Admission>
+  /** Permits that calls of this method hold. */
+  held: number
 }
 
 /** A call that may have to wait for admission. */
@@ -133,6 +126,8 @@ export class Admission implements LimitedCall {
   key = ''
   isClientKey = false
   deadlineMs: number = Number.POSITIVE_INFINITY
+  /** Time at which it joined the bulkhead's queue, in monotonic ms. */
+  queuedMs = 0
   readonly #limits: RateLimits | undefined
   readonly #permits: Permits | undefined
   readonly #waiter: AdmissionWaiter
@@ -191,13 +186,13 @@ export class Admission implements LimitedCall {
   /** Checks again at or after `dueMs`. Returns true if the call may start now. Throws a `GovernanceRefusal`. */
   due(nowMs: number): boolean {
     if (nowMs < this.dueMs) return false
+    const { dueMs } = this
     this.dueMs = Number.POSITIVE_INFINITY
     if (this.#state === 'pending') return this.#resume!(nowMs)
     if (this.#state === 'paced') return this.#enter(nowMs)
     if (this.#state !== 'queued') return false
     this.end()
-    const { options } = this.#permits!
-    throw this.#permits!.refusal(this.name, `no bulkhead permit became free within ${options.maxWaitMs} ms`)
+    throw this.#bulkheadFull(`no bulkhead permit became free within ${Math.round(dueMs - this.queuedMs)} ms`)
   }
 
   /** Releases the permit, the place in the queue or the pacing slots. Idempotent. */
@@ -211,8 +206,20 @@ export class Admission implements LimitedCall {
     else if (state === 'placed') this.#leave(this.#permits!)
   }
 
-  #leave({ bulkhead }: Permits): void {
-    const next = bulkhead.leave()
+  /** Moves a queued call to the new bulkhead of its method. Its wait ends no later than before. */
+  requeue(): void {
+    const { bulkhead } = this.#permits!
+    if (bulkhead.enter()) this.#permitGranted()
+    else bulkhead.adoptWaiter(this)
+  }
+
+  #bulkheadFull(reason: string): GovernanceRefusal {
+    return new GovernanceRefusal('GOVERNANCE_BULKHEAD_FULL', `${this.name}: ${reason}`)
+  }
+
+  #leave(permits: Permits): void {
+    permits.held--
+    const next = permits.bulkhead.leave()
     if (next !== undefined) next.#permitGranted()
   }
 
@@ -221,22 +228,24 @@ export class Admission implements LimitedCall {
     const permits = this.#permits
     if (permits === undefined || permits.bulkhead.enter()) {
       this.#state = permits === undefined ? 'over' : 'placed'
+      if (permits !== undefined) permits.held++
       return true
     }
-    const { maxConcurrent, maxQueued, maxWaitMs } = permits.options
-    if (!permits.bulkhead.queue(this))
-      throw permits.refusal(
-        this.name,
-        `the bulkhead is full: ${maxConcurrent} calls are in flight and ${maxQueued} waiting`,
+    const { bulkhead, options } = permits
+    if (!bulkhead.queue(this))
+      throw this.#bulkheadFull(
+        `the bulkhead is full: ${bulkhead.running} calls are in flight and ${bulkhead.queued} waiting`,
       )
     this.#state = 'queued'
-    this.dueMs = nowMs + maxWaitMs
+    this.queuedMs = nowMs
+    this.dueMs = nowMs + options.maxWaitMs
     return false
   }
 
   /** Notifies the waiter in a microtask, so that a chain of calls that end synchronously does not grow the stack. */
   #permitGranted(): void {
     this.#state = 'placed'
+    this.#permits!.held++
     this.dueMs = Number.POSITIVE_INFINITY
     queueMicrotask(() => {
       if (this.#state === 'placed') this.#waiter.admitted()

@@ -26,7 +26,8 @@ import {
   resolveSheddingOptions,
 } from '../../governance/internal.ts'
 import { LIMIT_KEY, PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
-import { Admission, Permits, RateLimits } from '../policy/admission.ts'
+import { Admission, type Permits, RateLimits } from '../policy/admission.ts'
+import { Bulkheads } from '../policy/bulkheads.ts'
 import { boundedKey } from '../policy/limit-key.ts'
 import { OVERLOAD_RETRY_AFTER_MS } from '../policy/push-back.ts'
 import { StateCache } from '../policy/state-cache.ts'
@@ -155,7 +156,9 @@ export class ProviderGovernance {
   readonly #limits = new StateCache(
     (options: readonly ResolvedLimitOptions[]) => new RateLimits(options, this.#limitStore),
   )
-  readonly #permits = new StateCache((options: ResolvedBulkheadOptions) => new Permits(options))
+  readonly #bulkheads = new Bulkheads<ProvidedMethod>()
+  /** The rules that the bulkheads follow. */
+  #book: RuleBook | undefined
 
   constructor(
     clock: Clock,
@@ -191,6 +194,7 @@ export class ProviderGovernance {
   withdrawn(service: ProvidedService): void {
     this.#services.delete(service)
     for (const method of service.methods.values()) this.#policies.delete(method)
+    this.#bulkheads.prune((method) => this.#services.has(method.service))
   }
 
   /**
@@ -297,6 +301,10 @@ export class ProviderGovernance {
   #policyOf(method: ProvidedMethod): ProviderPolicy {
     const known = this.#policies.get(method)
     const book = this.#rules?.current?.book
+    if (book !== this.#book) {
+      this.#book = book
+      this.#bulkheads.reconfigure((one) => this.#settings(one, book).bulkhead)
+    }
     if (known !== undefined && known.book === book) return known
     const made = this.#policy(method, book, known)
     this.#policies.set(method, made)
@@ -310,17 +318,14 @@ export class ProviderGovernance {
   ): ProviderPolicy {
     const settings = this.#settings(method, book)
     this.#limits.keep(before?.settings.limits, settings.limits)
-    this.#permits.keep(before?.settings.bulkhead, settings.bulkhead)
     const sameAdaptive = JSON.stringify(before?.settings.adaptive) === JSON.stringify(settings.adaptive)
+    if (settings.adaptive !== undefined && !sameAdaptive) before?.adaptive?.reconfigure(settings.adaptive)
     return {
       book,
       settings,
       limits: settings.limits && this.#limits.of(settings.limits),
-      permits: settings.bulkhead && this.#permits.of(settings.bulkhead),
-      adaptive:
-        sameAdaptive && before
-          ? before.adaptive
-          : settings.adaptive && new AdaptiveConcurrency(settings.adaptive),
+      permits: settings.bulkhead && this.#bulkheads.permitsOf(method, settings.bulkhead),
+      adaptive: settings.adaptive && (before?.adaptive ?? new AdaptiveConcurrency(settings.adaptive)),
       shedder: settings.shedding ? new LoadShedder(settings.shedding) : this.#shedder,
       priority: settings.priority,
       counters: before?.counters ?? { checked: 0, limited: 0, bulkheadFull: 0, shed: 0, tooMany: 0 },

@@ -70,7 +70,7 @@ const SAMPLES_BETWEEN_PROBES = 50
  * priority may use a share of the limit.
  */
 export class AdaptiveConcurrency {
-  readonly #options: ResolvedAdaptiveOptions
+  #options: ResolvedAdaptiveOptions
   #limit: number
   #inFlight = 0
   #baselineMs = 0
@@ -88,6 +88,13 @@ export class AdaptiveConcurrency {
   constructor(options: ResolvedAdaptiveOptions) {
     this.#options = options
     this.#limit = options.initialLimit
+  }
+
+  /** Starts again from the initial limit of these options. The calls in flight still count. */
+  reconfigure(options: ResolvedAdaptiveOptions): void {
+    this.#options = options
+    this.#limit = options.initialLimit
+    this.#probing = false
   }
 
   get limit(): number {

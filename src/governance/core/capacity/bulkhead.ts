@@ -14,6 +14,23 @@ export class Bulkhead<Waiter extends object> {
     this.#options = options
   }
 
+  /** Counts calls that another bulkhead admitted, even above the limit. Each must `leave` this one. */
+  adoptRunning(calls: number): void {
+    this.#running += calls
+  }
+
+  /** Queues a waiter of another bulkhead, even if the queue is full. */
+  adoptWaiter(waiter: Waiter): void {
+    this.#waiting.add(waiter)
+  }
+
+  /** Empties the queue, and returns its waiters. */
+  takeWaiters(): Waiter[] {
+    const waiters = [...this.#waiting]
+    this.#waiting.clear()
+    return waiters
+  }
+
   get running(): number {
     return this.#running
   }
@@ -39,10 +56,11 @@ export class Bulkhead<Waiter extends object> {
 
   /** Releases a permit. Returns the waiter that now holds it, which the caller must start. */
   leave(): Waiter | undefined {
-    for (const next of this.#waiting) {
-      this.#waiting.delete(next)
-      return next
-    }
+    if (this.#running <= this.#options.maxConcurrent)
+      for (const next of this.#waiting) {
+        this.#waiting.delete(next)
+        return next
+      }
     assert(this.#running > 0, 'only a call that entered leaves')
     this.#running--
     return undefined

@@ -1,0 +1,52 @@
+import { Bulkhead, type ResolvedBulkheadOptions } from '../../governance/internal.ts'
+import type { Admission, Permits } from './admission.ts'
+
+/** For the remaining calls of a method whose bulkhead was removed. */
+const UNLIMITED: ResolvedBulkheadOptions = {
+  maxConcurrent: Number.POSITIVE_INFINITY,
+  maxQueued: 0,
+  maxWaitMs: 0,
+}
+
+/**
+ * The bulkheads of a set of methods. Methods with the same options object share one. Permits are counted by method, so
+ * that running and queued calls follow their method when rules change, split or merge bulkheads.
+ */
+export class Bulkheads<Method> {
+  readonly #permits = new Map<Method, Permits>()
+  readonly #bulkheads = new Map<ResolvedBulkheadOptions, Bulkhead<Admission>>()
+
+  /** `options` applies to a new method only; `reconfigure` changes those of a known one. */
+  permitsOf(method: Method, options: ResolvedBulkheadOptions): Permits {
+    let permits = this.#permits.get(method)
+    if (permits === undefined) {
+      permits = { options, bulkhead: this.#bulkheadOf(options), held: 0 }
+      this.#permits.set(method, permits)
+    }
+    return permits
+  }
+
+  /** Replaces all bulkheads. Running calls count in the new ones, and queued calls keep their order. */
+  reconfigure(optionsOf: (method: Method) => ResolvedBulkheadOptions | undefined): void {
+    const waiters = [...this.#bulkheads.values()].flatMap((bulkhead) => bulkhead.takeWaiters())
+    this.#bulkheads.clear()
+    for (const [method, permits] of this.#permits) {
+      permits.options = optionsOf(method) ?? UNLIMITED
+      permits.bulkhead = this.#bulkheadOf(permits.options)
+      permits.bulkhead.adoptRunning(permits.held)
+    }
+    for (const waiter of waiters.sort((one, other) => one.queuedMs - other.queuedMs)) waiter.requeue()
+  }
+
+  /** Forgets the methods that are not in use and have no running calls. */
+  prune(isInUse: (method: Method) => boolean): void {
+    for (const [method, { held }] of this.#permits)
+      if (held === 0 && !isInUse(method)) this.#permits.delete(method)
+  }
+
+  #bulkheadOf(options: ResolvedBulkheadOptions): Bulkhead<Admission> {
+    const bulkhead = this.#bulkheads.get(options) ?? new Bulkhead(options)
+    this.#bulkheads.set(options, bulkhead)
+    return bulkhead
+  }
+}
