@@ -118,6 +118,11 @@ export class ServiceGovernance<Choice extends Member> {
     member.load.onStart()
   }
 
+  /** Records that a stream has stayed open, which ends a series of failures. */
+  onEstablished(member: Choice, nowMs: number): void {
+    this.#outliers.onEnd(member, nowMs, 'ok')
+  }
+
   /** Records the end of an attempt. `durationMs` counts from when it could be sent. */
   onEnd(member: Choice, nowMs: number, durationMs: number, outcome: AttemptOutcome): void {
     member.health.onEnd()

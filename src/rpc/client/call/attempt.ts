@@ -38,6 +38,12 @@ const RESENDS_MAX = 3
 /** Shortest silence for which a call with a shortened timeout marks an instance unhealthy, in ms. */
 const SILENCE_MS_MIN = 250
 
+/**
+ * Time for which a stream must stay open to count as a success, in ms. Its opening is no evidence: the body of a
+ * generator runs after it.
+ */
+const ESTABLISHED_AFTER_MS = 1_000
+
 export type WithdrawReason = 'aborted' | 'deadline' | 'silent' | 'producerFailed'
 
 /**
@@ -61,7 +67,9 @@ export class Attempt implements ChannelCall {
   readonly record: AttemptRecord | undefined
   readonly #call: AttemptedCall
   readonly #method: InstanceMethod
-  readonly #ticket: BreakerTicket
+  #ticket: BreakerTicket
+  /** True once its open stream was reported as a success. */
+  #established = false
   readonly #timeoutMs: number
   /** The connection that the request was written to. Undefined until then. */
   #connection: CallConnection | undefined
@@ -287,11 +295,41 @@ export class Attempt implements ChannelCall {
     )
   }
 
+  /** Time at which `establish` is due, in monotonic ms. A breaker probe must report before `probeTimeoutMs`. */
+  get establishAtMs(): number {
+    if (this.openedMs === undefined || this.#established) return Number.POSITIVE_INFINITY
+    const probeTimeoutMs =
+      this.#call.request.policy.choices.breaker?.probeTimeoutMs ?? Number.POSITIVE_INFINITY
+    return this.openedMs + Math.min(ESTABLISHED_AFTER_MS, probeTimeoutMs / 2)
+  }
+
+  /** Reports an open stream as a success, since its end may be hours away. */
+  establish(nowMs: number): void {
+    this.#established = true
+    this.#report('ok', nowMs)
+    this.#call.request.policy.governance.onEstablished(this.instance, nowMs)
+  }
+
   /** Reports the result to the circuit breaker and the call trace. Returns the instance's latency, in ms. */
   end(result: string, outcome: AttemptOutcome, handlerMicros: number | undefined, nowMs: number): number {
     this.finished = true
-    // For a stream, latency ends when the stream opens: its lifetime does not measure the provider's speed.
-    const durationMs = (this.openedMs ?? nowMs) - this.#startMs
+    if (!this.#established) this.#report(outcome, nowMs)
+    else if (outcome === 'error' && this.#method.breaker?.state(nowMs) === 'closed') {
+      // The first ticket is used up, so a later failure counts as another call.
+      this.#ticket = this.#method.breaker.acquire(nowMs)
+      this.#report(outcome, nowMs)
+    }
+    this.record?.ended(result, handlerMicros)
+    return this.#latencyMs(nowMs)
+  }
+
+  /** For a stream, latency ends when the stream opens: its lifetime does not measure the provider's speed. */
+  #latencyMs(nowMs: number): number {
+    return (this.openedMs ?? nowMs) - this.#startMs
+  }
+
+  #report(outcome: AttemptOutcome, nowMs: number): void {
+    const durationMs = this.#latencyMs(nowMs)
     const { breaker, service, method } = this.#method
     const openings = breaker?.openings
     breaker?.onEnd(nowMs, this.#ticket, breakerOutcome(outcome), durationMs, this.#call.request.shortened)
@@ -303,8 +341,6 @@ export class Attempt implements ChannelCall {
         instance: this.instance.channel.name,
         openMs: breaker?.retryAfterMs(nowMs),
       })
-    this.record?.ended(result, handlerMicros)
-    return durationMs
   }
 }
 

@@ -147,7 +147,7 @@ export class Invocation
     const before = this.messages
     const stream = this.#streamOpened(attempt)
     stream.messages = new StreamReader(multiplexer, callId, { stopped: () => this.#unread() }, before)
-    this.#wakeAt(stream.checkAtMs(this.#reading))
+    this.#armStream(stream)
     if (before !== undefined) return
     this.#world.streams++
     if (this.promise !== undefined) suppressUnhandledRejection(this.promise)
@@ -166,7 +166,7 @@ export class Invocation
   granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void {
     if (this.#upload === undefined)
       throw rpcError('RPC_PROTOCOL_VIOLATION', `CREDIT for call ${callId}, which sends no stream`)
-    if (!this.#upload.started) this.#wakeAt(this.#streamOpened(attempt).checkAtMs(this.#reading))
+    if (!this.#upload.started) this.#armStream(this.#streamOpened(attempt))
     this.#upload.granted(multiplexer, callId, bytes)
   }
 
@@ -262,7 +262,7 @@ export class Invocation
     if (this.#settled) return
     const nowMs = this.#now()
     if (nowMs >= this.#deadlineMs) this.#timeOut()
-    else if (this.#stream?.open) this.#checkReader(nowMs, this.#stream)
+    else if (this.#stream?.open) this.#checkStream(nowMs, this.#stream)
     else {
       this.#proceed(nowMs)
       if (!this.#settled && !this.#stream?.open) this.#arm()
@@ -508,9 +508,15 @@ export class Invocation
     return this.#stream
   }
 
-  #checkReader(nowMs: number, stream: OpenStream): void {
-    const checkAtMs = stream.checkAtMs(this.#reading)
-    if (nowMs < checkAtMs) this.#wakeAt(checkAtMs)
+  #armStream(stream: OpenStream): void {
+    const establishAtMs = this.#attempts.newest?.establishAtMs ?? Number.POSITIVE_INFINITY
+    this.#wakeAt(Math.min(stream.checkAtMs(this.#reading), establishAtMs))
+  }
+
+  #checkStream(nowMs: number, stream: OpenStream): void {
+    const attempt = this.#attempts.newest
+    if (attempt !== undefined && nowMs >= attempt.establishAtMs) attempt.establish(nowMs)
+    if (nowMs < stream.checkAtMs(this.#reading)) this.#armStream(stream)
     else this.abort(streamUnread(this.request))
   }
 
