@@ -22,8 +22,9 @@ export interface ServerLimits {
   /** Maximum message size in either direction, in bytes. Default 4 MiB. */
   readonly maxFrameBytes?: number
   /**
-   * Time that a stream waits for its consumer before it fails with `RPC_STREAM_STALLED`, in ms. Default 60 000. If it
-   * is too short, slow consumers lose their streams; if too long, handlers of dead consumers keep running.
+   * Time that a stream waits for its consumer before it fails with `RPC_STREAM_STALLED`, in ms. Default 60 000.
+   * Consumers report progress once a second. If it is too short, slow consumers lose their streams; if too long,
+   * handlers of dead consumers keep running.
    */
   readonly streamStallMs?: number
 }

@@ -1,4 +1,4 @@
-import { FenbuError } from '../../base/index.ts'
+import { FenbuError, type Timer, type Timers } from '../../base/index.ts'
 import { ByteWriter } from '../../bytes/index.ts'
 import type { Connection, MemoryBudget } from '../../host/index.ts'
 import {
@@ -17,6 +17,7 @@ import {
 } from '../core/index.ts'
 import { Compression, type OnFailure, type OnPacked, type OnUnpacked } from './compression.ts'
 import type { ResolvedCompressionOptions } from './compression-options.ts'
+import { Heartbeat } from './heartbeat.ts'
 import { MemoryAccounting } from './memory-accounting.ts'
 import type { MemoryUsage } from './memory-usage.ts'
 
@@ -26,6 +27,13 @@ import type { MemoryUsage } from './memory-usage.ts'
 const AHEAD_BYTES: number = 256 * 1024
 /** Bytes of large messages written in one event-loop iteration. */
 const TICK_BYTES: number = 128 * 1024
+/** Longest time that the credit of consumed data is held back, in ms. The sender sees progress only as credit. */
+const CREDIT_DELAY_MS = 1_000
+
+/** A stream that holds back the credit of messages that were read. */
+export interface CreditHolder {
+  flushCredit(): void
+}
 
 /** Settings and budgets shared by all connections of a client or server. */
 export interface MultiplexerOptions {
@@ -36,6 +44,10 @@ export interface MultiplexerOptions {
   readonly incoming: MemoryBudget
   /** Budget for unsent messages. Undefined on the client, whose callers hold those bytes anyway. */
   readonly outgoing: MemoryBudget | undefined
+  /** Time that this side may receive without writing, in ms. */
+  readonly heartbeatMs: number
+  /** Timers that do not keep the process alive. */
+  readonly upkeep: Timers
 }
 
 /**
@@ -60,6 +72,10 @@ export class Multiplexer {
   readonly #packing = new Map<number, Uint8Array>()
   readonly #scratch = new ByteWriter(0)
   readonly #memory: MemoryAccounting
+  readonly #heartbeat: Heartbeat
+  readonly #upkeep: Timers
+  readonly #creditHolders = new Set<CreditHolder>()
+  #creditTimer: Timer | undefined
   #nextTick: NodeJS.Immediate | undefined
 
   /** `emptied` is called when the send queue becomes empty. */
@@ -67,7 +83,7 @@ export class Multiplexer {
     connection: Connection,
     codec: Codec,
     agreement: Agreement,
-    { maxFrameBytes, compression, incoming, outgoing }: MultiplexerOptions,
+    { maxFrameBytes, compression, incoming, outgoing, heartbeatMs, upkeep }: MultiplexerOptions,
     emptied: () => void,
   ) {
     this.#connection = connection
@@ -82,6 +98,8 @@ export class Multiplexer {
     const bytes = { bodies: this.bodies, received: this.#received, queue: this.#queue }
     this.#memory = new MemoryAccounting(connection, bytes, incoming, outgoing)
     this.#emptied = emptied
+    this.#heartbeat = new Heartbeat(connection, heartbeatMs)
+    this.#upkeep = upkeep
     if (compression !== undefined && (this.features & FEATURE_BITS.compression) !== 0)
       this.#compression = new Compression(compression)
   }
@@ -115,11 +133,13 @@ export class Multiplexer {
   batchEnd(): void {
     this.#memory.received()
     this.kick()
+    this.#heartbeat.received()
   }
 
   /** Called when the connection has closed. */
   close(): void {
     clearImmediate(this.#nextTick)
+    this.#creditTimer?.cancel()
     this.#memory.close()
   }
 
@@ -224,6 +244,17 @@ export class Multiplexer {
     const due = this.#received.release(cost)
     this.#memory.consumed()
     if (due > 0) this.credit(0, due)
+    else if (cost > 0) this.#flushCreditLater()
+  }
+
+  /** Calls `flushCredit` of a stream once, within `CREDIT_DELAY_MS`. */
+  addCreditHolder(holder: CreditHolder): void {
+    this.#creditHolders.add(holder)
+    this.#flushCreditLater()
+  }
+
+  removeCreditHolder(holder: CreditHolder): void {
+    this.#creditHolders.delete(holder)
   }
 
   /** Gives credit to a stream, or to the connection (0). */
@@ -241,6 +272,19 @@ export class Multiplexer {
     if (writtenBytes >= TICK_BYTES && !this.#queue.empty) this.#nextTick = setImmediate(this.#onTick)
     this.#memory.sends(writtenBytes)
     if (this.#queue.empty) this.#emptied()
+  }
+
+  #flushCreditLater(): void {
+    if (this.#creditTimer === undefined && !this.#connection.closed)
+      this.#creditTimer = this.#upkeep.after(CREDIT_DELAY_MS, this.#flushCredit)
+  }
+
+  readonly #flushCredit = (): void => {
+    this.#creditTimer = undefined
+    for (const holder of this.#creditHolders) holder.flushCredit()
+    this.#creditHolders.clear()
+    const due = this.#received.flush()
+    if (due > 0) this.credit(0, due)
   }
 
   #packed(callId: number): void {

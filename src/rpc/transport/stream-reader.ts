@@ -1,5 +1,5 @@
 import { asExecuted, FRAMES, IncomingStream, type ReceivedMessage } from '../core/index.ts'
-import type { Multiplexer } from './multiplexer.ts'
+import type { CreditHolder, Multiplexer } from './multiplexer.ts'
 
 /** The call that a stream reader belongs to. */
 export interface ReaderOwner {
@@ -18,7 +18,7 @@ const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value:
  * The async iterator over an incoming stream. Messages are buffered until they are read, and reading returns credit to
  * the sender, so flow control bounds the buffer.
  */
-export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
+export class StreamReader implements AsyncIterableIterator<unknown, undefined>, CreditHolder {
   /** Number of complete messages received. */
   received = 0
   readonly #multiplexer: Multiplexer
@@ -31,6 +31,8 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
   #failure: { readonly error: unknown } | undefined
   #stopped = false
   #credited = true
+  /** True while the multiplexer is due to call `flushCredit`. */
+  #holdsCredit = false
   /** The message that is being decompressed for the first waiter. */
   #unpacking: ReceivedMessage | undefined
 
@@ -89,7 +91,13 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
   detach(): void {
     if (!this.#credited) return
     this.#credited = false
+    this.#multiplexer.removeCreditHolder(this)
     this.#multiplexer.release(this.#stream.close() + this.#queuedCost() + (this.#unpacking?.cost ?? 0))
+  }
+
+  flushCredit(): void {
+    this.#holdsCredit = false
+    this.#grant(this.#stream.flush())
   }
 
   next(): Promise<IteratorResult<unknown, undefined>> {
@@ -184,9 +192,15 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
 
   #used(message: ReceivedMessage): void {
     if (!this.#credited) return
-    const due = this.#stream.taken(message)
-    if (due > 0 && !this.#stream.ended) this.#multiplexer.credit(this.#callId, due)
+    this.#grant(this.#stream.taken(message))
     this.#multiplexer.release(message.cost)
+    if (this.#holdsCredit) return
+    this.#holdsCredit = true
+    this.#multiplexer.addCreditHolder(this)
+  }
+
+  #grant(bytes: number): void {
+    if (bytes > 0 && !this.#stream.ended) this.#multiplexer.credit(this.#callId, bytes)
   }
 
   #finishWaiters(): void {

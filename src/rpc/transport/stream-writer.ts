@@ -5,7 +5,7 @@ import type { OwnedStream } from './owned-stream.ts'
 
 /** The call that a stream writer belongs to. */
 export interface WriterOwner {
-  /** The next message started or stopped waiting for credit. */
+  /** The next message started or stopped waiting for credit. Credit that is too little for it starts a new wait. */
   stalled(waiting: boolean): void
   /** All messages were sent. */
   ended(): void
@@ -53,7 +53,10 @@ export class StreamWriter {
   /** Handles CREDIT for the stream. Throws `RPC_PROTOCOL_VIOLATION`. */
   granted(bytes: number): void {
     const message = this.#stream.grant(bytes)
-    if (message === undefined) return
+    if (message === undefined) {
+      if (bytes > 0 && this.#stream.heldBytes > 0) this.#owner.stalled(true)
+      return
+    }
     this.#multiplexer.waits(-message.length)
     this.#owner.stalled(false)
     this.#send(message)

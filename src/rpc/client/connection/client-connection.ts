@@ -28,7 +28,7 @@ import {
 import { agreedCodec, transcoded } from '../../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../../transport/compression-options.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
-import { Multiplexer } from '../../transport/multiplexer.ts'
+import { Multiplexer, type MultiplexerOptions } from '../../transport/multiplexer.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'
 import { ConnectionCallbacks } from '../call/callbacks.ts'
 import type { ChannelCall, ChannelConnection, DefinedMethod } from './channel-call.ts'
@@ -51,8 +51,8 @@ export interface ConnectionOwner {
   onClosed(connection: ChannelConnection, reason: FenbuError, lost: LostCalls<ChannelCall>): void
 }
 
-/** Compression settings and memory budget, shared by all connections of a client. */
-export interface MessageOptions {
+/** Settings and memory budget, shared by all connections of a client. */
+export interface MessageOptions extends Pick<MultiplexerOptions, 'heartbeatMs' | 'upkeep'> {
   readonly compression: ResolvedCompressionOptions | undefined
   readonly messages: MemoryBudget
 }
@@ -245,8 +245,8 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     this.#agreement = agreement
     this.#calls = new ClientCalls(agreement.peerMaxInFlight)
     const { maxFrameBytes } = this.#hello
-    const { compression, messages } = this.#messageOptions
-    const messageOptions = { maxFrameBytes, compression, incoming: messages, outgoing: undefined }
+    const { messages, ...settings } = this.#messageOptions
+    const messageOptions = { ...settings, maxFrameBytes, incoming: messages, outgoing: undefined }
     const codec = agreedCodec(agreement)
     this.#callbacks = new ConnectionCallbacks(this.#connection, codec)
     this.#multiplexer = new Multiplexer(this.#connection, codec, agreement, messageOptions, () => {})

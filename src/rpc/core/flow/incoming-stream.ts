@@ -64,6 +64,11 @@ export class IncomingStream {
     return this.#window.release(streamCost(cost))
   }
 
+  /** Returns the stream credit that `taken` has held back. */
+  flush(): number {
+    return this.#window.flush()
+  }
+
   /** Throws `RPC_PROTOCOL_VIOLATION` if it ended already, or inside a message. */
   end(): void {
     if (this.#ended || this.#cost > 0)

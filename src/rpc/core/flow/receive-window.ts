@@ -1,7 +1,10 @@
 import { assert } from '../../../base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
-/** The receiver's side of a flow-control window. It returns credit once half of the window has been consumed. */
+/**
+ * The receiver's side of a flow-control window. It returns credit once half of the window has been consumed, or on
+ * `flush`.
+ */
 export class ReceiveWindow {
   readonly #windowBytes: number
   /** Credit that the sender has used and not yet regained. */
@@ -36,7 +39,11 @@ export class ReceiveWindow {
   release(cost: number): number {
     this.#released += cost
     assert(this.#released <= this.#outstanding, 'credit is released once')
-    if (this.#released * 2 < this.#windowBytes) return 0
+    return this.#released * 2 < this.#windowBytes ? 0 : this.flush()
+  }
+
+  /** Returns the credit of all consumed bytes, to be granted now. */
+  flush(): number {
     const due = this.#released
     this.#outstanding -= due
     this.#released = 0

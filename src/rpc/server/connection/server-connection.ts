@@ -29,6 +29,9 @@ import type { ProviderState } from '../provider-state.ts'
 import { ConnectionCalls } from './connection-calls.ts'
 import { Keepalive } from './keepalive.ts'
 
+/** Well below the time that a client waits for a response to its PING, in ms. */
+const HEARTBEAT_MS = 1_000
+
 /** The state of an established connection. */
 interface Session {
   readonly version: number
@@ -215,13 +218,18 @@ export class ServerConnection implements ConnectionHandler {
     if (this.#draining) return
     this.#authenticating = undefined
     const done = (): void => this.#endIfDone()
-    const { compression, limits, messages } = this.#state
-    const options = { maxFrameBytes: limits.maxFrameBytes, compression, ...messages }
+    const { compression, limits, messages, world, keepalive } = this.#state
+    const options = {
+      maxFrameBytes: limits.maxFrameBytes,
+      compression,
+      ...messages,
+      heartbeatMs: HEARTBEAT_MS,
+      upkeep: world.upkeep,
+    }
     const multiplexer = new Multiplexer(this.#connection, agreedCodec(agreement), agreement, options, done)
     this.#calls = new ConnectionCalls(this.#connection, principal, multiplexer, this.#state, done)
     this.#session = { version: agreement.version, multiplexer, calls: this.#calls }
     this.#connection.established()
-    const { world, keepalive } = this.#state
     this.#keepalive = new Keepalive(world, this.#connection, keepalive, () =>
       this.#retire('it has reached maxConnectionAgeMs'),
     )
