@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SIMULATION = ['test/rpc/connection.sim.test.ts']
+const SLOW_PROGRESS = ['test/rpc/slow-progress.test.ts']
 const BROKEN_WAY = ['test/rpc/broken-way.test.ts']
 
 /** Of calls on connections that are split, stalled and broken; those with the simulation are caught by unguided seeds. */
@@ -21,6 +22,30 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     replace: '    this.#multiplexer.release(message.cost)\n    this.#multiplexer.release(message.cost)\n',
     why: 'A peer would send more than this side has room for.',
     tests: SIMULATION,
+  },
+  {
+    id: 'no heartbeat while receiving',
+    file: 'src/rpc/transport/multiplexer.ts',
+    find: '    this.#heartbeat.received()\n',
+    replace: '',
+    why: 'A sender on a slow link would close its connection as unresponsive.',
+    tests: SLOW_PROGRESS,
+  },
+  {
+    id: 'consumed credit held back',
+    file: 'src/rpc/transport/multiplexer.ts',
+    find: 'const CREDIT_DELAY_MS = 1_000',
+    replace: 'const CREDIT_DELAY_MS = 1_000_000',
+    why: 'A slow reader would lose its stream as stalled.',
+    tests: SLOW_PROGRESS,
+  },
+  {
+    id: 'partial credit is no progress',
+    file: 'src/rpc/transport/stream-writer.ts',
+    find: 'bytes > 0 && this.#stream.heldBytes > 0',
+    replace: 'false',
+    why: 'A slow reader would lose its stream while a large message waits.',
+    tests: SLOW_PROGRESS,
   },
   {
     id: 'stream credit granted early',
