@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import type { PostgresEngine, RedisEngine, ZooKeeperEngine } from '../../src/engines/index.ts'
+import { lockConnections } from '../../src/lock/engines/postgres/lock-connections.ts'
 import { PostgresLockSession } from '../../src/lock/engines/postgres/postgres-session.ts'
 import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
 import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
@@ -39,8 +40,8 @@ it.each([
     'PostgreSQL',
     (engine: unknown) =>
       new PostgresLockSession(
-        { commands: engine as PostgresEngine },
-        lockStatements('public', 1),
+        lockConnections(engine as PostgresEngine, engine as PostgresEngine),
+        lockStatements('public'),
         undefined as never,
         1_000,
         '',

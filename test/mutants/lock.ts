@@ -32,10 +32,19 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     id: 'lock enqueues a second entry when a reply is lost',
     file: 'src/lock/recipes/acquisition.ts',
-    find: 'session.engine.enqueue(queue, entry)',
+    find: 'session.engine.enqueue(queue, entry, waitLimit.cancellation)',
     replace: 'session.engine.enqueue(queue, { ...entry, id: String(Math.random()) })',
     why: 'The unconfirmed first entry would block all waiters, including its owner.',
     tests: SIMULATION,
+  },
+  {
+    id: 'lock sends the whole backlog of one PostgreSQL row ahead of other locks',
+    file: 'src/lock/engines/postgres/row-queues.ts',
+    find: 'else this.#queues.set(row, queue)',
+    replace: '',
+    why: 'A burst of requests for one lock would make unrelated locks time out.',
+    tests: ['test/lock/row-queues.interop.test.ts'],
+    title: 'a backlog for one lock',
   },
   {
     id: 'lock keeps the entry of a cancelled waiter',

@@ -73,7 +73,7 @@ async function enqueue(
   const sentAt = momentOf(world)
   for (;;) {
     try {
-      const enqueued = await session.engine.enqueue(queue, entry)
+      const enqueued = await session.engine.enqueue(queue, entry, waitLimit.cancellation)
       const expiry = await session.keep(queue, entry, sentAt, enqueued)
       return expiry && { entries: enqueued.entries, token: enqueued.token, expiry }
     } catch (cause) {
@@ -119,7 +119,7 @@ async function wait(
       if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is already held`)
       const entriesAhead = entries.findIndex(({ id }) => id === entry.id)
       await recheck.due(status, entriesAhead, signal)
-      entries = await retryRead(signal, world, () => abortable(session.engine.list(queue), signal))
+      entries = await retryRead(signal, world, () => abortable(session.engine.list(queue, signal), signal))
     }
   } finally {
     stopKeepAlive()

@@ -24,6 +24,12 @@ export interface Enqueued {
   readonly remainingMs?: (() => Promise<number>) | undefined
 }
 
+/** The caller of a request. An engine that queues requests in this process checks it before it sends one. */
+export interface Caller {
+  /** Throws if the caller has stopped waiting. */
+  throwIfCancelled(): void
+}
+
 /** An entry of this process, whose enqueue is confirmed. */
 export interface OwnEntry {
   readonly queue: string
@@ -48,9 +54,12 @@ export interface LockSession {
   /** Undefined if the engine can lose acknowledged writes. */
   readonly records: RecordStore | undefined
   /** Appends an entry in one round trip. Idempotent: a retry with the same id returns the existing entry. */
-  enqueue(queue: string, entry: QueueEntry): Promise<Enqueued>
-  /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session. */
-  list(queue: string): Promise<readonly QueueEntry[]>
+  enqueue(queue: string, entry: QueueEntry, caller?: Caller): Promise<Enqueued>
+  /**
+   * Reads the queue in FIFO order. The result is at least as new as the last reply to this session. An engine may drop the
+   * request once the signal has aborted.
+   */
+  list(queue: string, signal?: AbortSignal): Promise<readonly QueueEntry[]>
   /**
    * Resolves once the event has happened to one of the entries, which must come from this session's `list` or
    * `enqueue`; also if it happened before the call. May resolve early, or never if the notification is lost. Rejects

@@ -33,10 +33,7 @@ export class PostgresLocks implements LockEngine {
     this.#connections ??= openLockConnections(this.#to)
     const connections = await this.#connections
     const engine = connections.commands
-    const statements = lockStatements(
-      await lockSchemaOf(engine, this.#schema, this.#createsTables),
-      connections.rowWaitMs,
-    )
+    const statements = lockStatements(await lockSchemaOf(engine, this.#schema, this.#createsTables))
     const sweeper = new Sweeper(engine, statements)
     sweeper.start()
     try {

@@ -1,16 +1,18 @@
 import type { PostgresEngine } from '../../../engines/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
-import { writeRow } from './lock-connections.ts'
+import type { RowQueues } from './row-queues.ts'
 import type { LockStatements } from './statements.ts'
 
 /** One row of `fenbu_lock_record` per record. */
 export class PostgresRecords implements RecordStore {
   readonly #engine: PostgresEngine
+  readonly #writes: RowQueues
   readonly #statements: LockStatements
 
-  constructor(engine: PostgresEngine, statements: LockStatements) {
+  constructor(engine: PostgresEngine, writes: RowQueues, statements: LockStatements) {
     this.#statements = statements
     this.#engine = engine
+    this.#writes = writes
   }
 
   async load(key: string): Promise<VersionedRecord | undefined> {
@@ -19,10 +21,11 @@ export class PostgresRecords implements RecordStore {
   }
 
   async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
-    const asked =
+    const rows = await this.#writes.run(key, () =>
       version === undefined
-        ? writeRow<VersionedRecord>(this.#engine, this.#statements.makeRecord, [key, text])
-        : writeRow<VersionedRecord>(this.#engine, this.#statements.storeRecord, [key, text, version])
-    return (await asked)[0]?.version
+        ? this.#engine.query<VersionedRecord>(this.#statements.makeRecord, [key, text])
+        : this.#engine.query<VersionedRecord>(this.#statements.storeRecord, [key, text, version]),
+    )
+    return rows[0]?.version
   }
 }

@@ -1,11 +1,12 @@
 import { withTimeout } from '../../../base/index.ts'
 import { nodeTimers, type PostgresEngine } from '../../../engines/index.ts'
 import type { EntryEvent, QueueEntry, RecordStore } from '../../core/index.ts'
-import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
+import type { Caller, Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
-import { type LockConnections, writeRow } from './lock-connections.ts'
+import type { LockConnections } from './lock-connections.ts'
 import { PostgresRecords } from './postgres-records.ts'
+import { isLockTimeout, type RowQueues } from './row-queues.ts'
 import type { LockStatements } from './statements.ts'
 import type { Sweeper } from './sweeper.ts'
 
@@ -43,13 +44,17 @@ export class PostgresLockSession implements LockSession {
   readonly records: RecordStore
   readonly #engine: PostgresEngine
   readonly #renewals: PostgresEngine
+  readonly #writes: RowQueues
+  readonly #reads: RowQueues
   readonly #statements: LockStatements
   readonly #sweeper: Sweeper
   /** Queue of each entry that may be in the engine, by id. */
   readonly #own = new Map<string, string>()
+  /** Ids of the entries whose enqueue has failed and certainly added nothing. Their dequeue needs no statement. */
+  readonly #neverAdded = new Set<string>()
 
   constructor(
-    { commands, renewals }: LockConnections,
+    { commands, renewals, waiting }: LockConnections,
     statements: LockStatements,
     sweeper: Sweeper,
     ttlMs: number,
@@ -57,20 +62,20 @@ export class PostgresLockSession implements LockSession {
   ) {
     this.#engine = commands
     this.#renewals = renewals
+    this.#writes = waiting.writes
+    this.#reads = waiting.reads
     this.#statements = statements
     this.#sweeper = sweeper
-    this.records = new PostgresRecords(commands, statements)
+    this.records = new PostgresRecords(commands, waiting.records, statements)
     this.ttlMs = ttlMs
     this.tokenDomain = tokenDomain
   }
 
-  async enqueue(queue: string, { id, kind, permits }: QueueEntry): Promise<Enqueued> {
-    this.#own.set(id, queue)
-    const values = [queue, id, kind, this.ttlMs, permits ?? null]
-    const [row] = await writeRow<Row>(this.#engine, this.#statements.enqueue, values)
+  async enqueue(queue: string, entry: QueueEntry, caller?: Caller): Promise<Enqueued> {
+    const [row] = await this.#add(queue, entry, caller)
     this.#sweeper.countEntry()
     const entries = entriesOf(row)
-    const { token, ends } = entries.find((entry) => entry.id === id)!
+    const { token, ends } = entries.find(({ id }) => id === entry.id)!
     const remainingMs = async (): Promise<number> => {
       const [clock] = await this.#renewals.query<Row>(this.#statements.clock, [], renewalLimit(this.ttlMs))
       return ends - Number(clock!.now)
@@ -78,8 +83,8 @@ export class PostgresLockSession implements LockSession {
     return { entries, token: BigInt(token), remainingMs }
   }
 
-  async list(queue: string): Promise<readonly QueueEntry[]> {
-    const [row] = await this.#engine.query<Row>(this.#statements.list, [queue])
+  async list(queue: string, signal?: AbortSignal): Promise<readonly QueueEntry[]> {
+    const [row] = await this.#read(queue, signal)
     return entriesOf(row)
   }
 
@@ -90,8 +95,11 @@ export class PostgresLockSession implements LockSession {
     signal: AbortSignal,
   ): Promise<void> {
     await firstOf(entries, signal, async ({ id }, wake) => {
-      const unsubscribe = await this.#engine.subscribe(`fenbu_lock_${id}`, wake)
-      const [row] = await this.#engine.query<Row>(this.#statements.list, [queue]).catch((error: unknown) => {
+      const unsubscribe = await this.#reads.run(queue, () => {
+        signal.throwIfAborted()
+        return this.#engine.subscribe(`fenbu_lock_${id}`, wake)
+      })
+      const [row] = await this.#read(queue, signal).catch((error: unknown) => {
         unsubscribe()
         throw error
       })
@@ -110,12 +118,13 @@ export class PostgresLockSession implements LockSession {
   }
 
   async markGranted(queue: string, { id }: QueueEntry): Promise<void> {
-    await writeRow(this.#engine, this.#statements.markGranted, [queue, id])
+    await this.#writes.run(queue, () => this.#engine.query(this.#statements.markGranted, [queue, id]))
   }
 
   async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
+    if (this.#neverAdded.delete(id)) return
     try {
-      await writeRow(this.#engine, this.#statements.dequeue, [queue, id])
+      await this.#writes.run(queue, () => this.#engine.query(this.#statements.dequeue, [queue, id]))
     } finally {
       this.#own.delete(id)
     }
@@ -128,7 +137,8 @@ export class PostgresLockSession implements LockSession {
 
   /**
    * One statement renews all rows that are not locked. A contended row may be locked at every attempt, so each locked row is
-   * then awaited on the connection for commands: ahead of their backlog, unless that would delay the other renewals.
+   * then awaited on the connection for commands: ahead of the requests for that row, and of the others unless that would
+   * delay the other renewals.
    */
   renewEntries(entries: readonly OwnEntry[]): readonly Promise<boolean>[] {
     const values = [
@@ -141,14 +151,7 @@ export class PostgresLockSession implements LockSession {
       .then((rows) => new Map(rows.map(({ queue, places }) => [queue, places])))
     return renewByQueue(entries, async (queue, own) => {
       const places = (await renewing).get(queue)
-      const [row] =
-        places === null
-          ? await this.#engine.query<Row>(
-              this.#statements.renewLocked,
-              [queue, own.map(({ id }) => id), this.ttlMs],
-              { isRenewal: this.#engine !== this.#renewals },
-            )
-          : [{ places: places ?? '[]' }]
+      const [row] = places === null ? await this.#renewLocked(queue, own) : [{ places: places ?? '[]' }]
       const kept = new Set(entriesOf(row).map(({ id }) => id))
       return ({ id }) => kept.has(id)
     })
@@ -158,6 +161,50 @@ export class PostgresLockSession implements LockSession {
     const leaving = [...this.#own].map(([id, queue]) => this.dequeue(queue, { id, kind: 'exclusive' }))
     const closing = Promise.allSettled([...leaving, this.#sweeper.close()])
     await withTimeout<unknown>(nodeTimers, CLOSE_TIMEOUT_MS, closing, () => {})
+  }
+
+  async #add(
+    queue: string,
+    { id, kind, permits }: QueueEntry,
+    caller: Caller | undefined,
+  ): Promise<readonly Row[]> {
+    let mayExist = this.#own.has(id)
+    this.#neverAdded.delete(id)
+    this.#own.set(id, queue)
+    const values = [queue, id, kind, this.ttlMs, permits ?? null]
+    try {
+      return await this.#writes.run(queue, () => {
+        caller?.throwIfCancelled()
+        return this.#engine.query<Row>(this.#statements.enqueue, values).catch((error: unknown) => {
+          mayExist ||= !isLockTimeout(error)
+          throw error
+        })
+      })
+    } catch (error) {
+      if (!mayExist) {
+        this.#own.delete(id)
+        this.#neverAdded.add(id)
+      }
+      throw error
+    }
+  }
+
+  #read(queue: string, signal: AbortSignal | undefined): Promise<readonly Row[]> {
+    return this.#reads.run(queue, () => {
+      // Not passed to the query, which would then stop waiting for a statement that still occupies the connection.
+      signal?.throwIfAborted()
+      return this.#engine.query<Row>(this.#statements.list, [queue])
+    })
+  }
+
+  #renewLocked(queue: string, entries: readonly QueueEntry[]): Promise<readonly Row[]> {
+    const values = [queue, entries.map(({ id }) => id), this.ttlMs]
+    const options = { isRenewal: this.#engine !== this.#renewals }
+    return this.#writes.run(
+      queue,
+      () => this.#engine.query<Row>(this.#statements.renewLocked, values, options),
+      true,
+    )
   }
 }
 

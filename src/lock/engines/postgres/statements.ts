@@ -66,11 +66,14 @@ const SAMPLE_BYTES = 2 * 1024 * 1024
 /** No enqueue or dequeue for a day, and no live entry. A holder that crashed leaves an expired one behind. */
 const IS_UNUSED = `used_at < now() - interval '1 day' and ${entriesWith('place', 'true')} = '[]'`
 
-/** `schema` is a quoted identifier. A statement fails if it waits longer than `rowWaitMs` for a locked row. */
-export function lockStatements(schema: string, rowWaitMs: number): LockStatements {
+/** A statement fails if it waits longer for a locked row, in ms. Meanwhile it occupies the connection of all locks. */
+const ROW_WAIT_MS = 100
+
+/** `schema` is a quoted identifier. */
+export function lockStatements(schema: string): LockStatements {
   const [locks, records] = [`${schema}.fenbu_lock`, `${schema}.fenbu_lock_record`]
   // As an uncorrelated subquery, it is evaluated before any row is locked.
-  const limitWait = `(select set_config('lock_timeout', '${rowWaitMs}', true)) is not null`
+  const limitWait = `(select set_config('lock_timeout', '${ROW_WAIT_MS}', true)) is not null`
   const renewedEntries = entriesWith(
     `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
     'true',
