@@ -132,14 +132,14 @@ export function onAbort(signal: AbortSignal | undefined, listener: (reason: unkn
 }
 
 /**
- * Starts a generator whose controller aborts when its reader leaves. A plain generator queues `return` and `throw` behind
+ * Starts a generator whose signal aborts when its reader leaves. A plain generator queues `return` and `throw` behind
  * a pending `next`, so one that waits for an event would never end.
  */
 export function abortingOnReturn<Item>(
-  generate: (left: AbortController) => AsyncGenerator<Item, void, undefined>,
+  generate: (left: AbortSignal, leave: (reason: unknown) => void) => AsyncGenerator<Item, void, undefined>,
 ): AsyncGenerator<Item, void, undefined> {
   const left = new AbortController()
-  const generator = generate(left)
+  const generator = generate(left.signal, (reason) => left.abort(reason))
   const aborting =
     <Value, Result>(leave: (value: Value) => Result) =>
     (value: Value): Result => {

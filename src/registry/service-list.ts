@@ -99,7 +99,7 @@ class Watch implements ServiceWatch {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<InstanceList, void, undefined> {
-    return abortingOnReturn(({ signal }) => this.#lists(signal))
+    return abortingOnReturn((left) => this.#lists(left))
   }
 
   async *#lists(left: AbortSignal): AsyncGenerator<InstanceList, void, undefined> {

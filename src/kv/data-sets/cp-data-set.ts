@@ -182,18 +182,19 @@ export class CpDataSet<Value = unknown> {
     const afterVersion = wholeNumberOption('kv', 'afterVersion', options.afterVersion, -1, 0)
     const { version } = await (await this.#link.backend()).list(this.name, range, 'linearizable', call)
     const from = afterVersion === -1 ? version : afterVersion
-    return abortingOnReturn((left) => this.#changesUntil(left, range.prefix, from, call))
+    return abortingOnReturn((left, leave) => this.#changesUntil(left, leave, range.prefix, from, call))
   }
 
   async *#changesUntil(
-    left: AbortController,
+    left: AbortSignal,
+    leave: (reason: unknown) => void,
     prefix: string,
     afterVersion: number,
     call: Call,
   ): AsyncGenerator<CpChange<Value>, void, undefined> {
-    const removeListener = onAbort(call.signal, (reason) => left.abort(reason))
+    const removeListener = onAbort(call.signal, leave)
     try {
-      yield* this.#changes(prefix, afterVersion, { ...call, signal: left.signal })
+      yield* this.#changes(prefix, afterVersion, { ...call, signal: left })
     } finally {
       removeListener()
     }
