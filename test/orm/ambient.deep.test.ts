@@ -104,6 +104,8 @@ it.each(['postgres', 'mysql'])('the CLS of Sequelize on %s', async (dialect) => 
   const { Sequelize, DataTypes } = load('sequelize')
   const namespace = load('cls-hooked').createNamespace(`shop-${dialect}`)
   Sequelize.useCLS(namespace)
+  // The namespace is global, and Sequelize has no call that removes it.
+  onTestFinished(() => void delete Sequelize._cls)
   const sequelize = new Sequelize(database.url.replace(/^mariadb/, 'mysql'), { logging: false })
   onTestFinished(() => sequelize.close())
   const id = { type: DataTypes.STRING, primaryKey: true }
