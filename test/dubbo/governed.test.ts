@@ -11,6 +11,7 @@ import {
   javaClassOf,
   openDubboRegistry,
 } from '../../src/dubbo/index.ts'
+import { encodeTriple } from '../../src/dubbo/wire/triple.ts'
 import { type CurrentCall, currentCall } from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { exchange, listening, readZnodes, writeZnodes } from './recording.ts'
@@ -100,6 +101,17 @@ it('does not open a breaker for shortened timeouts', async () => {
       code: 'RPC_DEADLINE_EXCEEDED',
     })
   expect(await service.run(false)).toBe(1)
+})
+
+it('answers an expired deadline with the gRPC status for it, and not with an exception of the method', async () => {
+  const { provide } = await setUp()
+  const server = await provide('demo.Late', {
+    run: () => new Promise((done) => currentCall().signal.addEventListener('abort', done)),
+  })
+  const body = Buffer.from(encodeTriple({ values: [], types: [] })).toString('base64')
+  const headers = { ':method': 'POST', ':path': '/demo.Late/run', 'content-type': 'application/grpc' }
+  const { head } = await exchange(server.address.port, { ...headers, 'grpc-timeout': '30m' }, body)
+  expect(head).toMatchObject({ 'grpc-status': '4' })
 })
 
 it('passes on the deadline, the trace context and a cancellation', async () => {

@@ -105,3 +105,16 @@ it("a provider's adaptive limit falls when a method hangs, and not for short dea
   await codes(3, () => stock.with({ timeoutMs: 500 }).count())
   expect(limit()).toBeLessThan(2_000)
 })
+
+it.each([
+  [999, 'RPC_DEADLINE_EXCEEDED'],
+  [900, 'RPC_INTERNAL'],
+])('a failure of the provider after %i of 1,000 ms is %s', async (afterMs, code) => {
+  const fail = () => new Promise((_, reject) => pair.time.after(afterMs, () => reject(new Error('late'))))
+  const pair = new VirtualPair({ fail, ping: () => 1 })
+  await pair.soon(pair.client.invoke('s', 'ping', []))
+  const call = Promise.resolve(pair.client.invoke('s', 'fail', [], { timeoutMs: 1_000 }))
+  const failure = call.catch((error) => error)
+  for (const stepMs of [0, afterMs, 0, 0]) await pair.pass(stepMs)
+  expect(await Promise.race([failure, 'pending'])).toMatchObject({ code, outcome: 'unknown' })
+})

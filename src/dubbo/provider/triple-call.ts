@@ -99,9 +99,11 @@ export class TripleCall implements CallAnswer {
     this.#respond({}, body)
   }
 
-  /** A handler's error becomes a Java exception. A refusal becomes a gRPC status. */
+  /** A handler's error becomes a Java exception. A refusal or an expired deadline becomes a gRPC status. */
   failure(failure: RemoteFailure): void {
     if (failure.outcome === 'not-executed' && STATUSES.has(failure.code)) this.#refuse(failure)
+    else if (failure.code === 'RPC_DEADLINE_EXCEEDED' && failure.outcome === 'unknown')
+      this.#respond(statusOf(failure))
     else {
       const body = encodeTriple({ values: [exceptionFor(failure, this.#serving.types)], types: [] })
       this.#respond({ [EXCEPTION_HEADER]: BUSINESS_EXCEPTION }, body)
@@ -173,13 +175,11 @@ export class TripleCall implements CallAnswer {
     }
   }
 
-  #refuse({ code, message, details }: RemoteFailure): void {
-    const retryAfterMs = (details as { retryAfterMs?: number } | undefined)?.retryAfterMs
+  #refuse(failure: RemoteFailure): void {
+    const retryAfterMs = (failure.details as { retryAfterMs?: number } | undefined)?.retryAfterMs
     this.#respond({
-      'grpc-status': String(STATUSES.get(code) ?? INVALID_ARGUMENT),
-      // The round trip through UTF-8 replaces lone surrogates.
-      'grpc-message': encodeURIComponent(Buffer.from(message.slice(0, 500)).toString()),
-      [REFUSAL_HEADER]: code,
+      ...statusOf(failure),
+      [REFUSAL_HEADER]: failure.code,
       ...(typeof retryAfterMs === 'number' && { [PUSHBACK_HEADER]: String(Math.ceil(retryAfterMs)) }),
     })
   }
@@ -208,6 +208,14 @@ export class TripleCall implements CallAnswer {
     this.#serving.bodies.release(this.#bytes)
     this.#bytes = 0
     this.#chunks = []
+  }
+}
+
+function statusOf({ code, message }: RemoteFailure): Record<string, string> {
+  return {
+    'grpc-status': String(STATUSES.get(code) ?? INVALID_ARGUMENT),
+    // The round trip through UTF-8 replaces lone surrogates.
+    'grpc-message': encodeURIComponent(Buffer.from(message.slice(0, 500)).toString()),
   }
 }
 

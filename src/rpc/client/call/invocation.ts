@@ -203,7 +203,11 @@ export class Invocation
     const outcome = outcomeOf(error, handlerMicros)
     const nowMs = this.#now()
     // The provider got the same deadline, and its error for it can arrive before the timer here fires.
-    const isCutShort = this.request.shortened && outcome !== 'withdrawn' && this.#isExpiring(nowMs)
+    if (outcome === 'error' && this.#isExpiring(nowMs)) {
+      this.#timeOut()
+      return
+    }
+    const isCutShort = this.request.shortened && outcome === 'ok' && this.#isExpiring(nowMs)
     const cause = isCutShort ? 'deadline' : remoteCallerCause(error, this.request.shortened)
     if (cause !== undefined) causedByCaller(error, cause)
     const counted = cause === undefined ? outcome : isCutShort ? attempt.timedOut(nowMs) : 'withdrawn'
