@@ -154,6 +154,15 @@ export function cpContract(clients: () => readonly [DataSets, DataSets]): void {
     expect((await set.get('a'))?.value === value).toBe(true)
   })
 
+  it('stores the values that a write had when it was called', async () => {
+    const [set] = open()
+    const value = { n: 1 }
+    const written = set.write(['a', 'b'].map((key) => ({ type: 'put', key, value })))
+    value.n = 2
+    await written
+    expect((await set.get('b'))?.value).toEqual({ n: 1 })
+  })
+
   it('refuses a value that JSON would damage or the schema rejects, and keeps the stored one', async () => {
     const [set] = open()
     await set.put('a', 1)

@@ -223,16 +223,18 @@ export class CpDataSet<Value = unknown> {
   }
 
   async #write(operations: readonly CpOperation<Value>[], call: Call): Promise<WriteResult> {
-    const encoded: WriteOperation[] = []
-    for (const operation of operations) {
+    // All values are serialised before the first await, so that the caller may change them.
+    const encoding = operations.map(async (operation): Promise<WriteOperation> => {
       const { type, ifVersion } = operation
       const key = keyOf(operation.key)
       wholeNumberOption('kv', 'ifVersion', ifVersion, 0, 0)
       if (operation.type === 'put') {
         const ttlMs = wholeNumberOption('kv', 'ttlMs', operation.ttlMs, 0, 1, TTL_MS_MAX)
-        encoded.push({ type, key, ifVersion, ttlMs, value: await this.#format.encode(key, operation.value) })
-      } else encoded.push({ type, key, ifVersion, ttlMs: 0, value: '' })
-    }
+        return { type, key, ifVersion, ttlMs, value: await this.#format.encode(key, operation.value) }
+      }
+      return { type, key, ifVersion, ttlMs: 0, value: '' }
+    })
+    const encoded = await Promise.all(encoding)
     checkSize(this.name, encoded)
     return await (await this.#link.backend()).write(this.name, encoded, call)
   }
