@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { getMessages } from '../../src/cli/verbs/mq-get.ts'
 import {
@@ -41,6 +41,16 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
     return mq
   }
   const fresh = (): string => `c${++names}-${Math.random().toString(36).slice(2)}`
+  /** Publishes a message with headers that `send` would drop. */
+  const publishRaw = async (queue: string, body: string, headers: object): Promise<void> => {
+    const confirmed = vi.fn()
+    const channel = await open().channel({ confirmed })
+    await channel.call('queue.declare', { queue, durable: true })
+    await channel.call('confirm.select')
+    const properties = { messageId: 'm-1', headers: new Map(Object.entries(headers)) }
+    channel.publish({ exchange: '', routingKey: queue }, Buffer.from(JSON.stringify(body)), properties)
+    await expect.poll(() => confirmed).toHaveBeenCalled()
+  }
 
   describe(`${name}: a queue`, () => {
     it('keeps messages until a consumer starts, and delivers them in order', async () => {
@@ -105,8 +115,20 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
     it('drops a duplicate, but not a message with the same id and another body', async () => {
       const queue = open().queue<string>(fresh())
       for (const event of ['created', 'created', 'paid'])
-        await queue.send(event, { messageId: 'order-1', headers: { 'fenbu-resent': true } })
+        await publishRaw(queue.name, event, { 'fenbu-resent': true })
       expect(await take(queue, 2)).toEqual(['created', 'paid'])
+    })
+
+    it('starts a prefetched message after a probe of the quiet connection', async () => {
+      const queue = open().queue<number>(fresh())
+      for (const n of [1_200, 0]) await queue.send(n)
+      const seen: unknown[] = []
+      const handle = (ms: number, { redelivered }) => {
+        seen.push([ms, redelivered])
+        return new Promise((resolve) => setTimeout(resolve, ms))
+      }
+      await queue.consume(handle, { prefetch: 2 })
+      await expect.poll(() => seen).toEqual([1_200, 0].map((ms) => [ms, false]))
     })
 
     it('runs at most `concurrency` handlers at a time', async () => {
@@ -440,7 +462,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
 
     it('is not handled if it expired while its retry waited in the queue', async () => {
       const queue = open().queue<string>(fresh())
-      await queue.send('x', { headers: { 'fenbu-attempt': 2, 'fenbu-expires-at': Date.now() - 1 } })
+      await publishRaw(queue.name, 'x', { 'fenbu-attempt': 2, 'fenbu-expires-at': Date.now() - 1 })
       const [seen, dead] = [[] as string[], [] as unknown[]]
       await queue.consume(failBad(seen), { onDead: (error) => void dead.push(error) })
       await expect.poll(() => dead.length + seen.length).toBe(1)

@@ -3,9 +3,46 @@ import type { Mutant } from './mutant.ts'
 const CLIENT = ['test/mq/client.test.ts']
 const BEHAVIOUR = ['test/mq/client-behaviour.long.test.ts']
 const FEATURES = ['test/mq/client-features.sim.test.ts']
+const ORDER = ['test/mq/client-order.sim.test.ts']
 const HOSTILE = ['test/mq/client.hostile.test.ts']
 
 export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
+  {
+    id: 'mq client lets a message overtake one whose schema is running',
+    file: 'src/mq/client/held-messages.ts',
+    find: 'if (!held.isReady && !held.message.isSettled) break',
+    replace: 'if (!held.isReady && !held.message.isSettled) continue',
+    why: 'The messages of a key are queued in the order in which their checks end.',
+    tests: ORDER,
+    title: 'although the schema is asynchronous',
+  },
+  {
+    id: 'mq client does not flag an original that follows its resend',
+    file: 'src/mq/client/seen-messages.ts',
+    find: ' || this.#copies.has(name)',
+    replace: '',
+    why: 'A handler takes an old message for the newest of its key.',
+    tests: ORDER,
+    title: 'arrives after its resend',
+  },
+  {
+    id: 'mq client starts prefetched messages on a silent connection',
+    file: 'src/mq/client/liveness.ts',
+    find: ' && nowMs - this.#input.lastReceivedMs <= DOUBT_MS',
+    replace: '',
+    why: 'A consumer repeats messages that its successor has finished, without the flag.',
+    tests: ORDER,
+    title: 'starts none after another consumer',
+  },
+  {
+    id: 'mq client sends the headers of an earlier delivery',
+    file: 'src/mq/client/message-options.ts',
+    find: 'if (!isDeliveryHeader(name)) kept',
+    replace: 'kept',
+    why: 'A new message starts with used attempts and an old expiry.',
+    tests: ORDER,
+    title: 'inherits only those of the application',
+  },
   {
     id: 'mq client forgets what was not confirmed',
     file: 'src/mq/client/publisher.ts',

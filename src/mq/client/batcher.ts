@@ -1,6 +1,6 @@
 import { runDetached } from '../../async-context/index.ts'
 import { checkFunction, checkOptions, type Timer, wholeNumberOption } from '../../base/index.ts'
-import type { MessageContext } from './delivery.ts'
+import type { Delivery, MessageContext } from './delivery.ts'
 import type { ConsumeOptions } from './message-options.ts'
 import type { MqClientWorld } from './world.ts'
 
@@ -20,7 +20,7 @@ export interface BatchOptions extends ConsumeOptions {
 
 interface Entry<Body> {
   readonly body: Body
-  readonly context: MessageContext
+  readonly context: Delivery
   /** Monotonic time from which it starts a batch that is not full. */
   readonly dueMs: number
   readonly resolve: () => void
@@ -55,7 +55,7 @@ export class Batcher<Body> {
   }
 
   /** Settles as the batch of the message does. */
-  readonly handle = (body: Body, context: MessageContext): Promise<void> =>
+  readonly handle = (body: Body, context: Delivery): Promise<void> =>
     new Promise((resolve, reject) => {
       const dueMs = this.#world.clock.monotonicMs() + this.#waitMs
       this.#waiting.push({ body, context, dueMs, resolve, reject })
@@ -92,18 +92,22 @@ export class Batcher<Body> {
   }
 
   async #run(entries: readonly Entry<Body>[]): Promise<void> {
-    // The broker redelivers the messages of a channel that has closed meanwhile.
-    for (const { context, reject } of entries) if (context.signal.aborted) reject(context.signal.reason)
-    const batch = entries.filter(({ context }) => !context.signal.aborted)
-    if (batch.length === 0) return
     this.#running++
+    const probe = (): Promise<unknown> | undefined =>
+      entries.find(({ context }) => context.canSettle)?.context.probe()
+    for (let pending = probe(); pending; pending = probe()) await pending
+    // The broker redelivers the messages of a channel that has closed meanwhile.
+    for (const { context, reject } of entries) if (context.lostError) reject(context.lostError)
+    const batch = entries.filter(({ context }) => !context.lostError)
     try {
       // The running context is that of one of the messages, or of the previous batch.
-      await runDetached(() =>
-        this.#handler(
-          batch.map(({ body }) => body),
-          batch.map(({ context }) => context),
-        ),
+      await runDetached(
+        () =>
+          batch.length > 0 &&
+          this.#handler(
+            batch.map(({ body }) => body),
+            batch.map(({ context }) => context),
+          ),
       )
       for (const { resolve } of batch) resolve()
     } catch (error) {

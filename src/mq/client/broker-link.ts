@@ -26,6 +26,7 @@ import {
   tuneOk,
 } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
+import { Liveness } from './liveness.ts'
 import { Topology } from './topology.ts'
 
 /** Events that a link reports to its `RecoveringConnection`. */
@@ -59,6 +60,7 @@ export class BrokerLink implements ConnectionHandler {
   /** Number of servers that hold a fenbu broker's durable queues; undefined for other brokers. */
   replicas: number | undefined
   readonly topology: Topology = new Topology(this)
+  readonly liveness: Liveness
   readonly #connection: Connection
   readonly #setup: LinkSetup
   readonly #owner: LinkOwner
@@ -81,6 +83,7 @@ export class BrokerLink implements ConnectionHandler {
     this.#connection = connection
     this.#setup = setup
     this.#owner = owner
+    this.liveness = new Liveness(setup.world.clock, connection.statistics)
     this.#whenDisconnected = new Promise((resolve) => {
       this.#disconnected = resolve
     })
@@ -126,6 +129,7 @@ export class BrokerLink implements ConnectionHandler {
   /** Destroys the connection without the closing handshake. */
   drop(reason: FenbuError): void {
     this.#refusal ??= reason
+    this.liveness.doubt()
     this.#connection.destroy(reason)
   }
 
@@ -209,12 +213,15 @@ export class BrokerLink implements ConnectionHandler {
       errorCodeOf(replyCode),
       `the broker closed the connection: ${replyCode} ${replyText}`,
     )
+    // The channels end only with the socket.
+    this.liveness.doubt()
     this.#send('connection.close-ok', {})
     this.#connection.end()
   }
 
   /** Sends heartbeats even while other frames flow: eight bytes are cheaper than a false timeout. */
   #scheduleHeartbeat(everyMs: number): void {
+    this.liveness.tick(everyMs)
     this.#heartbeat = this.#setup.world.upkeep.after(everyMs, () => {
       this.writer.bytes(HEARTBEAT)
       this.#scheduleHeartbeat(everyMs)

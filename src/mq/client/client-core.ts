@@ -116,13 +116,16 @@ export class ClientCore {
     }
   }
 
-  /** Rejects as `Publisher.send` does, and with `MQ_BODY_INVALID` and `OPTION_…`. */
+  /**
+   * Encodes and queues the message before it returns, which fixes its content and position. Rejects as `Publisher.send` does, and
+   * with `MQ_BODY_INVALID` and `OPTION_…`.
+   */
   send(
     target: Target,
     format: MessageFormat,
     value: unknown,
     options: SendOptions = NO_OPTIONS,
-    more?: MessageProperties,
+    request?: { readonly properties: MessageProperties; readonly ready: Promise<unknown> | undefined },
   ): Promise<void> {
     try {
       const timeoutMs = this.timeoutMs(target.name, options)
@@ -130,21 +133,24 @@ export class ClientCore {
         options === NO_OPTIONS && !target.isOrdered
           ? PLAIN
           : resolveKeyAndDelay(target.name, options, target.isOrdered, this.stamp.wallMs())
-      const send = (): Promise<void> => {
-        const properties = format.properties(options, keyAndDelay, more)
-        const envelope = {
-          destination: target.destination(keyAndDelay),
-          properties,
-          body: format.encode(value),
-          timeoutMs,
-          signal: options.signal,
-        }
-        return this.#spans
-          ? this.#spans.sent(envelope, target.destination(PLAIN), (recorded) => this.publisher.send(recorded))
-          : this.publisher.send(envelope)
+      const isRepeat = options.messageId !== undefined && this.publisher.mayHaveSent(options.messageId)
+      const envelope = {
+        properties: format.properties(
+          isRepeat ? { ...options, mayBeDuplicate: true } : options,
+          keyAndDelay,
+          request?.properties,
+        ),
+        destination: target.destination(keyAndDelay),
+        body: format.encode(value),
+        timeoutMs,
+        signal: options.signal,
+        ready: both(format.check(value), request?.ready),
       }
-      // Without a schema nothing is awaited before the message is queued, which preserves the order of calls.
-      return format.hasSchema ? format.check(value).then(send) : send()
+      // The publisher may refuse the message before it waits.
+      envelope.ready?.catch(() => undefined)
+      return this.#spans
+        ? this.#spans.sent(envelope, target.destination(PLAIN), (recorded) => this.publisher.send(recorded))
+        : this.publisher.send(envelope)
     } catch (error) {
       // Cheaper than an async function, which would add two promises to each message.
       return Promise.reject(error)
@@ -318,6 +324,13 @@ export class ClientCore {
     await this.publisher.close(this.#options.drainTimeoutMs)
     await Promise.all([this.publishing, this.consuming, this.raw].map((connection) => connection.close()))
   }
+}
+
+function both(
+  a: Promise<unknown> | undefined,
+  b: Promise<unknown> | undefined,
+): Promise<unknown> | undefined {
+  return a && b ? Promise.all([a, b]) : (a ?? b)
 }
 
 function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): ConnectionSetup {

@@ -1,4 +1,5 @@
 import { stringifyJson } from '../../base/index.ts'
+import { copiedBytes } from './snapshot.ts'
 
 /** Converts between message bodies and bytes. */
 export interface MessageCodec {
@@ -24,9 +25,12 @@ export const jsonCodec: MessageCodec = {
   decode: (bytes) => JSON.parse(decoder.decode(bytes)),
 }
 
-/** Encodes a body that only the client sees. Small JSON bodies share a buffer, which saves an allocation outside the heap. */
+/**
+ * Encodes a body that only the client sees. Small JSON bodies share a buffer, which saves an allocation outside the heap.
+ * Another codec may return memory that it or the caller reuses.
+ */
 export function encodeBody(codec: MessageCodec, value: unknown): Uint8Array {
-  return isJsonCodec(codec) ? pooled(jsonText(value)) : codec.encode(value)
+  return isJsonCodec(codec) ? pooled(jsonText(value)) : copiedBytes(codec.encode(value))
 }
 
 export function isJsonCodec(codec: MessageCodec): boolean {

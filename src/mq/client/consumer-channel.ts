@@ -47,6 +47,7 @@ export async function openConsumerChannel(
   const source: DeliverySource = {
     channel,
     acknowledgements: new Acknowledgements(channel, link, world.clock),
+    liveness: link.liveness,
     signal: handlers.signal,
     channelClosed: closed.signal,
   }

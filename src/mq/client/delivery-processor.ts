@@ -17,6 +17,7 @@ import type { Publisher } from './publisher.ts'
 import { type AttemptIdentity, RecentAttempts } from './recent-attempts.ts'
 import type { RecoveringConnection } from './recovering-connection.ts'
 import { type Failure, RetryPolicy } from './retry-policy.ts'
+import { SeenMessages } from './seen-messages.ts'
 import type { MqClientWorld } from './world.ts'
 
 export interface ProcessorSetup {
@@ -99,6 +100,7 @@ export class DeliveryProcessor {
   readonly #executing = new LinkedList<Run>()
   /** A redelivery waits for the run that lost its channel, and is not handled again if that one finished. */
   readonly #attempts = new RecentAttempts()
+  readonly #seen = new SeenMessages()
   /** Consecutive redelivered messages that turned out to have no marker. */
   #unsuspected = 0
   #markerProblem: string | undefined
@@ -132,6 +134,7 @@ export class DeliveryProcessor {
    */
   process(delivery: Delivery, ended: () => void): void {
     const { identity } = delivery
+    this.#seen.add(delivery)
     if (identity && delivery.mayBeRepeated) void this.#processRepeated(delivery, identity, ended)
     else this.#process(delivery, ended)
   }

@@ -4,6 +4,8 @@ import type { FieldValue } from '../core/index.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
 import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
+import { mqClientError } from './errors.ts'
+import type { Liveness } from './liveness.ts'
 import { HEADER } from './message-headers.ts'
 import type { AttemptIdentity } from './recent-attempts.ts'
 
@@ -36,6 +38,7 @@ export interface MessageContext {
 export interface DeliverySource {
   readonly channel: Channel
   readonly acknowledgements: Acknowledgements
+  readonly liveness: Liveness
   /** The handlers' signal. */
   readonly signal: AbortSignal
   /** Aborts only when the channel closes, and so outlasts `signal` during a shutdown. */
@@ -52,6 +55,8 @@ export class Delivery implements MessageContext {
   /** Monotonic time of arrival. */
   readonly receivedMs: number
   isAcknowledged = false
+  /** True if the consumer knows of another copy of the message. */
+  hasKnownCopy = false
   onAck: (() => void) | undefined
   readonly #source: DeliverySource
   readonly #tag: ListNode<number>
@@ -79,7 +84,21 @@ export class Delivery implements MessageContext {
   }
 
   get redelivered(): boolean {
-    return this.mayBeRepeated || this.attempt > 1 || this.#replays > 0
+    return (
+      this.hasKnownCopy || this.mayBeRepeated || this.attempt > 1 || this.#replays > 0 || this.#isDeadLetter
+    )
+  }
+
+  /** True if the sender has flagged it as a repeat. Its original has no flag, and may still be on its way. */
+  get isCopy(): boolean {
+    return this.#hasFlag(HEADER.RESENT) || this.#replays > 0
+  }
+
+  /** The reason why its handler must not start; undefined if it may. */
+  get lostError(): unknown {
+    if (this.signal.aborted) return this.signal.reason
+    if (this.canSettle) return undefined
+    return mqClientError('MQ_CONNECTION_LOST', 'the channel closed, and the broker redelivers the message')
   }
 
   /** True if this same attempt may have been delivered before. */
@@ -139,6 +158,12 @@ export class Delivery implements MessageContext {
     return Object.fromEntries(this.message.properties.headers ?? [])
   }
 
+  /** See `Liveness.probe`. Start the handler in the same microtask in which this returns undefined, unless there is a `lostError`. */
+  probe(): Promise<unknown> | undefined {
+    const { liveness, channel } = this.#source
+    return channel.isOpen ? liveness.probe(channel) : undefined
+  }
+
   /** Acknowledges the message, if its channel is still open. */
   ack(): void {
     if (this.canSettle) this.#source.acknowledgements.ack(this.#tag)
@@ -166,6 +191,10 @@ export class Delivery implements MessageContext {
 
   #hasFlag(header: string): boolean {
     return this.message.properties.headers?.get(header) === true
+  }
+
+  get #isDeadLetter(): boolean {
+    return this.message.properties.headers?.has(HEADER.QUEUE) === true
   }
 
   get #replays(): number {

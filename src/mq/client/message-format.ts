@@ -12,6 +12,7 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { slotOf } from './partitions.ts'
+import { snapshot } from './snapshot.ts'
 
 /** Source of the application name, message id and timestamp that the client puts on every message. */
 export interface Stamp {
@@ -19,6 +20,8 @@ export interface Stamp {
   nextMessageId(): string
   wallMs(): number
 }
+
+export type DeliveryHandler<Body> = (body: Body, delivery: Delivery) => unknown
 
 const PERSISTENT = 2
 const TRANSIENT = 1
@@ -29,6 +32,8 @@ export class MessageFormat {
   readonly #where: string
   readonly #options: ResolvedMessageOptions
   readonly #stamp: Stamp
+  /** Resolves when all deliveries for batches have been validated. */
+  #lastBatched: Promise<unknown> | undefined
 
   /** `where` is the prefix of error messages, such as `queue "deliveries"`. */
   constructor(where: string, options: ResolvedMessageOptions, stamp: Stamp) {
@@ -45,9 +50,13 @@ export class MessageFormat {
     return this.#options.schema !== undefined
   }
 
-  /** Validates an outgoing body against the schema. Rejects with `MQ_BODY_INVALID`. */
-  async check(value: unknown): Promise<void> {
-    await this.#checked(value, 'MQ_BODY_INVALID')
+  /** Validates an outgoing body as it is now. Throws `MQ_BODY_INVALID`, or rejects with it if the schema is asynchronous. */
+  check(value: unknown): Promise<void> | undefined {
+    const result = this.#options.schema?.['~standard'].validate(snapshot(value))
+    if (result === undefined) return undefined
+    if ('then' in result) return Promise.resolve(result).then((settled) => this.#accept(settled))
+    this.#accept(result)
+    return undefined
   }
 
   /** See `TopicCheck.bodyBytes`. */
@@ -56,7 +65,7 @@ export class MessageFormat {
     if (isJson && !this.hasSchema) return Buffer.byteLength(json)
     const value: unknown = JSON.parse(json)
     const sizeIfValid = (result: { readonly issues?: readonly SchemaIssue[] | undefined }): number => {
-      if (result.issues !== undefined) throw this.#mismatch(result.issues, 'MQ_BODY_INVALID')
+      this.#accept(result)
       return isJson ? Buffer.byteLength(json) : this.encode(value).length
     }
     const result = this.#options.schema?.['~standard'].validate(value) ?? { issues: undefined }
@@ -115,12 +124,17 @@ export class MessageFormat {
 
   /**
    * Decodes and validates a body, and returns the handler's result for it. Throws or rejects with `MQ_MESSAGE_REFUSED`,
-   * which is never retried.
+   * which is never retried. Deliveries for batches are validated concurrently, but reach the handler in order.
    */
-  handle<Body>(delivery: Delivery, handler: (body: Body, delivery: Delivery) => unknown): unknown {
+  handle<Body>(delivery: Delivery, handler: DeliveryHandler<Body>, isBatched = false): unknown {
     const value = this.decode(delivery.message.body)
-    if (!this.hasSchema) return handler(value as Body, delivery)
-    return this.#checked(value, 'MQ_MESSAGE_REFUSED').then((body) => handler(body as Body, delivery))
+    if (!this.hasSchema) return start(value as Body, delivery, handler)
+    const checked = this.#checked(value)
+    const handle = (body: unknown): unknown => start(body as Body, delivery, handler)
+    if (!isBatched) return checked.then(handle)
+    const turn = Promise.allSettled([this.#lastBatched, checked]).then(() => undefined)
+    this.#lastBatched = turn
+    return turn.then(() => checked).then(handle)
   }
 
   /** Decodes an empty body as `undefined`. Throws `MQ_MESSAGE_REFUSED`. */
@@ -135,10 +149,14 @@ export class MessageFormat {
   }
 
   /** Returns the schema's output, which may differ from its input. */
-  async #checked(value: unknown, code: MqClientErrorCode): Promise<unknown> {
+  async #checked(value: unknown): Promise<unknown> {
     const result = await this.#options.schema!['~standard'].validate(value)
     if (result.issues === undefined) return result.value
-    throw this.#mismatch(result.issues, code)
+    throw this.#mismatch(result.issues, 'MQ_MESSAGE_REFUSED')
+  }
+
+  #accept({ issues }: { readonly issues?: readonly SchemaIssue[] | undefined }): void {
+    if (issues !== undefined) throw this.#mismatch(issues, 'MQ_BODY_INVALID')
   }
 
   #mismatch(all: readonly SchemaIssue[], code: MqClientErrorCode): Error {
@@ -150,6 +168,15 @@ export class MessageFormat {
 const EMPTY_BODY = new Uint8Array(0)
 /** Default options, recognised by identity so that the common case skips validation. */
 export const NO_OPTIONS: SendOptions = {}
+
+/** Calls the handler, unless the broker has taken the message back. */
+function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Body>): unknown {
+  const probe = delivery.probe()
+  if (probe) return probe.then(() => start(body, delivery, handler))
+  const { lostError } = delivery
+  if (lostError) throw lostError
+  return handler(body, delivery)
+}
 
 /**
  * Removes what would disturb the delay ladder: the broker would end each wait at the message's own `expiration`, and would take

@@ -26,7 +26,7 @@ export const HEADER = {
   SLOT: 'fenbu-slot',
   /** On a delayed message: the earliest time of delivery, in ms since 1970. */
   DUE_AT: 'fenbu-due-at',
-  /** Number of times that `fenbu mq replay` or `move` has copied the message after it may have been handled. */
+  /** Number of times that a sender, `fenbu mq replay` or `move` has repeated the message after it may have been handled. */
   REPLAYS: 'fenbu-replays',
 } as const
 
@@ -41,6 +41,13 @@ export const ATTEMPT_HEADERS: readonly string[] = [
   HEADER.CRASHED,
   HEADER.EXPIRES_AT,
 ]
+
+const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(HEADER))
+
+/** True for a header that this client or the broker has added to a received message. `CC` and `BCC` are the sender's. */
+export function isDeliveryHeader(name: string): boolean {
+  return OWN_HEADERS.has(name) || (name.startsWith('x-') && BROKER_HEADERS.test(name))
+}
 
 /** Maximum length of the error text in a header: all headers must fit into one frame. */
 const ERROR_CHARS_MAX = 1_000

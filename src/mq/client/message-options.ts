@@ -1,4 +1,5 @@
 import {
+  booleanOption,
   checkFunction,
   checkKnownOptions,
   checkRecord,
@@ -12,7 +13,9 @@ import type { FieldValue, MessageProperties } from '../core/index.ts'
 import { jsonCodec, type MessageCodec } from './codec.ts'
 import type { MessageContext } from './delivery.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.ts'
+import { HEADER, isDeliveryHeader } from './message-headers.ts'
 import { shortText } from './options.ts'
+import { snapshot } from './snapshot.ts'
 
 /** Options for all messages of a queue or topic. */
 export interface MessageOptions<Body = unknown> {
@@ -31,6 +34,9 @@ export interface MessageOptions<Body = unknown> {
 export interface SendOptions extends KeyAndDelayOptions {
   /** Reuse the id when you send the same message again, so that consumers can deduplicate. Default: a new id. */
   readonly messageId?: string
+  /** True if the message may have been sent before, as by a program that has restarted. Its handler sees `redelivered`. */
+  readonly mayBeDuplicate?: boolean
+  /** Headers that describe one delivery, such as `fenbu-attempt` and `x-death`, are dropped, so a handler can forward its own. */
   readonly headers?: Readonly<Record<string, FieldValue>>
   /** 0 to 255; takes effect in queues that have `x-max-priority`. Refused together with a key or a delay. */
   readonly priority?: number
@@ -73,6 +79,7 @@ const PREFETCH_MAX = 0xffff
 const ORDERED_DEFAULTS = { concurrency: 16, prefetch: 64 }
 const SEND_OPTIONS = [
   'messageId',
+  'mayBeDuplicate',
   'headers',
   'priority',
   'expiresMs',
@@ -119,7 +126,14 @@ export function applySendOptions(where: string, options: SendOptions, properties
   if (headers !== undefined)
     checkRecord(where, 'headers', headers, 'an object that maps header names to values')
   if (messageId !== undefined) properties.messageId = shortText('messageId', messageId)
-  if (headers !== undefined) properties.headers = new Map(Object.entries(headers))
+  const isRepeat = booleanOption(where, 'mayBeDuplicate', options.mayBeDuplicate, false)
+  if (headers !== undefined || isRepeat) {
+    const kept = new Map<string, FieldValue>()
+    for (const [name, value] of Object.entries(headers ?? {}))
+      if (!isDeliveryHeader(name)) kept.set(name, snapshot(value))
+    // Not `RESENT`, with which a consumer may skip the message.
+    properties.headers = isRepeat ? kept.set(HEADER.REPLAYS, 1) : kept
+  }
   if (priority !== undefined) properties.priority = wholeNumberOption(where, 'priority', priority, 0, 0, 255)
   if (expiresMs !== undefined)
     properties.expiration = String(wholeNumberOption(where, 'expiresMs', expiresMs, 0, 0, TIMER_MS_MAX))

@@ -32,6 +32,8 @@ export interface Envelope {
   readonly body: Uint8Array
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
+  /** The message keeps its position, but is sent only once this has resolved. A rejection fails it. */
+  readonly ready?: Promise<unknown> | undefined
 }
 
 /** State of one message in the publisher, until it is confirmed or has failed. */

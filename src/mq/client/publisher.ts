@@ -5,7 +5,9 @@ import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
 import { mqClientError } from './errors.ts'
+import { HeldMessages } from './held-messages.ts'
 import { type Destination, type Envelope, OutgoingMessage } from './outgoing-message.ts'
+import { RecentSet } from './recent-set.ts'
 import { type ConnectionListener, closedError, type RecoveringConnection } from './recovering-connection.ts'
 import { UnconfirmedMessages } from './unconfirmed-messages.ts'
 import type { MqClientWorld } from './world.ts'
@@ -26,6 +28,9 @@ export interface PublisherCounters {
   failed: number
 }
 
+/** Minimum number of failed messages that `mayHaveSent` remembers. */
+const IN_DOUBT_MIN = 10_000
+
 /**
  * Publishes messages in order on one channel with publisher confirms. It buffers each message and sends it again after
  * a reconnect, until the broker confirms it, its time limit passes or its caller aborts.
@@ -39,6 +44,12 @@ export class Publisher implements ConnectionListener {
   #waiting: OutgoingMessage[] = []
   #next = 0
   readonly #sent = new UnconfirmedMessages()
+  readonly #held = new HeldMessages((released) => {
+    for (const message of released) this.#waiting.push(message)
+    this.#pump()
+  })
+  /** Ids of messages that failed after they were written. Even one that was rejected may have reached some queues. */
+  readonly #inDoubt = new RecentSet(IN_DOUBT_MIN)
   #bytes = 0
   #messages = 0
   #channel: Channel | undefined
@@ -94,10 +105,15 @@ export class Publisher implements ConnectionListener {
       this.#deadline.setBy(message.dueMs)
       this.#bytes += message.cost
       this.#messages++
-      this.#waiting.push(message)
+      if (!this.#held.hold(message)) this.#waiting.push(message)
       if (this.#channel === undefined) this.#connection.open()
       else this.#pump()
     })
+  }
+
+  /** True if a recent message with this id has failed, but may have arrived. */
+  mayHaveSent(messageId: string): boolean {
+    return this.#inDoubt.has(messageId)
   }
 
   /** Accepts no more messages, and resolves when all are confirmed or `timeoutMs` has passed. */
@@ -121,7 +137,7 @@ export class Publisher implements ConnectionListener {
 
   refused(reason: FenbuError): void {
     // Only unsent messages can fail for certain; the others are sent again on the next connection.
-    for (const message of this.#waiting.slice(this.#next)) if (!message.wasWritten) message.settle(reason)
+    for (const message of this.#unsettled()) if (!message.wasWritten) message.settle(reason)
   }
 
   unblocked(): void {
@@ -248,7 +264,12 @@ export class Publisher implements ConnectionListener {
     this.#bytes -= message.cost
     this.#messages--
     if (isConfirmed) this.counters.confirmed++
-    else this.counters.failed++
+    else {
+      this.counters.failed++
+      this.#held.failed(message)
+      const { messageId } = message.envelope.properties
+      if (messageId !== undefined && message.wasWritten && !message.returned) this.#inDoubt.add(messageId)
+    }
     if (this.#messages === 0) this.#drained?.()
   }
 
@@ -275,7 +296,9 @@ export class Publisher implements ConnectionListener {
   }
 
   #unsettled(): readonly OutgoingMessage[] {
-    return [...this.#sent, ...this.#waiting.slice(this.#next)].filter((message) => !message.isSettled)
+    return [...this.#sent, ...this.#waiting.slice(this.#next), ...this.#held].filter(
+      (message) => !message.isSettled,
+    )
   }
 
   #bufferFull({ destination, cost }: OutgoingMessage): FenbuError {

@@ -10,7 +10,7 @@ import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import { DelayLadder } from './delay-ladder.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
-import { MessageFormat } from './message-format.ts'
+import { type DeliveryHandler, MessageFormat } from './message-format.ts'
 import {
   type ConsumeOptions,
   MESSAGE_OPTIONS,
@@ -144,7 +144,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   }
 
   #consume(
-    handler: MessageHandler<Body>,
+    handler: DeliveryHandler<Body>,
     options?: ConsumeOptions,
     batcher?: Batcher<Body>,
   ): Promise<Consumer> {
@@ -156,7 +156,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
         batcher,
         handle: (delivery) =>
           delivery.message.properties.replyTo === undefined
-            ? this.#format.handle(delivery, handler)
+            ? this.#format.handle(delivery, handler, batcher !== undefined)
             : this.#answer(delivery, handler),
         onDeadLetter: (delivery, error) => {
           // If the failure reply is lost, the requester times out.
@@ -167,7 +167,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     )
   }
 
-  async #answer(delivery: Delivery, handler: MessageHandler<Body>): Promise<void> {
+  async #answer(delivery: Delivery, handler: DeliveryHandler<Body>): Promise<void> {
     await reply(this.#core, this.#format, delivery, { value: await this.#format.handle(delivery, handler) })
   }
 }

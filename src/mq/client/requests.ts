@@ -1,4 +1,4 @@
-import { invalidOption } from '../../base/index.ts'
+import { invalidOption, type Timer } from '../../base/index.ts'
 import type { MessageProperties } from '../core/index.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import type { Delivery } from './delivery.ts'
@@ -32,6 +32,7 @@ export class Requests {
   /** Pending requests by message id. */
   readonly #waiting = new Map<string, Waiting>()
   #consumer: Promise<Consumer> | undefined
+  #isListening = false
 
   constructor(core: ClientCore) {
     this.#core = core
@@ -56,7 +57,8 @@ export class Requests {
         'MQ_TOO_MUCH_WAITING',
         `${destination.name}: ${REQUESTS_MAX} requests are already waiting for replies`,
       )
-    await this.#listen()
+    // A reply is lost unless its queue exists.
+    const ready = this.#isListening ? undefined : this.#listen()
     let finish = (): void => {}
     const reply = new Promise<unknown>((answered, failed) => {
       const late = (): void =>
@@ -66,12 +68,19 @@ export class Requests {
             `${destination.name}: no reply within ${timeoutMs} ms (timeoutMs, default mq.sendTimeoutMs)`,
           ),
         )
-      const timer = this.#core.world.timers.after(timeoutMs, late)
+      let timer: Timer | undefined
+      let isFinished = false
+      const startTimer = (): void => {
+        if (!isFinished) timer = this.#core.world.timers.after(timeoutMs, late)
+      }
+      if (ready) ready.then(startTimer, failed)
+      else startTimer()
       const onAbort = (): void => failed(signal?.reason)
       signal?.addEventListener('abort', onAbort, { once: true })
       this.#waiting.set(messageId, { answered, failed, format })
       finish = () => {
-        timer.cancel()
+        isFinished = true
+        timer?.cancel()
         signal?.removeEventListener('abort', onAbort)
         this.#waiting.delete(messageId)
       }
@@ -79,7 +88,7 @@ export class Requests {
     try {
       // The request expires with its timeout, so that it is not handled after the caller has given up.
       const limits = { ...options, messageId, expiresMs: options.expiresMs ?? timeoutMs }
-      const more = { replyTo: this.#queue, correlationId: messageId }
+      const more = { properties: { replyTo: this.#queue, correlationId: messageId }, ready }
       const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
       return answer
     } finally {
@@ -105,6 +114,7 @@ export class Requests {
     )
     try {
       await this.#consumer
+      this.#isListening = true
     } catch (error) {
       this.#consumer = undefined
       throw error

@@ -10,7 +10,7 @@ import {
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import { DelayLadder } from './delay-ladder.ts'
-import { MessageFormat } from './message-format.ts'
+import { type DeliveryHandler, MessageFormat } from './message-format.ts'
 import {
   type ConsumeOptions,
   MESSAGE_OPTIONS,
@@ -170,7 +170,7 @@ export class TopicHandle<Event> implements Topic<Event> {
 
   #subscribe(
     subscriber: string,
-    handler: MessageHandler<Event>,
+    handler: DeliveryHandler<Event>,
     given: SubscribeOptions,
     batcher?: Batcher<Event>,
   ): Promise<Consumer> {
@@ -211,7 +211,7 @@ export class TopicHandle<Event> implements Topic<Event> {
         },
         layout,
         batcher,
-        handle: (delivery) => this.#format.handle(delivery, handler),
+        handle: (delivery) => this.#format.handle(delivery, handler, batcher !== undefined),
       },
       options,
     )

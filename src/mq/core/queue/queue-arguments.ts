@@ -109,6 +109,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
       const limit = wholeNumber(this.name, value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
       if (limit >= 0) settings.deliveryLimit = limit
       settings.countsDeliveries = true
+      if (limit >= 0) settings.beforeDelivery = addDeliveryCountOrZero
     },
   },
   // Durable queues are equally safe with either type. A `quorum` queue adds `x-delivery-count` to requeued messages.
@@ -124,7 +125,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
         throw mqError('MQ_PRECONDITION_FAILED', `quorum queue '${name}' must be durable and not exclusive`)
       settings.type = 'quorum'
       settings.countsDeliveries = true
-      settings.beforeDelivery = addDeliveryCount
+      settings.beforeDelivery ??= addDeliveryCount
     },
   },
   // Accepted but without effect: every queue pages to disk when memory is short.
@@ -148,8 +149,13 @@ export function readQueueSettings(queue: QueueDeclaration): Readonly<QueueSettin
 
 /** Replaces a requeued message with a copy that has the `x-delivery-count` header. */
 function addDeliveryCount(backlog: Backlog): void {
+  if (backlog.deliveryCountOf(backlog.sequence) > 0) addDeliveryCountOrZero(backlog)
+}
+
+/** A crash marks the whole backlog as redelivered. The count 0 tells a consumer that none of the limit is used. */
+function addDeliveryCountOrZero(backlog: Backlog): void {
   const times = backlog.deliveryCountOf(backlog.sequence)
-  if (times === 0) return
+  if (times === 0 && !backlog.isRedelivered) return
   const { bytes, start } = backlog
   const headers = new Map([['x-delivery-count', times]])
   backlog.bytes = rewrittenMessage(bytes, start, envelopeOf(bytes, start), { headers })

@@ -1,0 +1,285 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { VirtualBroker } from './virtual-broker.ts'
+
+const ORDERED = { ordered: true, partitions: 1 }
+const KEY = { key: 'k' }
+
+async function start() {
+  const broker = new VirtualBroker('order')
+  await broker.start()
+  const clients = []
+  onTestFinished(() => broker.until(Promise.all(clients.map((one) => one.close()))))
+  const client = (options = {}) => clients[clients.push(broker.client(options)) - 1]
+  const run = (work) => broker.until(work)
+  const pause = (ms) => run(broker.pause(ms))
+  const until = async (isMet) => {
+    for (let polls = 0; !isMet(); polls++) {
+      expect(polls).toBeLessThan(1_000)
+      await pause(100)
+    }
+  }
+  /** Consumes the queue into the returned list, with `!` after a flagged body. */
+  const collect = async (queue, options = {}) => {
+    const seen = []
+    await run(
+      queue.consume((body, { redelivered }) => void seen.push(`${body}${redelivered ? '!' : ''}`), options),
+    )
+    return seen
+  }
+  return { broker, client, run, pause, until, collect }
+}
+
+const schemaOf = (validate) => ({ '~standard': { version: 1, vendor: 'test', validate } })
+
+describe('the content and position of a message', () => {
+  /** Takes `ms` for a body with that field, and only then reads whether it is `bad`. */
+  const slowSchema = (broker) => {
+    const result = (value) => (value.bad ? { issues: [{ message: 'bad' }] } : { value })
+    return schemaOf((value) => (value.ms ? broker.pause(value.ms).then(() => result(value)) : result(value)))
+  }
+
+  it.each(['send', 'request'])(
+    'are fixed when %s is called, although the schema is asynchronous',
+    async (method) => {
+      const { broker, client, run, until } = await start()
+      const seen = []
+      await run(
+        client()
+          .queue('q', ORDERED)
+          .consume(({ n }, { headers }) => void seen.push([n, headers.list])),
+      )
+      const queue = client().queue('q', { ...ORDERED, schema: slowSchema(broker) })
+      const [body, list] = [{}, []]
+      const calls = [{ ms: 300 }, { ms: 200, bad: true }, { ms: 0 }, { ms: 100 }].map((fields, n) => {
+        list[0] = n
+        return queue[method](Object.assign(body, { n, bad: false }, fields), { ...KEY, headers: { list } })
+      })
+      body.bad = true
+      const results = await run(Promise.allSettled(calls))
+      expect(results.map(({ reason }) => reason?.code)).toEqual([
+        undefined,
+        'MQ_BODY_INVALID',
+        undefined,
+        undefined,
+      ])
+      await until(() => seen.length === 3)
+      expect(seen).toEqual([0, 2, 3].map((n) => [n, [n]]))
+    },
+  )
+
+  it('are fixed across the topics of an exchange, and close waits for the schema', async () => {
+    const { broker, client, run, until } = await start()
+    const seen = []
+    await run(
+      client()
+        .topic('order.*', ORDERED)
+        .subscribe('s', (_, { type }) => void seen.push(type)),
+    )
+    const mq = client()
+    const created = mq.topic('order.created', { ...ORDERED, schema: slowSchema(broker) })
+    await run(
+      Promise.all([
+        created.publish({ ms: 300 }, KEY),
+        mq.topic('order.paid', ORDERED).publish({}, KEY),
+        mq.close(),
+      ]),
+    )
+    await until(() => seen.length === 2)
+    expect(seen).toEqual(['order.created', 'order.paid'])
+  })
+
+  it('are fixed although the codec returns the memory of the caller', async () => {
+    const { client, run, until, collect } = await start()
+    const codec = {
+      contentType: 'application/octet-stream',
+      encode: (bytes) => bytes,
+      decode: ([byte]) => byte,
+    }
+    const queue = client().queue('q', { codec })
+    const bytes = Buffer.alloc(1)
+    await run(Promise.all([1, 2].map((n) => queue.send(bytes.fill(n)))))
+    const seen = await collect(queue)
+    await until(() => seen.length === 2)
+    expect(seen).toEqual(['1', '2'])
+  })
+
+  it('wait for a schema that never answers only until its timeout, and only within its key', async () => {
+    const { client, run, until, collect } = await start()
+    const seen = await collect(client().queue('q', ORDERED))
+    const schema = schemaOf((value) => (value === 'stuck' ? new Promise(() => {}) : { value }))
+    const queue = client().queue('q', { ...ORDERED, schema })
+    const stuck = queue.send('stuck', { ...KEY, timeoutMs: 5_000 }).catch((error) => error)
+    await run(Promise.all([queue.send('same key', KEY), queue.send('other key', { key: 'other' })]))
+    expect(await stuck).toMatchObject({ code: 'MQ_UNCONFIRMED', outcome: 'not-executed' })
+    await until(() => seen.length === 2)
+    expect(seen).toEqual(['other key', 'same key'])
+  })
+
+  it('keep their order in batches although the schema is asynchronous', async () => {
+    const { broker, client, run, until } = await start()
+    const queue = client().queue('q', { schema: slowSchema(broker) })
+    await run(Promise.all([300, 0, 100].map((ms) => queue.send({ ms }))))
+    const seen = []
+    await run(queue.consumeBatches((bodies) => void seen.push(...bodies.map(({ ms }) => ms))))
+    await until(() => seen.length === 3)
+    expect(seen).toEqual([300, 0, 100])
+  })
+})
+
+describe('the redelivered flag', () => {
+  it('is set on an original that arrives after its resend', async () => {
+    const { broker, client, run, until, collect } = await start()
+    const seen = await collect(client().queue('q', ORDERED))
+    const queue = client().queue('q', ORDERED)
+    await run(queue.send('created', KEY))
+    // A proxy keeps what the sender writes, and resets only the sender's side.
+    const link = broker.network.links.at(-1)
+    link.swallow()
+    const paid = queue.send('paid', KEY)
+    await run(broker.pause(100))
+    link.toServer.reset = link.toClient.reset = () => {}
+    link.client.broken('ECONNRESET')
+    await run(paid)
+    await run(queue.send('shipped', KEY))
+    link.toServer.resume()
+    await until(() => seen.length === 4)
+    expect(seen).toEqual(['created', 'paid!', 'shipped', 'paid!'])
+  })
+
+  it('is set on a message that a restarted sender repeats, but not on another one with the same id', async () => {
+    const { client, run, until, collect } = await start()
+    const seen = await collect(client().queue('q'))
+    for (const body of ['a', 'b', 'a']) await run(client().queue('q').send(body, { messageId: 'id' }))
+    for (const _ of [1, 2]) await run(client().queue('q').send('c', { messageId: 'c', mayBeDuplicate: true }))
+    await until(() => seen.length === 5)
+    expect(seen).toEqual(['a', 'b', 'a!', 'c!', 'c!'])
+  })
+
+  it('is set on a message that is sent again after its outcome was unknown', async () => {
+    const { broker, client, run, until, collect } = await start()
+    const queue = client().queue('q')
+    await run(queue.send('first'))
+    const link = broker.network.links.at(-1)
+    link.swallow()
+    const failed = await run(queue.send('x', { messageId: 'id', timeoutMs: 100 }).catch((error) => error))
+    expect(failed.outcome).toBe('unknown')
+    link.resume()
+    // Another body, so that the consumer cannot recognise the repeat by itself.
+    await run(queue.send('y', { messageId: 'id' }))
+    const seen = await collect(queue)
+    await until(() => seen.length === 3)
+    expect(seen).toEqual(['first', 'x', 'y!'])
+  })
+
+  it('is set on a dead letter', async () => {
+    const { client, run, until, collect } = await start()
+    const mq = client()
+    await run(
+      mq.queue('q').consume(() => Promise.reject(new Error('no')), { retryDelaysMs: [], onDead() {} }),
+    )
+    await run(mq.queue('q').send('x'))
+    const seen = await collect(mq.queue('q.dead'))
+    await until(() => seen.length === 1)
+    expect(seen).toEqual(['x!'])
+  })
+})
+
+describe('a consumer with prefetched messages', () => {
+  const consumers = {
+    'an ordered queue': [ORDERED, KEY, (queue, handle) => queue.consume(handle)],
+    'a plain queue': [{}, {}, (queue, handle) => queue.consume(handle, { prefetch: 3 })],
+    batches: [
+      {},
+      {},
+      (queue, handle) => queue.consumeBatches(([n]) => handle(n), { batchSize: 1, prefetch: 3 }),
+    ],
+  }
+
+  /** The handler of the first of three messages runs until `finish` is called. */
+  async function busy(kind) {
+    const scene = await start()
+    const { broker, client, run, pause } = scene
+    const [options, key, consume] = consumers[kind]
+    const queue = client().queue('q', options)
+    for (const n of [1, 2, 3]) await run(queue.send(n, key))
+    const started = []
+    let finish = () => {}
+    const finished = new Promise((resolve) => {
+      finish = resolve
+    })
+    await run(consume(client().queue('q', options), (n) => started.push(n) && finished))
+    await pause(200)
+    expect(started).toEqual([1])
+    return { ...scene, queue, started, finish, link: broker.network.links.at(-1) }
+  }
+
+  it.each(Object.keys(consumers))('of %s starts none after another consumer has taken over', async (kind) => {
+    const { pause, until, collect, queue, started, finish, link } = await busy(kind)
+    // The broker closes the connection, and the consumer does not hear of it.
+    link.toClient.stall()
+    link.toServer.reset = link.toClient.reset = () => {}
+    link.server.broken('ECONNRESET')
+    const taken = await collect(queue)
+    await until(() => taken.length === 3)
+    await pause(1_100)
+    finish()
+    await pause(60_000)
+    expect(started).toEqual([1])
+  })
+
+  it('probes the connection after its machine was suspended, and then continues', async () => {
+    const { broker, pause, started, finish, link } = await busy('an ordered queue')
+    link.swallow()
+    broker.server.time.jumpWall(60_000)
+    finish()
+    await pause(500)
+    expect(started).toEqual([1])
+    link.resume()
+    await pause(500)
+    expect(started).toEqual([1, 2, 3])
+  })
+})
+
+it.each([
+  { 'x-queue-type': 'quorum', 'x-delivery-limit': 20 },
+  { 'x-queue-type': 'quorum', 'x-delivery-limit': 1 },
+  { 'x-delivery-limit': 20 },
+])('a backlog with %j keeps its order when the broker crashes', async (args) => {
+  const { broker, client, run, until, collect } = await start()
+  const queue = client().queue('q', { arguments: args })
+  for (const n of [1, 2]) await run(queue.send(n))
+  broker.crash('kill')
+  await broker.start()
+  await run(queue.send(3))
+  const seen = await collect(queue)
+  await until(() => seen.length === 3)
+  expect(seen.map((one) => one[0])).toEqual(['1', '2', '3'])
+})
+
+it('a message that is sent with the headers of a delivery inherits only those of the application', async () => {
+  const { client, run, until } = await start()
+  const mq = client()
+  const seen = []
+  await run(
+    mq
+      .queue('next')
+      .consume(
+        (_, { attempt, redelivered, routingKey, headers }) =>
+          void seen.push({ attempt, redelivered, routingKey, headers }),
+      ),
+  )
+  const forward = async (body, { attempt, headers }) => {
+    if (attempt === 1) throw new Error('try again')
+    expect(Object.keys(headers)).toEqual(
+      expect.arrayContaining(['fenbu-attempt', 'fenbu-expires-at', 'x-death']),
+    )
+    await mq.queue('next').send(body, { headers, delayMs: 4_000 })
+  }
+  await run(mq.queue('first').consume(forward, { retryDelaysMs: [10] }))
+  await run(mq.queue('first').send('x', { headers: { tenant: 'a' }, expiresMs: 2_000 }))
+  await until(() => seen.length === 1)
+  expect(seen).toMatchObject([
+    { attempt: 1, redelivered: false, routingKey: 'next', headers: { tenant: 'a' } },
+  ])
+  expect(Object.keys(seen[0].headers).filter((name) => name.startsWith('fenbu-'))).toEqual(['fenbu-due-at'])
+})
