@@ -9,13 +9,22 @@ interface Published {
   readonly event: unknown
   readonly key?: string
   readonly at?: Date
+  readonly mayBeDuplicate?: boolean
 }
 
 /** A process with one database, an ordered and a plain topic, and a broker that refuses what `refuses` selects. */
 async function start(database: DatabaseHandle, sent: Published[], refuses = (_event: unknown) => false) {
-  const publish = async (event: unknown, { key, at }: Omit<Published, 'event'>): Promise<void> => {
+  const publish = async (
+    event: unknown,
+    { key, at, mayBeDuplicate }: Omit<Published, 'event'>,
+  ): Promise<void> => {
     if (refuses(event)) throw new Error('the broker refuses it')
-    sent.push({ event, ...(key && { key }), ...(at && { at }) })
+    sent.push({
+      event,
+      ...(key && { key }),
+      ...(at && { at }),
+      ...(key && mayBeDuplicate && { mayBeDuplicate }),
+    })
   }
   const [steps, reminders] = [
     { name: 'steps', ordered: true, publish },
@@ -58,6 +67,9 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
     await first.transactions.close()
     await Promise.all([start(database, sent), start(database, sent)])
     await expect.poll(() => eventsOf(sent, '键'), WAIT).toEqual(numbers)
+    // The first process had leased the refused event and those behind it, and the others cannot know which it has published.
+    const flags = sent.filter(({ key }) => key === '键').map(({ mayBeDuplicate = false }) => mayBeDuplicate)
+    expect([flags[0], flags[2], flags[3]]).toEqual([false, true, true])
   })
 
   it('a delayed event is stored with its due time, outside the table of the released relay', async () => {

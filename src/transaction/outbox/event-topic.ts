@@ -11,6 +11,7 @@ export interface EventTopic<Event = never> {
       readonly timeoutMs: number
       readonly key?: string
       readonly at?: Date
+      readonly mayBeDuplicate?: boolean
     },
   ): Promise<void>
 }

@@ -18,16 +18,23 @@ export interface KeyedEventsSetup extends PollOptions {
   readonly batchSize: number
   readonly failures: FailedEvents
   /** Resolves when the broker has confirmed the event. */
-  publish(row: EventRow, options: { readonly key?: string; readonly at?: Date }): Promise<void>
+  publish(
+    row: EventRow,
+    options: { readonly key?: string; readonly at?: Date; readonly mayBeDuplicate?: true },
+  ): Promise<void>
 }
 
 /** The oldest events of one key, in order, or one event without a key. */
 interface KeyBatch {
   readonly rows: readonly KeyedEventRow[]
+  /** Monotonic time from which another relay may have leased the rows. */
+  readonly leaseEndMs: number
   /** Number of rows that the broker has confirmed. */
   confirmed: number
 }
 
+/** The start of options that no relay has marked. */
+const UNMARKED = /^\{"(?!leased")/
 /** Most events in one batch that are not the first of their key. */
 const FOLLOWING_MAX = 100
 /** A key's counter is deleted after this time without an event, in ms. */
@@ -41,7 +48,8 @@ const FOLLOWING_MS = 2_000
  * The relay of `fenbu_event`, the table of events with a key or a delay.
  *
  * Only the oldest event of a key can be leased, and its lease covers the later ones. Each is published after the confirm of
- * the one before. A key's events therefore first reach the broker in order, even if two relays publish them.
+ * the one before. A key's events therefore first reach the broker in order, even if two relays publish them. At most one
+ * of the two publishes is unflagged: a relay marks the rows first, and flags those that were marked or whose lease has ended.
  */
 export class KeyedEvents {
   readonly relay: RelayTask<KeyBatch>
@@ -106,16 +114,25 @@ export class KeyedEvents {
     const topics = this.#setup.topics.filter((topic) => !skipped.includes(topic))
     if (topics.length === 0) return []
     return this.#withTables(async ({ keyedEvents }, session, { events }) => {
+      const leaseEndMs = this.#world.clock.monotonicMs() + workLeaseMs
       const heads = await keyedEvents.leaseFirst(session, events, topics, batchSize, workLeaseMs)
       const hashes = heads.flatMap(({ key_hash }) => key_hash ?? [])
       const oldest =
         hashes.length === 0
           ? []
           : await keyedEvents.oldest(session, events, hashes, hashes.length + FOLLOWING_MAX)
-      return heads.map((head) => {
+      const batches = heads.map((head) => {
         const rows = oldest.filter(({ key_hash }) => key_hash === head.key_hash)
-        return { rows: rows[0]?.message_id === head.message_id ? rows : [head], confirmed: 0 }
+        return { rows: rows[0]?.message_id === head.message_id ? rows : [head], leaseEndMs, confirmed: 0 }
       })
+      const unmarked = batches.flatMap(({ rows }) => rows.filter(({ options }) => UNMARKED.test(options)))
+      if (unmarked.length > 0)
+        await keyedEvents.markLeased(
+          session,
+          events,
+          unmarked.map((row) => row.message_id),
+        )
+      return batches
     }, signal)
   }
 
@@ -125,10 +142,11 @@ export class KeyedEvents {
     const untilMs = batch.rows.length > 1 ? clock.monotonicMs() + FOLLOWING_MS : 0
     try {
       for (const row of batch.rows) {
-        const { key, atMs = 0 } = JSON.parse(row.options) as StoredOptions
+        const { key, atMs = 0, leased } = JSON.parse(row.options) as StoredOptions
         await this.#setup.publish(row, {
           ...(key !== undefined && { key }),
           ...(atMs > Date.now() && { at: new Date(atMs) }),
+          ...((leased || clock.monotonicMs() >= batch.leaseEndMs) && { mayBeDuplicate: true }),
         })
         if (++batch.confirmed === batch.rows.length || signal.aborted || clock.monotonicMs() >= untilMs)
           return

@@ -19,6 +19,8 @@ export interface StoredOptions {
   readonly key?: string
   /** Earliest time of delivery, in ms since 1970. */
   readonly atMs?: number
+  /** Added by a relay before it publishes the event, so that the next one flags its copy. */
+  readonly leased?: true
 }
 
 /** By database: the result of `TableSql.valueBytesMax`. */

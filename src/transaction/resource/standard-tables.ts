@@ -6,6 +6,7 @@ import {
   isFirstSql,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
+  LEASED_PREFIX,
   type TableSql,
 } from './tables.ts'
 
@@ -101,6 +102,10 @@ function keyedEventTable(fragments: SqlFragments): KeyedEventTable {
     oldest(session, table, keyHashes, limit) {
       const text = `select ${KEYED_EVENT_COLUMNS} from ${table} where key_hash in ${texts('$1')} order by seq limit ${limit}`
       return alone(session).query(text, [JSON.stringify(keyHashes)])
+    },
+    async markLeased(session, table, messageIds) {
+      const text = `update ${table} set options = ${LEASED_PREFIX} || substr(options, 2) where message_id in ${texts('$1')}`
+      await alone(session).query(text, [JSON.stringify(messageIds)])
     },
   }
 }

@@ -114,7 +114,12 @@ export interface KeyedEventTable {
     keyHashes: readonly string[],
     limit: number,
   ): Promise<readonly KeyedEventRow[]>
+  /** Adds `"leased":true` to the options of these events. */
+  markLeased(session: Session, table: string, messageIds: readonly string[]): Promise<void>
 }
+
+/** Replaces the opening brace of the options of an event. They are never empty. */
+export const LEASED_PREFIX = `'{"leased":true,'`
 
 /** The columns of an `EventRow` and of a `KeyedEventRow`. */
 export const EVENT_COLUMNS = 'message_id, topic, event'

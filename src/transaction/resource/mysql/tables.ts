@@ -10,6 +10,7 @@ import {
   KEY_BYTES_MAX,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
+  LEASED_PREFIX,
   type TableSql,
 } from '../tables.ts'
 
@@ -75,6 +76,11 @@ const keyedEvents: KeyedEventTable = {
   oldest(session, table, keyHashes, limit) {
     const text = `select ${KEYED_EVENT_COLUMNS} from ${table} where key_hash in $1 order by seq limit ${limit}`
     return inOwnTransaction(session, text, [keyHashes])
+  },
+
+  async markLeased(session, table, messageIds) {
+    const text = `update ${table} ${BY_KEY} set options = concat(${LEASED_PREFIX}, substr(options, 2)) where message_id in $1`
+    await inOwnTransaction(session, text, [messageIds])
   },
 }
 
