@@ -1,13 +1,16 @@
 import { Command } from 'commander'
+import { normalizeUrl } from '../../base/index.ts'
 import type { Diagnosis, Finding } from '../../engines/index.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../json-file.ts'
 import { print, printJson } from '../output.ts'
 import { duration } from '../quantities.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+import { POLICIES_UNCHECKED, policyFindings } from './doctor-policies.ts'
 
 interface Flags extends TlsFlags {
   readonly config?: string
+  readonly management?: string
   readonly json?: true
   readonly timeoutMs: number
 }
@@ -18,10 +21,13 @@ const HEADS: Readonly<Record<Finding['severity'], string>> = {
   advice: 'advice',
 }
 
+const AMQP = /^\s*amqps?:/i
+
 const EXAMPLES = `
 Examples:
   fenbu doctor postgres://localhost/orders postgres://localhost/stock
   fenbu doctor zookeeper://zk1:2181,zk2:2181 amqp://rabbit redis://cache
+  fenbu doctor amqp://rabbit --management http://user:password@rabbit:15672
   fenbu doctor --config shop.json    check every engine URL in the file, such as {"mq": "amqp://rabbit"}
 
 The exit code is 1 if an engine is unreachable, UNFIT (fenbu cannot work with it) or UNSAFE (it can lose data).`
@@ -34,6 +40,7 @@ export function doctorCommand(): Command {
       'engine URLs: PostgreSQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
     )
     .option('--config <file>', 'JSON file that contains engine URLs')
+    .option('--management <url>', "URL of RabbitMQ's management API, to check the policies of the amqp: URLs")
     .option('--json', 'print JSON')
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
   return withTlsFlags(verb, 'verifies zookeeper:, fenbu:, etcd:, consul: and rediss: servers')
@@ -53,9 +60,13 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
       'CLI_ARGUMENT_INVALID',
       'no engine was given; pass a URL such as postgres://localhost/orders',
     )
+  if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
+    throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
   const tls = readTls(flags)
   const examined = await Promise.all(
-    all.map((url) => examine(url, { timeoutMs: flags.timeoutMs, ...(tls && { tls }) })),
+    all.map(async (url) =>
+      withPolicies(url, await examine(url, { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }), flags),
+    ),
   )
   if (flags.json) printJson(examined)
   else print(...examined.flatMap(described))
@@ -65,6 +76,21 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
       'CLI_ENGINES_UNFIT',
       `${failing.length} of ${all.length} engines failed the check: ${failing.map(({ url }) => url).join(', ')}`,
     )
+}
+
+/** AMQP does not reveal policies, and a fenbu broker has none. */
+async function withPolicies(
+  url: string,
+  diagnosis: Diagnosis,
+  { management, timeoutMs }: Flags,
+): Promise<Diagnosis> {
+  if (!AMQP.test(url) || !diagnosis.version?.startsWith('RabbitMQ')) return diagnosis
+  const { parseMqUrl } = await import('../../mq/client/internal.ts')
+  const more =
+    management === undefined
+      ? [POLICIES_UNCHECKED]
+      : await policyFindings(management, parseMqUrl(normalizeUrl(url)).virtualHost, timeoutMs)
+  return { ...diagnosis, findings: [...diagnosis.findings, ...more] }
 }
 
 function described({ url, version = 'no answer', findings }: Diagnosis): readonly string[] {
