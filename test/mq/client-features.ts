@@ -115,6 +115,19 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
       expect(await take(mq.queue(`${queue.name}.dead`, { replicated }), 1)).toEqual(['a1'])
     })
 
+    it('handles every confirmed message that was sent to its plain name', async () => {
+      const [queue, seen] = [fresh(), new Set<number>()]
+      await open()
+        .queue<number>(queue, options)
+        .consume((n) => void seen.add(n))
+      const plain = open().queue<number>(queue, { declare: false })
+      const results = await Promise.allSettled(range(20).map((n) => plain.send(n)))
+      const confirmed = range(20).filter((n) => results[n]!.status === 'fulfilled')
+      for (const result of results)
+        if (result.status === 'rejected') expect(result.reason).toMatchObject({ code: 'MQ_NOT_TAKEN' })
+      await expect.poll(() => seen).toEqual(new Set(confirmed))
+    })
+
     it('refuses a process that disagrees on its partitions', async () => {
       const { name: queue } = open().queue(fresh())
       await open().queue(queue, options).send(1, { key: 'a' })

@@ -1,4 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { ByteReader, ByteWriter } from '../../src/bytes/index.ts'
+import { readTable, withWireTypes, writeTable } from '../../src/mq/core/wire/field-table.ts'
 import { connect, type MessageContext } from '../../src/mq/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import type { ClientScene } from './client-features.ts'
@@ -141,6 +143,105 @@ export function describeBacklogTools(name: string, scene: ClientScene): void {
         stderr: expect.stringContaining('MQ_NOT_TAKEN'),
       })
       expect(await take(from, 7)).toEqual(range(10).slice(3))
+    })
+
+    const ONE_PARTITION = { ordered: true, partitions: 1, replicated: true }
+    /** Receives `length` messages and returns them, as a consumer that is stopped with a full prefetch window does. */
+    const returnFirst = async (queue: string, length: number) => {
+      let received = 0
+      const channel = await open().channel({ message: () => void received++ })
+      await channel.call('basic.qos', { prefetchCount: length })
+      await channel.call('basic.consume', { queue })
+      await expect.poll(() => received).toBe(length)
+      await channel.close()
+      await settled(queue)
+    }
+    /** RabbitMQ removes the consumer of a closed channel asynchronously. */
+    const settled = async (queue: string) => {
+      const channel = await open().channel()
+      await expect
+        .poll(() => channel.call('queue.declare', { queue, passive: true }))
+        .toSatisfy(({ consumerCount, messageCount }) => consumerCount === 0 && messageCount > 0)
+    }
+    const sendKeyed = (queue: string, bodies: readonly unknown[], options = ONE_PARTITION) => {
+      const handle = open().queue(queue, options)
+      return Promise.all(bodies.map((body) => handle.send(body, { key: 'k' })))
+    }
+
+    it.each([
+      [64, 3, []],
+      [20, 3, ['--prefetch', '6']],
+      [21, 6, ['--prefetch', '5']],
+    ])(
+      'keeps the order of a key with %i returned messages and --limit %i %j',
+      async (returned, limit, flags) => {
+        const [from, to] = [fresh(), fresh()]
+        await sendKeyed(from, range(returned + 6))
+        await returnFirst(`${from}.part.0`, returned)
+        await json('move', from, to, '--create', 'classic', '--limit', `${limit}`, ...flags)
+        await settled(`${from}.part.0`)
+        expect(await take(open().queue(to), limit)).toEqual(range(limit))
+        expect(await take(open().queue(from, ONE_PARTITION), returned + 6 - limit)).toEqual(
+          range(returned + 6).slice(limit),
+        )
+      },
+    )
+
+    it('copies no message of a key after one that the target has refused', async () => {
+      const from = fresh()
+      const to = open().queue(fresh(), {
+        arguments: { 'x-max-length-bytes': 100, 'x-overflow': 'reject-publish' },
+      })
+      await to.send('first')
+      const bodies = [0, 'x'.repeat(200), ...range(10)]
+      await sendKeyed(from, bodies)
+      await returnFirst(`${from}.part.0`, 9)
+      expect(await mq('move', from, to.name, '--prefetch', '4')).toMatchObject({
+        stdout: '1 message(s) moved\n',
+        stderr: expect.stringContaining('MQ_NOT_TAKEN'),
+      })
+      await settled(`${from}.part.0`)
+      expect(await take(open().queue(from, ONE_PARTITION), 11)).toEqual(bodies.slice(1))
+    })
+
+    it.each([{}, { 'x-delivery-limit': 5 }])(
+      'keeps the order of a key that stays in a plain quorum queue with %j',
+      async (args) => {
+        const [from, to] = [fresh(), fresh()]
+        const spill = open().queue(fresh(), { replicated: true, arguments: args })
+        await spill.send('first')
+        await sendKeyed(from, range(12))
+        await json('move', from, spill.name)
+        await returnFirst(spill.name, 9)
+        await json('move', spill.name, to, '--create', 'classic', '--limit', '2')
+        await expect.poll(() => count(spill.name)).toBe(11)
+        expect(await take(spill, 11, { prefetch: 20 })).toEqual(range(12).slice(1))
+      },
+    )
+
+    it('keeps the AMQP type of each header through a move, a retry, a dead letter and a replay', async () => {
+      const fields = ['b\x01', 's\0\x02', 'I\0\0\0\x03', 'f?\0\0\0', 'd@\0\0\0\0\0\0\0', 'D\x02\0\0\x07\xcf']
+        .concat('S\0\0\0\x01\xff', 'A\0\0\0\x02b\x01', 'F\0\0\0\x04\x01nb\x01')
+        .map((value, at) => `\x02h${at}${value}`)
+      const encoded = Buffer.from(
+        `\0\0\0${String.fromCharCode(fields.join('').length)}${fields.join('')}`,
+        'latin1',
+      )
+      const [client, from, to] = [open(), fresh(), fresh()]
+      const channel = await client.channel()
+      await channel.call('queue.declare', { queue: from, durable: true })
+      const headers = withWireTypes(readTable(new ByteReader(encoded)))
+      channel.publish({ exchange: '', routingKey: from }, Buffer.from('1'), { headers })
+      await expect.poll(() => count(from)).toBe(1)
+      await json('move', from, to, '--create', 'classic')
+      const fail = () => Promise.reject(new Error('no'))
+      const consumer = await client.queue(to).consume(fail, { retryDelaysMs: [1], onDead() {} })
+      await expect.poll(() => client.status.consumers[0]?.dead).toBe(1)
+      await consumer.close()
+      expect(await json('replay', to)).toMatchObject({ replayed: 1 })
+      const writer = new ByteWriter()
+      writeTable(writer, withWireTypes((await channel.get(to))!.properties.headers!))
+      for (const field of fields) expect(Buffer.from(writer.view()).toString('latin1')).toContain(field)
     })
 
     it('drops nothing at the delivery limit, however often it skips a message', async () => {

@@ -1,5 +1,5 @@
 import { shownError } from '../../base/index.ts'
-import { mqError } from '../../mq/core/index.ts'
+import { EMPTY_TABLE, mqError, withWireTypes } from '../../mq/core/index.ts'
 import type { FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
 import { isPartition } from './mq-queues.ts'
 
@@ -69,10 +69,10 @@ export async function safeDeliveryCount(client: MqClient, queue: string): Promis
 
 /** The properties of a copy for the tail of the same queue. */
 export function requeuedProperties(message: Read): MessageProperties {
-  const { userId: _user, headers: given = [], ...properties } = message.properties
+  const { userId: _user, headers: given = EMPTY_TABLE, ...properties } = message.properties
   const headers = new Map<string, FieldValue>([
     ['fenbu-routing-key', message.method.fields.routingKey],
-    ...[...given].filter(([name]) => !DROPPED_HEADERS.includes(name)),
+    ...[...withWireTypes(given)].filter(([name]) => !DROPPED_HEADERS.includes(name)),
     ['fenbu-requeued', true],
   ])
   return { ...properties, headers }

@@ -98,8 +98,7 @@ async function purge(queue: string, flags: MessageFlags): Promise<void> {
   await withClient(flags, async (client) => {
     const channel = await client.channel()
     let { messageCount } = await channel.call('queue.purge', { queue })
-    // The queue under an ordered queue's own name is always empty.
-    for (const partition of messageCount > 0 ? [] : await permittedPartitions(client, queue))
+    for (const partition of await permittedPartitions(client, queue))
       messageCount += (await channel.call('queue.purge', { queue: partition })).messageCount
     print(`${messageCount}`)
   })

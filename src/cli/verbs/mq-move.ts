@@ -4,15 +4,17 @@ import {
   BROKER_HEADERS,
   HEADER,
   mqClientError,
+  ORDERED_DEFAULTS,
   partitionOf,
 } from '../../mq/client/internal.ts'
+import { EMPTY_TABLE, withWireTypes } from '../../mq/core/index.ts'
 import type { FieldValue, MessageProperties, MqClient } from '../../mq/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage } from '../output.ts'
 import { showStatusLine } from '../progress.ts'
 import { type MessageFlags, messageCommand, withClient } from './mq-messages.ts'
-import { countDelayed, exists, type FoundQueue, findQueue } from './mq-queues.ts'
+import { countDelayed, exists, type FoundQueue, findQueue, isPartition, keyOf } from './mq-queues.ts'
 import { type Delivered, Transfer, type TransferPlan } from './mq-transfer.ts'
 
 interface TransferFlags extends MessageFlags {
@@ -23,6 +25,7 @@ interface TransferFlags extends MessageFlags {
   readonly error?: string
   readonly limit?: number
   readonly rate?: number
+  readonly prefetch?: number
   readonly dryRun?: true
   readonly json?: true
 }
@@ -71,6 +74,11 @@ export function mqTransferCommands(): readonly Command[] {
           'classic',
           'quorum',
         ]),
+      )
+      .option(
+        '--prefetch <n>',
+        `for an ordered source: the prefetch of its consumers (default: ${ORDERED_DEFAULTS.prefetch})`,
+        wholeNumber(1, 0xffff),
       )
       .option('--delete-source', 'afterwards delete the source, a classic queue, if it is empty and unused')
       .option('--force', 'delete the source although delayed messages or retries wait for it')
@@ -127,7 +135,9 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
     )
   await withClients(flags, toUrl, async (source, target) => {
     const from = await findQueue(source, name)
-    if (from.isOrdered && (deleteSource || filterOf(flags)))
+    if (
+      from.isOrdered ? deleteSource || filterOf(flags) : filterOf(flags) && (await isPartition(source, name))
+    )
       throw cliError(
         'CLI_ARGUMENT_INVALID',
         `queue ${JSON.stringify(name)} is ordered; move it without a filter and without --delete-source`,
@@ -160,7 +170,7 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
         deathOf(message).routingKey,
         mayBeHandled,
       )
-      return { queue: queueFor(to, message), properties: withRemainingTtl(properties) }
+      return { queue: queueFor(to, message), properties: withRemainingTtl(properties, message) }
     }
     await transfer('moved', { source, target, from, copyOf }, flags)
     if (deleteSource && !dryRun)
@@ -195,6 +205,7 @@ async function transfer(
     filter: filterOf(flags),
     limit,
     rate,
+    partitionPrefetch: flags.prefetch ?? ORDERED_DEFAULTS.prefetch,
     isDryRun,
     timeoutMs,
     onProgress,
@@ -280,15 +291,18 @@ function copiedProperties(
       'MQ_MESSAGE_REFUSED',
       'the properties of a message cannot be decoded; remove it with fenbu mq get --remove, or skip it with a filter',
     )
-  const { userId: _user, headers: given = [], ...properties } = message.properties
-  const headers = new Map([...given].filter(([name]) => isKept(name))).set(HEADER.ROUTING_KEY, routingKey)
-  if (mayBeHandled) headers.set(HEADER.REPLAYS, (Number(headers.get(HEADER.REPLAYS)) || 0) + 1)
+  const { userId: _user, headers: given = EMPTY_TABLE, ...properties } = message.properties
+  const headers = new Map([...withWireTypes(given)].filter(([name]) => isKept(name))).set(
+    HEADER.ROUTING_KEY,
+    routingKey,
+  )
+  if (mayBeHandled) headers.set(HEADER.REPLAYS, (Number(given.get(HEADER.REPLAYS)) || 0) + 1)
   return { ...properties, headers }
 }
 
 /** AMQP's `expiration` is relative, and would start again in the target queue. */
-function withRemainingTtl(properties: MessageProperties): MessageProperties {
-  const atMs = properties.headers?.get(HEADER.EXPIRES_AT)
+function withRemainingTtl(properties: MessageProperties, original: Delivered): MessageProperties {
+  const atMs = original.properties.headers?.get(HEADER.EXPIRES_AT)
   if (properties.expiration === undefined || typeof atMs !== 'number') return properties
   return {
     ...properties,
@@ -299,10 +313,6 @@ function withRemainingTtl(properties: MessageProperties): MessageProperties {
 function queueFor({ queues }: FoundQueue, message: Delivered): string {
   const key = keyOf(message)
   return queues[key === undefined ? 0 : partitionOf(key, queues.length)]!
-}
-
-function keyOf({ properties }: Delivered): string | undefined {
-  return textOf(properties.headers?.get(HEADER.KEY))
 }
 
 function textOf(value: FieldValue | undefined): string | undefined {

@@ -1,13 +1,14 @@
 import { isFenbuError } from '../../base/index.ts'
 import {
   delayQueueName,
+  HEADER,
   membersName,
   partitionName,
   RETRY_DELAYS_MS_DEFAULT,
   retryQueueName,
 } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
-import type { MqClient } from '../../mq/index.ts'
+import type { MqClient, ReceivedMessage } from '../../mq/index.ts'
 
 /** A queue as the application names it. */
 export interface FoundQueue {
@@ -40,6 +41,12 @@ export async function isPartition(client: MqClient, name: string): Promise<boole
   return queue !== undefined && (await exists(client, membersName(queue)))
 }
 
+/** The ordering key of a message, if it has one. */
+export function keyOf({ properties }: ReceivedMessage): string | undefined {
+  const key = properties.headers?.get(HEADER.KEY)
+  return typeof key === 'string' ? key : undefined
+}
+
 /** The number of messages that will enter a queue after a delay or a default retry delay. AMQP cannot list other retry queues. */
 export async function countDelayed(client: MqClient, name: string): Promise<number> {
   const queues: string[] = []
@@ -61,7 +68,7 @@ export async function measureQueue(
   const queues =
     typeof queue === 'string'
       ? [queue]
-      : [...queue.queues, ...(queue.isOrdered ? [membersName(queue.name)] : [])]
+      : [...queue.queues, ...(queue.isOrdered ? [membersName(queue.name), queue.name] : [])]
   const channel = await client.channel()
   const counts = await Promise.all(
     queues.map((one) => channel.call('queue.declare', { queue: one, passive: true })),

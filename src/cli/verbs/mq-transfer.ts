@@ -1,11 +1,12 @@
-import { sleep, withTimeout } from '../../base/index.ts'
+import { type FenbuError, sleep, withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { mqClientError } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
 import { Copies } from './mq-copies.ts'
 import { deliveryCountOf, requeuedProperties, safeDeliveryCount } from './mq-get.ts'
-import { type FoundQueue, measureQueue } from './mq-queues.ts'
+import { type FoundQueue, isPartition, keyOf, measureQueue } from './mq-queues.ts'
+import { restoreOrder } from './mq-returned.ts'
 
 export type Delivered = ReceivedMessage<'basic.deliver'>
 
@@ -23,22 +24,44 @@ export interface TransferPlan {
   /** Most messages to transfer, in all and per second; both may be infinite. */
   readonly limit: number
   readonly rate: number
+  /**
+   * The window for a partition, whatever the limit and the rate. After a kill, RabbitMQ keeps the order of returned messages
+   * only if they all fit into the window, and later into that of the next consumer.
+   */
+  readonly partitionPrefetch: number
   readonly isDryRun: boolean
   /** Longest time without a confirm or a delivery, in ms. */
   readonly timeoutMs: number
   readonly onProgress: (read: number, total: number) => void
 }
 
+/** The state of reading one of the broker's queues. */
+interface Pass {
+  readonly queue: string
+  readonly isPartition: boolean
+  readonly window: number
+  /** Messages that were ready at the start and have not been taken from the inbox. */
+  unread: number
+  hasKeys: boolean
+  /** True if the latest delivery had been returned to a quorum queue before, so that further such messages may follow. */
+  isAmongReturned: boolean
+  /** Selected messages whose copy has not been confirmed, oldest first. */
+  readonly uncopied: Set<Delivered>
+  /** Keys of which a message has been moved to the tail. The later ones have to follow. */
+  readonly requeuedKeys: Set<string>
+  safeCount: Promise<number> | undefined
+}
+
 /** Most unacknowledged messages, and so most duplicates after a kill. */
 const WINDOW = 500
-/** For a partition: RabbitMQ keeps the order of returned messages only if the next consumer can take them all at once. */
-const ORDERED_WINDOW = 64
 /** Time without a delivery after which the queue is checked for being empty, in ms. */
 const IDLE_MS = 200
 
 /**
  * Copies the messages that are in a queue at the start to other queues. An original is acknowledged after the confirm of its
  * copy, so a kill loses nothing. AMQP cannot skip a message: those that stay are held unacknowledged until the end.
+ *
+ * A key has one unconfirmed copy at a time: a full target could refuse one copy and accept the next.
  */
 export class Transfer {
   /** Messages that have been transferred, or in a dry run would be. */
@@ -48,7 +71,6 @@ export class Transfer {
   /** Messages that stayed, but were moved to the tail of their queue to reset their delivery count. */
   requeued = 0
   readonly #plan: TransferPlan
-  readonly #window: number
   #selected = 0
   #total = 0
   /** Earliest time of the next copy under the rate limit. */
@@ -62,13 +84,14 @@ export class Transfer {
   #tag = 0
   /** Deliveries to the current consumer that stay unacknowledged. */
   #held = 0
-  #safeCount: Promise<number> | undefined
+  /** The queue that is being read. */
+  #pass!: Pass
+  /** Keys with an unconfirmed copy. */
+  readonly #busyKeys = new Set<string>()
   #wake: (() => void) | undefined
 
   constructor(plan: TransferPlan) {
     this.#plan = plan
-    const { from, filter, limit, rate } = plan
-    this.#window = Math.min(from.isOrdered ? ORDERED_WINDOW : WINDOW, rate, filter ? WINDOW : limit)
   }
 
   /** Rejects with `MQ_…`; the counters then say how far it got. */
@@ -87,59 +110,83 @@ export class Transfer {
       )
     this.#copies = await Copies.open(target, () => this.#wake?.())
     this.#requeues = await Copies.open(source, () => this.#wake?.())
-    for (const queue of from.queues) if (this.#selected < limit) await this.#pass(queue)
+    // The queue under an ordered queue's own name can hold messages too.
+    for (const queue of new Set([...from.queues, from.name]))
+      if (this.#selected < limit) await this.#read(queue)
     await Promise.all([this.#copies.close(), this.#requeues.close()])
   }
 
-  async #pass(queue: string): Promise<void> {
-    const { source, filter, limit, isDryRun, onProgress } = this.#plan
+  async #read(queue: string): Promise<void> {
+    const { source, filter, limit, rate, partitionPrefetch, isDryRun, onProgress } = this.#plan
     const { ready } = await measureQueue(source, queue)
     if (ready === 0) return
-    await this.#open(queue)
+    const isOrdered = await isPartition(source, queue)
+    const pass: Pass = {
+      queue,
+      isPartition: isOrdered,
+      window: isOrdered ? partitionPrefetch : Math.min(WINDOW, rate, filter ? WINDOW : limit),
+      unread: ready,
+      hasKeys: false,
+      isAmongReturned: false,
+      uncopied: new Set(),
+      requeuedKeys: new Set(),
+      safeCount: undefined,
+    }
+    this.#pass = pass
+    await this.#open()
     try {
       // Later arrivals are left alone, or a replay would go on for as long as its messages fail again.
-      for (let read = 0; read < ready && this.#selected < limit; read++) {
-        const message = await this.#next(queue)
-        if (message === undefined) break
+      while (pass.unread > 0 && this.#selected < limit && (await this.#hasNext(() => this.#check()))) {
+        const message = this.#inbox.shift()!
+        pass.unread--
         const isSelected = filter?.(message) ?? true
         if (isSelected) this.#selected++
         else this.skipped++
         if (isSelected && isDryRun) this.transferred++
-        await (isSelected && !isDryRun ? this.#copy(message) : this.#keep(queue, message, true))
+        await (isSelected && !isDryRun ? this.#copy(message) : this.#skip(message))
         onProgress(this.#selected + this.skipped, this.#total)
       }
     } finally {
-      await this.#end(queue)
+      await (pass.isPartition ? this.#endPartition() : this.#end())
     }
     this.#check()
   }
 
-  async #open(queue: string): Promise<void> {
+  async #open(): Promise<void> {
+    const pass = this.#pass
     this.#channel = await this.#plan.source.channel({
       message: (message) => {
         this.#inbox.push(message)
+        pass.hasKeys ||= keyOf(message) !== undefined
+        pass.isAmongReturned = deliveryCountOf(message) > 0
         this.#wake?.()
       },
-      cancelled: () => this.#fail(mqError('MQ_NOT_FOUND', `queue ${JSON.stringify(queue)} was deleted`)),
+      cancelled: () => this.#fail(mqError('MQ_NOT_FOUND', `queue ${JSON.stringify(pass.queue)} was deleted`)),
       closed: (reason) => reason.code !== 'MQ_CLOSED' && this.#fail(reason),
     })
-    await this.#channel.call('basic.qos', { prefetchCount: this.#window })
-    await this.#consume(queue)
+    await this.#channel.call('basic.qos', { prefetchCount: pass.window })
+    await this.#consume()
   }
 
-  async #consume(queue: string): Promise<void> {
+  async #consume(): Promise<void> {
     this.#held = 0
-    await this.#channel.call('basic.consume', { queue, consumerTag: `${++this.#tag}` })
+    await this.#channel.call('basic.consume', { queue: this.#pass.queue, consumerTag: `${++this.#tag}` })
   }
 
-  /** The next delivery; undefined if other consumers have taken the rest. */
-  async #next(queue: string): Promise<Delivered | undefined> {
+  async #cancel(): Promise<void> {
+    if (this.#channel.isOpen) await this.#channel.call('basic.cancel', { consumerTag: `${this.#tag}` })
+  }
+
+  /** Waits for a delivery in the inbox; false if other consumers have taken the rest. `check` may throw to end the wait. */
+  async #hasNext(check?: () => void): Promise<boolean> {
     const { source, timeoutMs } = this.#plan
+    const { queue } = this.#pass
     for (let idleMs = 0; ; ) {
-      this.#check()
-      if (this.#inbox.length > 0) return this.#inbox.shift()
+      if (this.#failure) throw this.#failure
+      check?.()
+      if (this.#inbox.length > 0) return true
       if (await this.#changed(IDLE_MS)) idleMs = 0
-      else if ((await measureQueue(source, queue)).ready === 0 && idleMs > 0) return this.#inbox.shift()
+      else if ((await measureQueue(source, queue)).ready === 0 && idleMs > 0) return this.#inbox.length > 0
       else if (idleMs < timeoutMs) idleMs += IDLE_MS
       else if (this.#copies.unconfirmed > 0) throw this.#unconfirmed()
       else
@@ -151,41 +198,114 @@ export class Transfer {
   }
 
   async #copy(message: Delivered): Promise<void> {
+    const { uncopied } = this.#pass
+    uncopied.add(message)
     const { queue, properties } = await this.#plan.copyOf(message)
     const nowMs = performance.now()
     if (this.#nextMs > nowMs) await sleep(nodeTimers, this.#nextMs - nowMs)
     // Makes up for a late timer, but not for a long stall.
     this.#nextMs = Math.max(this.#nextMs || nowMs, nowMs - IDLE_MS) + 1_000 / this.#plan.rate
+    const key = keyOf(message)
+    while (key !== undefined && this.#busyKeys.has(key)) {
+      this.#check()
+      if (!(await this.#changed(this.#plan.timeoutMs))) throw this.#unconfirmed()
+    }
+    this.#check()
+    if (key !== undefined) this.#busyKeys.add(key)
     this.#copies.publish(queue, message.body, properties, () => {
+      if (key !== undefined) this.#busyKeys.delete(key)
+      if (!uncopied.delete(message)) return
       this.transferred++
       this.#ack(message)
     })
   }
 
-  /** Leaves a message in its queue. Each read counts as a delivery, so one near the delivery limit is replaced by a copy. */
-  async #keep(queue: string, message: Delivered, wantsMore: boolean): Promise<void> {
-    const count = this.#plan.from.isOrdered ? 0 : deliveryCountOf(message)
-    if (count > 0) this.#safeCount ??= safeDeliveryCount(this.#plan.source, queue)
-    if (count > 0 && count >= (await this.#safeCount!))
-      return this.#requeues.publish(queue, message.body, requeuedProperties(message), () => {
-        this.requeued++
-        this.#ack(message)
-      })
-    if (!wantsMore || message.method.fields.consumerTag !== `${this.#tag}` || ++this.#held < this.#window / 2)
-      return
+  async #skip(message: Delivered): Promise<void> {
+    const isHeld = await this.#keep(message)
+    if (!isHeld || message.method.fields.consumerTag !== `${this.#tag}`) return
+    if (++this.#held < this.#pass.window / 2) return
     // A new consumer has a new prefetch allowance.
-    await this.#channel.call('basic.cancel', { consumerTag: `${this.#tag}` })
-    await this.#consume(queue)
+    await this.#cancel()
+    await this.#consume()
+  }
+
+  /**
+   * Leaves a message in its queue. Each read counts as a delivery, so one near the delivery limit is replaced by a copy at
+   * the tail; the result is then false.
+   */
+  async #keep(message: Delivered): Promise<boolean> {
+    const pass = this.#pass
+    const [count, key] = [deliveryCountOf(message), keyOf(message)]
+    if (count > 0) pass.safeCount ??= safeDeliveryCount(this.#plan.source, pass.queue)
+    // Beyond the messages that were ready come these copies themselves.
+    const follows = key !== undefined && pass.unread >= 0 && pass.requeuedKeys.has(key)
+    if (!follows && (count === 0 || count < (await pass.safeCount!))) return true
+    if (key !== undefined) pass.requeuedKeys.add(key)
+    this.#requeues.publish(pass.queue, message.body, requeuedProperties(message), () => {
+      this.requeued++
+      this.#ack(message)
+    })
+    return false
   }
 
   /** Waits for the confirms, and returns the held messages. */
-  async #end(queue: string): Promise<void> {
-    // A partition keeps its consumer until the channel closes, so that no other one starts behind the held messages.
-    if (this.#channel.isOpen && !this.#plan.from.isOrdered)
-      await this.#channel.call('basic.cancel', { consumerTag: `${this.#tag}` })
-    for (const message of this.#inbox.splice(0)) await this.#keep(queue, message, false)
-    while (this.#copies.unconfirmed + this.#requeues.unconfirmed > 0)
-      if (!(await this.#changed(this.#plan.timeoutMs))) throw this.#unconfirmed()
+  async #end(): Promise<void> {
+    const pass = this.#pass
+    await this.#cancel()
+    await this.#confirms(this.#copies)
+    for (const message of this.#takeUncopied()) await this.#keep(message)
+    await this.#keepInbox()
+    // RabbitMQ would put the held messages of a key behind those that were returned earlier, so it has to return all.
+    const mustReadOn = (): boolean => (pass.hasKeys && pass.isAmongReturned) || pass.requeuedKeys.size > 0
+    for (let hasNext = true; hasNext && pass.unread > 0 && this.#channel.isOpen && mustReadOn(); ) {
+      await this.#channel.call('basic.qos', { prefetchCount: WINDOW })
+      await this.#consume()
+      hasNext = await this.#hasNext()
+      await this.#cancel()
+      await this.#keepInbox()
+    }
+    await this.#confirms(this.#requeues)
+    await this.#close()
+  }
+
+  /** A partition keeps its consumer until the channel closes, so that no other one starts behind the held messages. */
+  async #endPartition(): Promise<void> {
+    const { source: client, timeoutMs } = this.#plan
+    const pass = this.#pass
+    await this.#confirms(this.#copies)
+    let [first] = this.#takeUncopied()
+    const mayReorder = (): boolean => pass.isAmongReturned && pass.unread > 0 && this.#channel.isOpen
+    if (first === undefined && mayReorder() && (await this.#hasNext())) first = this.#inbox[0]
+    const returned = first &&
+      mayReorder() && { client, queue: pass.queue, window: pass.window, first, timeoutMs }
+    await this.#close()
+    if (returned) await restoreOrder(returned)
+  }
+
+  /** A confirm that arrives later acknowledges nothing. */
+  #takeUncopied(): readonly Delivered[] {
+    const messages = [...this.#pass.uncopied]
+    this.#pass.uncopied.clear()
+    return messages
+  }
+
+  async #keepInbox(): Promise<void> {
+    while (this.#inbox.length > 0) {
+      this.#pass.unread--
+      await this.#keep(this.#inbox.shift()!)
+    }
+  }
+
+  /** A timeout becomes the failure of `copies`, and the held messages are still returned in order. */
+  async #confirms(copies: Copies): Promise<void> {
+    while (copies.unconfirmed > 0)
+      if (!(await this.#changed(this.#plan.timeoutMs))) {
+        copies.failure ??= this.#unconfirmed()
+        return
+      }
+  }
+
+  async #close(): Promise<void> {
     await this.#channel.close()
     this.#inbox = []
   }
@@ -212,7 +332,7 @@ export class Transfer {
     if (failure) throw failure
   }
 
-  #unconfirmed(): Error {
+  #unconfirmed(): FenbuError {
     return mqClientError(
       'MQ_UNCONFIRMED',
       `the broker confirmed no copy for ${this.#plan.timeoutMs} ms; it may have blocked publishers`,

@@ -5,6 +5,7 @@ import {
   LinkedList,
   type ListNode,
   shownError,
+  sleep,
 } from '../../base/index.ts'
 import { log, warn } from '../../telemetry/index.ts'
 import type { FieldTable } from '../core/index.ts'
@@ -16,7 +17,7 @@ import { Isolation, type IsolationMutex } from './isolation.ts'
 import type { Publisher } from './publisher.ts'
 import { type AttemptIdentity, RecentAttempts } from './recent-attempts.ts'
 import type { RecoveringConnection } from './recovering-connection.ts'
-import { type Failure, RetryPolicy } from './retry-policy.ts'
+import { type Failure, type MessageCopy, RetryPolicy } from './retry-policy.ts'
 import { SeenMessages } from './seen-messages.ts'
 import type { MqClientWorld } from './world.ts'
 
@@ -79,6 +80,8 @@ const MARKED_CONCURRENCY_MAX = 256
 const MARKED_EXTRA = 16
 /** Share of the consumer timeout that a handler must have run for to be charged with it. */
 const TIMEOUT_SHARE = 0.9
+/** Longest time that an early message waits in the process, in ms. It covers small differences between clocks. */
+const EARLY_WAIT_MS_MAX = 1_000
 
 /**
  * Runs the handler for each delivery of one consumer, and settles the delivery: ack, retry or dead letter.
@@ -134,9 +137,20 @@ export class DeliveryProcessor {
    */
   process(delivery: Delivery, ended: () => void): void {
     const { identity } = delivery
+    const earlyMs = this.#policy.earlyMs(delivery)
+    if (earlyMs > 0) {
+      void this.#processEarly(delivery, earlyMs, ended)
+      return
+    }
     this.#seen.add(delivery)
     if (identity && delivery.mayBeRepeated) void this.#processRepeated(delivery, identity, ended)
     else this.#process(delivery, ended)
+  }
+
+  /** Moves a message that was sent to the name of an ordered queue into a partition. Never rejects. */
+  forward(delivery: Delivery, partition: string): Promise<void> {
+    const copy = delivery.message.undecodable ? undefined : this.#policy.forwarded(delivery, partition)
+    return this.#divert(delivery, copy, `the message could not be moved to ${JSON.stringify(partition)}`)
   }
 
   /** Moves a message to the tail of its queue without using an attempt. Resolves with false if that failed. */
@@ -181,6 +195,39 @@ export class DeliveryProcessor {
   /** Stops waiting for running handlers. Their messages lose no attempt: this is an orderly shutdown. */
   abandonAll(): void {
     for (const run of this.#executing.values()) this.#conclude(run, 'interrupted')
+  }
+
+  async #processEarly(delivery: Delivery, earlyMs: number, ended: () => void): Promise<void> {
+    if (earlyMs > EARLY_WAIT_MS_MAX) {
+      const copy = this.#policy.postponed(delivery, earlyMs, this.#setup.isOrdered)
+      const why = `the message arrived ${Math.ceil(earlyMs)} ms early and could not be postponed`
+      return await this.#divert(delivery, copy, why).then(ended)
+    }
+    await sleep(this.#dependencies.world.timers, Math.ceil(earlyMs))
+    this.process(delivery, ended)
+  }
+
+  /**
+   * Replaces a message that has not run by a copy. Without one, or if the broker refuses it, the message is dead-lettered
+   * with the reason `why`. Resolves as `#settle` does.
+   */
+  #divert(delivery: Delivery, copy: MessageCopy | undefined, why: string): Promise<void> {
+    const error = mqClientError('MQ_MESSAGE_REFUSED', `${this.#where}: ${why}`)
+    return new Promise((resolve) => {
+      const onHeld = (): void => {
+        this.#onHeld()
+        resolve()
+      }
+      const failure = { error, attempts: 0, ...(copy && { copy }) }
+      void this.#failed.dispose(delivery, failure, onHeld).then((disposition) => {
+        if (disposition === 'dead') {
+          this.counters.dead++
+          this.#setup.onDeadLetter(delivery, error)
+        }
+        if (disposition) delivery.ack()
+        resolve()
+      })
+    })
   }
 
   async #processRepeated(delivery: Delivery, identity: AttemptIdentity, ended: () => void): Promise<void> {

@@ -75,7 +75,7 @@ export class FailedMessages {
   }
 
   async #publishFailure(delivery: Delivery, failure: Failure): Promise<Disposition> {
-    const retry = this.#policy.retry(delivery, failure)
+    const retry = failure.copy ?? this.#policy.retry(delivery, failure)
     let refusal: unknown
     try {
       if (retry) return await this.#publish(delivery, retry).then(() => 'retried' as const)

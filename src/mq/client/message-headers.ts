@@ -26,7 +26,9 @@ export const HEADER = {
   SLOT: 'fenbu-slot',
   /** On a delayed message: the earliest time of delivery, in ms since 1970. */
   DUE_AT: 'fenbu-due-at',
-  /** Number of times that a sender, `fenbu mq replay` or `move` has repeated the message after it may have been handled. */
+  /** On a retry: the earliest time of the next attempt, in ms since 1970. */
+  RETRY_AT: 'fenbu-retry-at',
+  /** Number of times that a client, `fenbu mq replay` or `move` has repeated the message after it may have been handled. */
   REPLAYS: 'fenbu-replays',
 } as const
 
@@ -40,6 +42,7 @@ export const ATTEMPT_HEADERS: readonly string[] = [
   HEADER.REQUEUED,
   HEADER.CRASHED,
   HEADER.EXPIRES_AT,
+  HEADER.RETRY_AT,
 ]
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(HEADER))

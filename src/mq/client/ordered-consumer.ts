@@ -7,7 +7,7 @@ import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts
 import type { Delivery } from './delivery.ts'
 import type { ConsumerDependencies } from './delivery-processor.ts'
 import { KeyQueues } from './key-queues.ts'
-import { membersName } from './partitions.ts'
+import { membersName, partitionOf } from './partitions.ts'
 
 interface Partition {
   readonly queue: string
@@ -38,8 +38,15 @@ export class OrderedConsumer extends BaseConsumer {
   readonly #partitions: readonly Partition[]
   /** The subscription to `<queue>.members`, which comes and goes with those to the partitions. */
   readonly #membership: Partition
+  /**
+   * The subscription to `<queue>` itself. Its length limit of 0 does not keep all messages out: RabbitMQ's quorum queues
+   * overshoot it, and fenbu exempts delayed messages.
+   */
+  readonly #strays: Partition
   /** The link on which the queues have been declared. */
   #link: BrokerLink | undefined
+  /** Number of messages from `#strays` whose copy awaits its confirm. */
+  #forwarding = 0
   /** Round-robin cursor over the partitions. */
   #next = 0
   readonly #balancing: BackgroundTask
@@ -56,6 +63,7 @@ export class OrderedConsumer extends BaseConsumer {
     })
     this.#partitions = partitions.map(idle)
     this.#membership = idle(membersName(setup.queue))
+    this.#strays = idle(setup.queue)
     const { clock, upkeep: timers, random } = dependencies.world
     this.#balancing = new BackgroundTask(
       { clock, timers, random },
@@ -116,7 +124,8 @@ export class OrderedConsumer extends BaseConsumer {
     partition.opening = link
     const { queue } = partition
     const current = await openConsumerChannel(link, queue, this.dependencies, this.processor, {
-      received: (delivery) => this.#received(partition, delivery),
+      received: (delivery) =>
+        partition === this.#strays ? this.#forward(delivery) : this.#received(partition, delivery),
       closed: (reason) => this.#closed(link, partition, reason),
     }).finally(() => {
       if (partition.opening === link) partition.opening = undefined
@@ -140,7 +149,8 @@ export class OrderedConsumer extends BaseConsumer {
   async #leave(partition: Partition): Promise<void> {
     if (partition.current === undefined) return
     partition.isLeaving = true
-    if (partition.keys.running === 0) await partition.current.channel.close()
+    const running = partition === this.#strays ? this.#forwarding : partition.keys.running
+    if (running === 0) await partition.current.channel.close()
   }
 
   #closed(link: BrokerLink, partition: Partition, reason: FenbuError): void {
@@ -165,6 +175,19 @@ export class OrderedConsumer extends BaseConsumer {
     this.dispatch()
   }
 
+  /** Messages without a key go to the first partition. */
+  #forward(delivery: Delivery): void {
+    const at = delivery.key === undefined ? 0 : partitionOf(delivery.key, this.#partitions.length)
+    this.#forwarding++
+    const forwarded = this.processor.forward(delivery, this.#partitions[at]!.queue)
+    this.track(
+      forwarded.then(() => {
+        this.#forwarding--
+        if (this.#strays.isLeaving) void this.#leave(this.#strays)
+      }),
+    )
+  }
+
   /** Hands over the partitions beyond this process's share. Returns the delay before the next check, if it needs one. */
   async #balance(signal: AbortSignal): Promise<number | undefined> {
     const { queue, current } = this.#membership
@@ -179,7 +202,7 @@ export class OrderedConsumer extends BaseConsumer {
   }
 
   get #all(): readonly Partition[] {
-    return [...this.#partitions, this.#membership]
+    return [...this.#partitions, this.#membership, this.#strays]
   }
 
   get #active(): Partition[] {

@@ -177,8 +177,8 @@ function limitArguments(setup: LayoutSetup, options: LayoutOptions, isReplicated
 }
 
 /**
- * A queue under the ordered queue's own name that refuses all messages and records the number of partitions in an argument.
- * The broker refuses to redeclare it with another number, or as a plain queue.
+ * A queue under the ordered queue's own name that records the number of partitions in an argument. The broker refuses to
+ * redeclare it with another number, or as a plain queue. It refuses messages, and `OrderedConsumer` forwards those that get in.
  */
 function partitionRecord(name: string, count: number, type: FieldTable): Step {
   return durableQueue(

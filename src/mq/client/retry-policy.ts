@@ -1,8 +1,15 @@
 import { type Clock, isFenbuError } from '../../base/index.ts'
-import { EMPTY_TABLE, type FieldTable, type FieldValue, type MessageProperties } from '../core/index.ts'
+import {
+  EMPTY_TABLE,
+  type FieldTable,
+  type FieldValue,
+  type MessageProperties,
+  withWireTypes,
+} from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
 import { ATTEMPT_HEADERS, BROKER_HEADERS, errorText, HEADER, withHeaders } from './message-headers.ts'
 import type { Destination } from './outgoing-message.ts'
+import { partitionName } from './partitions.ts'
 import { durableQueue, waitingQueueArguments } from './topology.ts'
 
 /** A copy of a delivered message. The original is acknowledged only after the broker has confirmed the copy. */
@@ -18,9 +25,14 @@ export interface Failure {
   readonly attempts: number
   /** True if the handler crashed its process; the next attempt then runs isolated. */
   readonly isCrash?: boolean
+  /** Replaces the retry of a message that has not run, because it came too early or to the wrong queue. */
+  readonly copy?: MessageCopy
 }
 
 type Headers = readonly (readonly [string, FieldValue])[]
+
+/** Longest wait of a postponed message: 2^21 s, the last power of two within a retry delay's range. */
+const POSTPONE_MS_MAX = 2 ** 21 * 1_000
 
 /**
  * Decides where a failed message of one queue goes, and builds the copy. A retry waits in `<queue>.retry.<ms>`, whose TTL
@@ -51,6 +63,33 @@ export class RetryPolicy {
     return delivery.hasOwnExpiry && this.#expiresAtMs(delivery) <= this.#clock.wallMs()
   }
 
+  /**
+   * The time until a delayed message or a retry is due, in ms; 0 or less if it may run. A `message-ttl` policy of RabbitMQ
+   * shortens the wait in the broker. A message with a key has no delay, and must keep its position.
+   */
+  earlyMs({ message: { properties }, key }: Delivery): number {
+    const { headers } = properties
+    if (headers === undefined || key !== undefined) return 0
+    const dueMs = Math.max(timeOf(headers.get(HEADER.RETRY_AT)), timeOf(headers.get(HEADER.DUE_AT)))
+    return dueMs > 0 ? dueMs - this.#clock.wallMs() : 0
+  }
+
+  /** A copy that waits for the largest power of two of seconds within `earlyMs`, so that few queues serve all delays. */
+  postponed(delivery: Delivery, earlyMs: number, isOrdered: boolean): MessageCopy {
+    const delayMs = Math.min(POSTPONE_MS_MAX, 2 ** Math.floor(Math.log2(earlyMs / 1_000)) * 1_000)
+    const destination = retryQueue(isOrdered ? partitionName(this.#queue, 0) : this.#queue, delayMs)
+    return { destination, properties: sameAttempt(delivery) }
+  }
+
+  /** A copy for the partition in which a message belongs. */
+  forwarded(delivery: Delivery, partition: string): MessageCopy {
+    const { expiration } = delivery.message.properties
+    return {
+      destination: existingQueue(partition),
+      properties: { ...sameAttempt(delivery), ...(expiration !== undefined && { expiration }) },
+    }
+  }
+
   /** The delay before the next attempt; undefined if none is left, none can succeed, or the message would expire first. */
   retryDelayMs(delivery: Delivery, { error, attempts }: Failure): number | undefined {
     const delayMs = this.#delaysMs[delivery.attempt + attempts - 2]
@@ -60,12 +99,14 @@ export class RetryPolicy {
 
   /** The copy for the next attempt, if there is one. */
   retry(delivery: Delivery, failure: Failure): MessageCopy | undefined {
-    if (this.retryDelayMs(delivery, failure) === undefined) return undefined
+    const delayMs = this.retryDelayMs(delivery, failure)
+    if (delayMs === undefined) return undefined
     const { error, attempts, isCrash } = failure
     const attempt = delivery.attempt + attempts
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
       [HEADER.ERROR, errorText(error)],
       [HEADER.ATTEMPT, attempt],
+      [HEADER.RETRY_AT, Math.floor(this.#clock.wallMs()) + delayMs],
       ...(isCrash ? ([[HEADER.CRASHED, true]] as const) : []),
       ...this.#expiryHeader(delivery),
     ])
@@ -91,7 +132,7 @@ export class RetryPolicy {
   /** A copy of the same attempt for the tail of the queue, where the broker counts its deliveries from zero. */
   requeued(delivery: Delivery): MessageCopy {
     return {
-      destination: { ...plainQueue(this.#queue, EMPTY_TABLE), steps: [] },
+      destination: existingQueue(this.#queue),
       properties: copyOf(delivery, [], [[HEADER.REQUEUED, true], ...this.#expiryHeader(delivery)]),
     }
   }
@@ -129,6 +170,20 @@ function plainQueue(queue: string, args: ReadonlyMap<string, FieldValue>): Desti
   }
 }
 
+function timeOf(header: FieldValue | undefined): number {
+  return typeof header === 'number' ? header : 0
+}
+
+function existingQueue(queue: string): Destination {
+  return { ...plainQueue(queue, EMPTY_TABLE), steps: [] }
+}
+
+/** A copy that uses no attempt. It counts as a replay, because a lost acknowledgement of the original leads to a second one. */
+function sameAttempt(delivery: Delivery): MessageProperties {
+  const replays = Number(delivery.message.properties.headers?.get(HEADER.REPLAYS)) || 0
+  return copyOf(delivery, [], [[HEADER.REPLAYS, replays + 1]])
+}
+
 function copyOf(delivery: Delivery, dropped: readonly string[], added: Headers): MessageProperties {
   return withHeaders(withoutHeaders(delivery, dropped), [[HEADER.ROUTING_KEY, delivery.routingKey], ...added])
 }
@@ -136,7 +191,9 @@ function copyOf(delivery: Delivery, dropped: readonly string[], added: Headers):
 /** Also drops `userId`, which the broker checks against our login, and `expiration`, which would restart. */
 function withoutHeaders({ message }: Delivery, dropped: readonly string[]): MessageProperties {
   const { userId: _user, expiration: _expiry, headers = EMPTY_TABLE, ...properties } = message.properties
-  const kept = [...headers].filter(([name]) => !BROKER_HEADERS.test(name) && !dropped.includes(name))
+  const kept = [...withWireTypes(headers)].filter(
+    ([name]) => !BROKER_HEADERS.test(name) && !dropped.includes(name),
+  )
   return { ...properties, deliveryMode: 2, headers: new Map(kept) }
 }
 

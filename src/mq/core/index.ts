@@ -42,6 +42,7 @@ export {
   type FieldValue,
   isSameValue,
   type Timestamp,
+  withWireTypes,
   writeTable,
 } from './wire/field-table.ts'
 export {

@@ -36,24 +36,48 @@ export function readTable(reader: ByteReader, depth = 0): FieldTable {
   const length = reader.uint32()
   if (length === 0) return EMPTY_TABLE
   checkDepth(depth)
-  const inner = new ByteReader(reader.bytes(length))
+  const bytes = reader.bytes(length)
+  const inner = new ByteReader(bytes)
   const table = new Map<string, FieldValue>()
+  let encoded: Map<string, EncodedValue> | undefined
   while (inner.remaining > 0) {
     const name = inner.utf8(inner.uint8())
+    const at = inner.offset
     const type = String.fromCharCode(inner.uint8())
-    table.set(name, readValue(inner, type, depth))
-    if (type === 'f' || type === 'd' || type === 'D')
-      floatFields.set(table, (floatFields.get(table) ?? new Set<string>()).add(name))
+    const value = readValue(inner, type, depth)
+    table.set(name, value)
+    if (typeof value === 'string' || LOSSLESS_TYPES.includes(type)) encoded?.delete(name)
+    else {
+      encoded ??= new Map()
+      encoded.set(name, new EncodedValue(bytes.subarray(at, inner.offset)))
+    }
   }
+  if (encoded) encodedValues.set(table, encoded)
   return table
 }
 
 /** Whether `readTable` read this field from a float, double or decimal, which a whole `number` does not show. */
 export function isFloatField(table: FieldTable, name: string): boolean {
-  return floatFields.get(table)?.has(name) === true
+  const type = encodedValues.get(table)?.get(name)?.[0]
+  return type !== undefined && 'fdD'.includes(String.fromCharCode(type))
 }
 
-const floatFields = new WeakMap<FieldTable, Set<string>>()
+/**
+ * The fields of a table from `readTable`, in a form that `writeTable` writes with their original wire types, which clients in
+ * statically typed languages depend on. The values are for writing only.
+ */
+export function withWireTypes(table: FieldTable): FieldTable {
+  const encoded = encodedValues.get(table)
+  return encoded ? new Map([...table, ...encoded]) : table
+}
+
+/** `u8 type | value`, as it was read. */
+class EncodedValue extends Uint8Array {}
+
+/** The types, besides UTF-8 text, that `writeValue` derives again from the decoded value. */
+const LOSSLESS_TYPES = 'tlxV'
+/** The fields of other types in each table that was read. */
+const encodedValues = new WeakMap<FieldTable, ReadonlyMap<string, EncodedValue>>()
 
 export function writeTable(writer: ByteWriter, table: FieldTable): void {
   const at = writer.length
@@ -170,6 +194,7 @@ function writeValue(writer: ByteWriter, value: FieldValue): void {
     letter(writer, 'd')
     writer.float64(value)
   } else if (value === null) letter(writer, 'V')
+  else if (value instanceof EncodedValue) writer.bytes(value)
   else if (value instanceof Uint8Array) writeLong(writer, 'x', () => writer.bytes(value))
   else if (value instanceof Map) {
     letter(writer, 'F')
