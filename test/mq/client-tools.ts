@@ -213,9 +213,22 @@ export function describeBacklogTools(name: string, scene: ClientScene): void {
         await sendKeyed(from, range(12))
         await json('move', from, spill.name)
         await returnFirst(spill.name, 9)
-        await json('move', spill.name, to, '--create', 'classic', '--limit', '2')
-        await expect.poll(() => count(spill.name)).toBe(11)
-        expect(await take(spill, 11, { prefetch: 20 })).toEqual(range(12).slice(1))
+        // The rate limits the window, so that the command stops among the returned messages.
+        await json(
+          'move',
+          spill.name,
+          to,
+          '--create',
+          'classic',
+          '--contains',
+          '1',
+          '--limit',
+          '1',
+          '--rate',
+          '4',
+        )
+        await expect.poll(() => count(spill.name)).toBe(12)
+        expect(await take(spill, 12, { prefetch: 20 })).toEqual(['first', 0, ...range(12).slice(2)])
       },
     )
 
