@@ -171,6 +171,28 @@ describe('the redelivered flag', () => {
     expect(seen).toEqual(['first', 'x', 'y!'])
   })
 
+  it('is not set on a delayed message whose expiry is shorter than its delay', async () => {
+    const { client, run, until, collect } = await start()
+    const queue = client().queue('q')
+    const seen = await collect(queue)
+    await run(queue.send('x', { delayMs: 32_000, expiresMs: 5_000 }))
+    await until(() => seen.length === 1)
+    expect(seen).toEqual(['x'])
+  })
+
+  it('is not set on a message whose delay is rounded up', async () => {
+    const { client, run, pause, until, collect } = await start()
+    const queue = client().queue('q')
+    await run(queue.send('x', { delayMs: 2_100 }))
+    // Without a consumer, which would postpone an early message.
+    await pause(2_500)
+    const channel = await run(client().channel())
+    expect(await run(channel.get('q'))).toBeUndefined()
+    const seen = await collect(queue)
+    await until(() => seen.length === 1)
+    expect(seen).toEqual(['x'])
+  })
+
   it('is set on a dead letter', async () => {
     const { client, run, until, collect } = await start()
     const mq = client()

@@ -229,8 +229,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     find: 'Math.ceil(delayMs / 1_000)',
     replace: 'Math.floor(delayMs / 1_000)',
     why: 'A delayed message arrives early.',
-    tests: FEATURES,
-    title: 'of 1 ms survives',
+    tests: ORDER,
+    title: 'whose delay is rounded up',
   },
   {
     id: 'mq client leaves the expiration on a delayed message',
@@ -238,8 +238,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     find: 'expiration: _expiration, ',
     replace: '',
     why: 'The broker ends the first wait at the expiry.',
-    tests: FEATURES,
-    title: 'of 86399001 ms survives',
+    tests: ORDER,
+    title: 'whose expiry is shorter than its delay',
   },
   {
     id: 'mq client starts a second message of a key',

@@ -179,8 +179,8 @@ function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Bo
 }
 
 /**
- * Removes what would disturb the delay ladder: the broker would end each wait at the message's own `expiration`, and would take
- * an `x-death` header from an earlier delay for a cycle and drop the message.
+ * Removes what would disturb the delay ladder: the broker would end each wait at the message's own `expiration`, and would also
+ * route by `CC` and `BCC`.
  */
 function delayed(
   { expiration: _expiration, headers = EMPTY_TABLE, ...properties }: MessageProperties,
