@@ -18,8 +18,8 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'credit given back twice',
     file: 'src/rpc/transport/stream-reader.ts',
-    find: '    this.#multiplexer.release(message.cost)\n',
-    replace: '    this.#multiplexer.release(message.cost)\n    this.#multiplexer.release(message.cost)\n',
+    find: '    this.#release(message)\n',
+    replace: '    this.#release(message)\n    this.#release(message)\n',
     why: 'A peer would send more than this side has room for.',
     tests: SIMULATION,
   },
@@ -29,6 +29,22 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     find: '    this.#heartbeat.received()\n',
     replace: '',
     why: 'A sender on a slow link would close its connection as unresponsive.',
+    tests: SLOW_PROGRESS,
+  },
+  {
+    id: 'unread messages of a client hold the connection window',
+    file: 'src/rpc/client/call/invocation.ts',
+    find: 'readsAhead: true',
+    replace: 'readsAhead: false',
+    why: 'Slow readers would delay every other stream of the connection.',
+    tests: SLOW_PROGRESS,
+  },
+  {
+    id: 'client reads ahead without a limit',
+    file: 'src/rpc/transport/multiplexer.ts',
+    find: '    if (this.#memory.incomingBytesOfAll >= READ_AHEAD_BYTES) return false\n',
+    replace: '',
+    why: 'Slow readers would exceed the memory budget, which closes their connection.',
     tests: SLOW_PROGRESS,
   },
   {

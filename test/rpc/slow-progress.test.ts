@@ -56,11 +56,39 @@ describe('a slow reader', () => {
     })
   })
 
-  it('that holds over half of the connection window leaves the rest to other streams', async () => {
+  it.each([16_000, 250_000])('of %i-byte messages does not delay other streams', async (bytes) => {
     const pair = new VirtualPair(methods, { client: { maxFrameBytes: 256 * 1024 } })
-    for (let n = 0; n < 3; n++)
-      await pair.soon(pair.client.invoke('s', 'download', [100, 16_000])[Symbol.asyncIterator]().next())
+    const open = () => pair.client.invoke('s', 'download', [100, bytes])[Symbol.asyncIterator]()
+    const readers = Array.from({ length: 12 }, open)
+    await pair.settled(Promise.all(readers.map((reader) => reader.next())), 10_000)
     const other = count(pair.client.invoke('s', 'download', [50, 16_000]))
+    await pair.settled(other, 10_000)
+    expect(await other).toBe(50)
+    await pair.pass(2_000)
+    expect(pair.client.status[0].unreadBytes).toBeGreaterThan(2 * 1024 * 1024)
+    await Promise.all(readers.map((reader) => reader.return()))
+    await pair.pass(2_000)
+    expect(pair.client.status).toMatchObject([{ unreadBytes: 0 }])
+  })
+
+  it('cannot make the client buffer more than 128 MiB and a window', async () => {
+    const pair = new VirtualPair(methods)
+    const open = () => pair.client.invoke('s', 'download', [9, 4e6])[Symbol.asyncIterator]()
+    const readers = Array.from({ length: 24 }, open)
+    const unreadMiB = () => (pair.client.status[0]?.unreadBytes ?? 0) / 2 ** 20
+    for (let n = 0; n < 50 && unreadMiB() <= 128; n++) await pair.pass(1_000)
+    for (let n = 0; n < 5; n++) await pair.pass(1_000)
+    expect(unreadMiB()).toBeGreaterThan(128)
+    expect(unreadMiB()).toBeLessThan(128 + 4 + 16)
+    await Promise.all(readers.map((reader) => reader.return()))
+  })
+
+  it('of uploads that hold over half of the connection window leaves the rest to other uploads', async () => {
+    const hold = () => new Promise(() => {})
+    const pair = new VirtualPair({ ...methods, hold }, { limits: { maxFrameBytes: 256 * 1024 } })
+    for (let n = 0; n < 3; n++) pair.client.invoke('s', 'hold', [pieces(100, 16_000)]).catch(() => {})
+    await pair.pass(100)
+    const other = pair.client.invoke('s', 'upload', [pieces(50, 16_000)])
     await pair.settled(other, 10_000)
     expect(await other).toBe(50)
   })

@@ -26,6 +26,7 @@ export interface PairOptions {
   readonly way?: Partial<PipeOptions>
   readonly client?: Partial<RpcClientOptions>
   readonly maxConnectionAgeMs?: number
+  readonly limits?: Partial<typeof SERVER_LIMITS>
 }
 
 /** A client and the instances of service `s`, with a network between them, and time that passes when the test says so. */
@@ -40,7 +41,7 @@ export class VirtualPair {
   /** Several objects of methods are several instances. */
   constructor(
     methods: object | readonly object[],
-    { way, client, maxConnectionAgeMs = 0 }: PairOptions = {},
+    { way, client, limits, maxConnectionAgeMs = 0 }: PairOptions = {},
   ) {
     this.network = new VirtualNetwork(this.time, seededRandom(1), {
       nature: () => ({ delayMsMax: 0, capacityBytes: 2 ** 20, splitting: 0, ...way }),
@@ -49,7 +50,7 @@ export class VirtualPair {
     const { registry } = this
     this.providers = [methods].flat().map((implementation, at) => {
       const provider = new Provider(
-        { limits: SERVER_LIMITS, life: { ...KEEPALIVE_DEFAULTS, maxConnectionAgeMs } },
+        { limits: { ...SERVER_LIMITS, ...limits }, life: { ...KEEPALIVE_DEFAULTS, maxConnectionAgeMs } },
         world,
       )
       provider.provide('s', implementation)

@@ -41,6 +41,7 @@ import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { codecIds, codecNamed } from '../transport/codecs.ts'
+import { READ_AHEAD_BYTES } from '../transport/multiplexer.ts'
 import { destroyStreamsIn, watchStreamsIn } from '../transport/stream-kinds.ts'
 import { nodeRpcWorld, type RpcWorld } from '../world.ts'
 import { ArgumentCopies } from './call/argument-copies.ts'
@@ -87,7 +88,7 @@ export interface CloseOptions {
 
 const CLOSE_TIMEOUT_MS_DEFAULT = 10_000
 /** Memory budget for incomplete responses and unread stream messages, in bytes. Servers have an option for theirs. */
-const MESSAGE_BYTES_MAX: number = 256 * 1024 * 1024
+const MESSAGE_BYTES_MAX: number = READ_AHEAD_BYTES + 256 * 1024 * 1024
 
 /** An RPC consumer: calls the services that a registry lists. */
 export interface RpcClient {

@@ -20,12 +20,15 @@ export interface BufferedBytes {
 export class MemoryAccounting {
   readonly #connection: Connection
   readonly #bytes: BufferedBytes
+  readonly #incomingBudget: MemoryBudget
   readonly #incoming: BudgetShare
   readonly #outgoing: BudgetShare | undefined
   /** Bytes of bodies that are being compressed. */
   #packing = 0
   /** Bytes of stream messages that wait for credit. */
   #waiting = 0
+  /** Bytes of unread stream messages whose connection credit was returned. */
+  #readAhead = 0
 
   constructor(
     connection: Connection,
@@ -35,13 +38,24 @@ export class MemoryAccounting {
   ) {
     this.#connection = connection
     this.#bytes = bytes
+    this.#incomingBudget = incoming
     this.#incoming = incoming.share(() => this.#closeOverBudget(incoming))
     this.#outgoing = outgoing?.share(() => this.#closeOverBudget(outgoing))
   }
 
   get load(): MemoryUsage {
     const { bodies, received } = this.#bytes
-    return { unfinishedBytes: bodies.bytes, unreadBytes: received.unread, queuedBytes: this.queuedBytes }
+    const unreadBytes = received.unread + this.#readAhead
+    return { unfinishedBytes: bodies.bytes, unreadBytes, queuedBytes: this.queuedBytes }
+  }
+
+  /** Incoming bytes of all connections that share the budget, with those of the current batch. */
+  get incomingBytesOfAll(): number {
+    return this.#incomingBudget.heldBytes - this.#incoming.bytes + this.#incomingBytes
+  }
+
+  readsAhead(byBytes: number): void {
+    this.#readAhead += byBytes
   }
 
   /** Total of all unwritten bytes. */
@@ -93,7 +107,7 @@ export class MemoryAccounting {
 
   get #incomingBytes(): number {
     const { bodies, received } = this.#bytes
-    return bodies.bytes + received.unread
+    return bodies.bytes + received.unread + this.#readAhead
   }
 
   #closeOverBudget({ maxBytes }: MemoryBudget): void {

@@ -30,6 +30,9 @@ const TICK_BYTES: number = 128 * 1024
 /** Longest time that the credit of consumed data is held back, in ms. The sender sees progress only as credit. */
 const CREDIT_DELAY_MS = 1_000
 
+/** A client buffers unread stream messages outside of their connection's window while it holds fewer bytes than this. */
+export const READ_AHEAD_BYTES: number = 128 * 1024 * 1024
+
 /** A stream that holds back the credit of messages that were read. */
 export interface CreditHolder {
   flushCredit(): void
@@ -245,6 +248,22 @@ export class Multiplexer {
     this.#memory.consumed()
     if (due > 0) this.credit(0, due)
     else if (cost > 0) this.#flushCreditLater()
+  }
+
+  /**
+   * Returns the connection credit of an unread message, so that it does not delay other streams. False if too much is
+   * buffered already. `releaseReadAhead` follows when the message is read or discarded.
+   */
+  readAhead(cost: number): boolean {
+    if (this.#memory.incomingBytesOfAll >= READ_AHEAD_BYTES) return false
+    this.#memory.readsAhead(cost)
+    this.release(cost)
+    return true
+  }
+
+  releaseReadAhead(cost: number): void {
+    this.#memory.readsAhead(-cost)
+    this.#memory.consumed()
   }
 
   /** Calls `flushCredit` of a stream once, within `CREDIT_DELAY_MS`. */

@@ -3,6 +3,8 @@ import type { CreditHolder, Multiplexer } from './multiplexer.ts'
 
 /** The call that a stream reader belongs to. */
 export interface ReaderOwner {
+  /** True if unread messages may be buffered outside of the connection's window. A provider's peers get no such room. */
+  readonly readsAhead?: boolean
   /** The consumer stopped reading before the end of the stream. */
   stopped(): void
 }
@@ -10,6 +12,11 @@ export interface ReaderOwner {
 interface Waiter {
   resolve(result: IteratorResult<unknown, undefined>): void
   reject(error: unknown): void
+}
+
+interface Message extends ReceivedMessage {
+  /** True if its connection credit was returned on arrival. */
+  readonly isReadAhead?: boolean
 }
 
 const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined })
@@ -26,7 +33,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   readonly #owner: ReaderOwner
   readonly #stream: IncomingStream
   readonly #waiters: Waiter[] = []
-  #queue: ReceivedMessage[] = []
+  #queue: Message[] = []
   #head = 0
   #failure: { readonly error: unknown } | undefined
   #stopped = false
@@ -34,7 +41,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   /** True while the multiplexer is due to call `flushCredit`. */
   #holdsCredit = false
   /** The message that is being decompressed for the first waiter. */
-  #unpacking: ReceivedMessage | undefined
+  #unpacking: Message | undefined
 
   /** `before` is the reader of an earlier attempt that delivered nothing. Its pending reads move here. */
   constructor(multiplexer: Multiplexer, callId: number, owner: ReaderOwner, before?: StreamReader) {
@@ -61,9 +68,12 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     this.received++
     const waiter = this.#unpacking === undefined ? this.#waiters.shift() : undefined
     if (waiter !== undefined) this.#deliver(waiter, message)
-    // Copy out of the receive buffer, which is reused. `slice()` of a Buffer would not copy.
-    else if (message.bytes === piece) this.#queue.push({ ...message, bytes: new Uint8Array(piece) })
-    else this.#queue.push(message)
+    else {
+      // Copy out of the receive buffer, which is reused. `slice()` of a Buffer would not copy.
+      const bytes = message.bytes === piece ? new Uint8Array(piece) : message.bytes
+      const isReadAhead = this.#owner.readsAhead === true && this.#multiplexer.readAhead(message.cost)
+      this.#queue.push({ ...message, bytes, isReadAhead })
+    }
   }
 
   /** Handles END. Throws `RPC_PROTOCOL_VIOLATION`. */
@@ -92,7 +102,8 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     if (!this.#credited) return
     this.#credited = false
     this.#multiplexer.removeCreditHolder(this)
-    this.#multiplexer.release(this.#stream.close() + this.#queuedCost() + (this.#unpacking?.cost ?? 0))
+    this.#releaseUnread()
+    if (this.#unpacking !== undefined) this.#release(this.#unpacking)
   }
 
   flushCredit(): void {
@@ -125,7 +136,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     if (!ended) this.#owner.stopped()
   }
 
-  #take(): ReceivedMessage | undefined {
+  #take(): Message | undefined {
     const message = this.#queue[this.#head]
     if (message === undefined) return undefined
     this.#head++
@@ -133,7 +144,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     return message
   }
 
-  #deliver(waiter: Waiter, message: ReceivedMessage): void {
+  #deliver(waiter: Waiter, message: Message): void {
     if (message.compressed) this.#unpack(waiter, message)
     else this.#decode(waiter, message, message.bytes)
   }
@@ -141,7 +152,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   /**
    * Messages are buffered compressed, which is the size that flow control counts. Each is decompressed only when read.
    */
-  #unpack(waiter: Waiter, message: ReceivedMessage): void {
+  #unpack(waiter: Waiter, message: Message): void {
     this.#unpacking = message
     this.#multiplexer.unpack(
       message.bytes,
@@ -171,7 +182,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     this.#finishWaiters()
   }
 
-  #decode(waiter: Waiter, message: ReceivedMessage, bytes: Uint8Array): void {
+  #decode(waiter: Waiter, message: Message, bytes: Uint8Array): void {
     let value: unknown
     try {
       value = this.#multiplexer.codec.decode(bytes, 0, bytes.length)
@@ -184,16 +195,16 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   }
 
   /** Ends the stream because a message cannot be decoded. */
-  #refuse(waiter: Waiter, message: ReceivedMessage, error: unknown): void {
+  #refuse(waiter: Waiter, message: Message, error: unknown): void {
     this.#used(message)
     waiter.reject(asExecuted(error))
     this.#stop()
   }
 
-  #used(message: ReceivedMessage): void {
+  #used(message: Message): void {
     if (!this.#credited) return
     this.#grant(this.#stream.taken(message))
-    this.#multiplexer.release(message.cost)
+    this.#release(message)
     if (this.#holdsCredit) return
     this.#holdsCredit = true
     this.#multiplexer.addCreditHolder(this)
@@ -218,14 +229,18 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   }
 
   #discard(): void {
-    if (this.#credited) this.#multiplexer.release(this.#stream.close() + this.#queuedCost())
+    if (this.#credited) this.#releaseUnread()
     this.#clear()
   }
 
-  #queuedCost(): number {
-    let cost = 0
-    for (let i = this.#head; i < this.#queue.length; i++) cost += this.#queue[i]!.cost
-    return cost
+  #releaseUnread(): void {
+    this.#multiplexer.release(this.#stream.close())
+    for (let i = this.#head; i < this.#queue.length; i++) this.#release(this.#queue[i]!)
+  }
+
+  #release(message: Message): void {
+    if (message.isReadAhead) this.#multiplexer.releaseReadAhead(message.cost)
+    else this.#multiplexer.release(message.cost)
   }
 
   #clear(): void {

@@ -146,7 +146,8 @@ export class Invocation
     attempt.record?.opened(handlerMicros)
     const before = this.messages
     const stream = this.#streamOpened(attempt)
-    stream.messages = new StreamReader(multiplexer, callId, { stopped: () => this.#unread() }, before)
+    const owner = { readsAhead: true, stopped: (): void => this.#unread() }
+    stream.messages = new StreamReader(multiplexer, callId, owner, before)
     this.#armStream(stream)
     if (before !== undefined) return
     this.#world.streams++
