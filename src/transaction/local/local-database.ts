@@ -132,7 +132,7 @@ export class LocalDatabase implements TableDatabase {
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `StatementGate`. */
-  transaction<Result>(handler: (transaction: object) => Promise<Result>): Promise<Result> {
+  async transaction<Result>(handler: (transaction: object) => Promise<Result>): Promise<Result> {
     const { orm } = this
     const gate = new StatementGate(orm.dialect)
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -142,9 +142,12 @@ export class LocalDatabase implements TableDatabase {
             const text = `the handler has passed the transaction timeout of ${orm.name}, ${orm.timeoutMs} ms, and was rolled back: raise transactionOptions.timeout`
             throw txError('TX_ABORTED', text)
           })
-    return orm.transaction((transaction) => gate.enclose(limited(handler(transaction))), {
+    let enclosed: Promise<Result> | undefined
+    await orm.transaction((transaction) => (enclosed = gate.enclose(limited(handler(transaction)))), {
       intercept: (direct) => (text, proceed) => gate.send(text, proceed, direct),
     })
+    // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
+    return enclosed!
   }
 
   /** Refuses later statements of fenbu's own, for which some ORMs would reconnect. `within` keeps working. */

@@ -6,6 +6,8 @@ import { ConnectionQueue } from '../resource/orm/connection-queue.ts'
 
 /** The statements with which an ORM ends its transaction. */
 const ENDING = { committing: /^(?:commit|rollback);?$/i, 'rolling-back': /^rollback;?$/i }
+/** A rollback by the handler, in any spelling, but not one to a savepoint. */
+const ROLLBACK = /^\s*(?:rollback|abort)(?:\s+(?:work|transaction))?(?:\s+and\b|[\s;]*$)/i
 
 /**
  * Keeps the statements of a handler inside the ORM transaction that fenbu has begun for it. They are refused once the server
@@ -29,9 +31,13 @@ export class StatementGate {
     if (this.#state !== 'open' && ENDING[this.#state].test(text ?? '')) return proceed()
     return this.#queue.run(async () => {
       // PostgreSQL refuses the statements of a failed transaction itself, until a rollback to a savepoint.
-      if (this.#dialect !== 'postgres' && (this.#unchecked || this.#rolledBack)) {
+      if (this.#rolledBack || (this.#unchecked && this.#dialect !== 'postgres')) {
         await this.#checkNotRolledBack()
         this.#queue.checkOpen()
+      }
+      if (ROLLBACK.test(text ?? '')) {
+        this.#unchecked = undefined
+        this.#rolledBack = txError('TX_ENDED_WITHIN', 'the handler has rolled its transaction back')
       }
       try {
         return await proceed()
