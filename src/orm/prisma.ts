@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { setImmediate as inNextTurn } from 'node:timers/promises'
-import { shownError, TIMER_MS_MAX } from '../base/index.ts'
+import { optionError, shownError, TIMER_MS_MAX } from '../base/index.ts'
 import type { SqlDialect } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
 import { untilAnswered } from './failed-transaction.ts'
@@ -9,6 +9,11 @@ import { hasMethods } from './shape.ts'
 
 interface Queryable {
   $queryRawUnsafe(text: string, ...values: readonly unknown[]): Promise<readonly object[]>
+  /** The same client or transaction without its last extension. */
+  readonly $parent?: Queryable
+  /** Not public. If it is missing, fenbu's statements pass the application's extensions. */
+  readonly _extensions?: { isEmpty?(): boolean }
+  readonly $isInterceptedByFenbu?: true
 }
 
 export interface PrismaClient extends Queryable {
@@ -21,6 +26,8 @@ export interface PrismaClient extends Queryable {
 interface Operation {
   readonly model?: string
   readonly args: unknown
+  /** Not public. */
+  readonly __internalParams?: { readonly transaction?: { readonly kind?: string } }
   query(args: unknown): Promise<unknown>
 }
 
@@ -52,7 +59,9 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
             // Prisma batches the statements of one tick, and silently skips those behind one that fails. On MySQL some of
             // fenbu's are meant to fail.
             if (dialect === 'mysql') await inNextTurn()
-            return (transaction as Queryable).$queryRawUnsafe(text, ...values)
+            const given = transaction as Queryable
+            const client = given.$isInterceptedByFenbu ? given : withoutExtensions(given)
+            return client.$queryRawUnsafe(text, ...values)
           }
         : undefined,
     // The client of libsql closes a transaction that SQLite has rolled back.
@@ -117,14 +126,31 @@ function hold(prisma: PrismaClient, intercept: Interceptor): Promise<HeldConnect
 
 /** The client with an extension that passes its operations to the interceptor, except those of `ownQuery`. */
 function intercepted(prisma: PrismaClient, intercept: Interceptor): PrismaClient {
-  const $allOperations = ({ model, args, query }: Operation): Promise<unknown> => {
+  const $allOperations = ({ model, args, query, __internalParams }: Operation): Promise<unknown> => {
+    if (__internalParams?.transaction?.kind === 'batch') return Promise.reject(movedToBatch())
     const text = model === undefined ? textOf(args) : undefined
     return text?.includes(OWN) ? query(args) : intercept(text, async () => query(args))
   }
-  return prisma.$extends({ query: { $allOperations } })
+  return prisma.$extends({ query: { $allOperations }, client: { $isInterceptedByFenbu: true } })
 }
 
-function ownQuery(client: Queryable): Query {
+/** A batch runs on another connection, and commits by itself. */
+function movedToBatch(): Error {
+  return optionError(
+    'OPTION_INVALID',
+    "an extension of Prisma has moved an operation into $transaction([…]), where it would commit by itself: pass fenbu a client without that extension, and run the extension's statement, such as set_config, first in the transaction",
+  )
+}
+
+/** An extension can move a statement into another transaction. */
+function withoutExtensions(transaction: Queryable): Queryable {
+  let client = transaction
+  while (client._extensions?.isEmpty?.() === false) client = client.$parent!
+  return client
+}
+
+function ownQuery(transaction: Queryable): Query {
+  const client = withoutExtensions(transaction)
   return async (text, values) => client.$queryRawUnsafe(`${text} ${OWN}`, ...values).catch(withoutPrismaCode)
 }
 

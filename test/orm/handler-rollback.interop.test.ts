@@ -1,0 +1,93 @@
+import { describe, expect, it } from 'vitest'
+import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
+import { closing, openShop, recordingTopic } from './databases.ts'
+
+const DELIVERY = { messageId: 'm' }
+const ROLL_BACK = {
+  knex: (tx) => tx.rollback(),
+  sequelize: (tx) => tx.rollback(),
+  typeorm: (tx) => tx.queryRunner.rollbackTransaction(),
+  driver: (tx) => tx.query('Rollback work'),
+}
+
+describe.each([
+  ['knex', 'postgres'],
+  ['knex', 'mysql'],
+  ['sequelize', 'postgres'],
+  ['typeorm', 'postgres'],
+  ['driver', 'postgres'],
+  ['driver', 'mysql'],
+])('a handler that rolls its transaction back: %s on %s', (name, dialect) => {
+  it('fails however it goes on, and its redelivery takes effect', async () => {
+    const { client, insert, ids } = await openShop(name, dialect)
+    const inbox = await closing(openInbox(client))
+    const deliver = (next) =>
+      inbox.idempotent('c', async (_, tx) => {
+        await insert(tx, 1)
+        await ROLL_BACK[name](tx)
+        await next(tx)
+      })({}, DELIVERY)
+    await expect(deliver(() => Promise.reject(new Error('out of stock')))).rejects.toThrow('out of stock')
+    await expect(deliver(() => {})).rejects.toThrow(
+      /rolled its transaction back|already complete|rollback has been called/,
+    )
+    await expect(deliver((tx) => insert(tx, 2))).rejects.toThrow()
+    await inbox.idempotent('c', (_, tx) => insert(tx, 3))({}, DELIVERY)
+    expect(await ids()).toEqual([3])
+  })
+})
+
+it('a handler that commits a failed transaction of PostgreSQL fails', async () => {
+  const { client, insert, ids } = await openShop('knex', 'postgres')
+  const inbox = await closing(openInbox(client))
+  const handler = inbox.idempotent('c', async (_, tx) => {
+    await insert(tx, 1)
+    await expect(insert(tx, 1)).rejects.toThrow()
+    await tx.commit()
+  })
+  await expect(handler({}, DELIVERY)).rejects.toThrow('already complete')
+  expect(await ids()).toEqual([])
+})
+
+it('a Prisma extension that batches each operation moves nothing out of a transaction of fenbu', async () => {
+  const { client: base, insert, ids, url } = await openShop('prisma', 'postgres')
+  const $allOperations = async ({ args, query }) =>
+    (await base.$transaction([base.$executeRaw`select set_config('app.tenant', 'a', true)`, query(args)]))[1]
+  const [client, topic] = [base.$extends({ query: { $allOperations } }), recordingTopic()]
+  const outbox = await closing(openOutbox(client, { topics: [topic] }))
+  const publish = (event, end) =>
+    client.$transaction(async (tx) => {
+      await outbox.publish(tx, topic, event)
+      await end()
+    })
+  await expect(publish(1, () => Promise.reject(new Error('no')))).rejects.toThrow('no')
+  await publish(2, () => {})
+  await outbox.flush()
+  expect(topic.events()).toEqual([2])
+
+  const forModels = base.$extends({ query: { $allModels: { $allOperations } } })
+  const refusal = { code: 'OPTION_INVALID', message: expect.stringContaining('set_config') }
+  for (const extended of [client, forModels]) {
+    const inbox = await closing(openInbox(extended))
+    await expect(inbox.idempotent('c', (_, tx) => insert(tx, 1))({}, DELIVERY)).rejects.toMatchObject(refusal)
+  }
+  const transactions = await closing(connect({ log: url, databases: { forModels } }))
+  await expect(transactions.run(async (tx) => insert(await tx.use(forModels), 2))).rejects.toMatchObject(
+    refusal,
+  )
+  expect(await ids()).toEqual([])
+})
+
+it('a batch of Prisma within a handler stays in its transaction', async () => {
+  const { client, ids } = await openShop('prisma', 'postgres')
+  const inbox = await closing(openInbox(client))
+  const deliver = (end) =>
+    inbox.idempotent('c', async (_, tx) => {
+      await tx.$transaction([1, 2].map((itemId) => tx.item.create({ data: { itemId } })))
+      await end()
+    })({}, DELIVERY)
+  await expect(deliver(() => Promise.reject(new Error('no stock')))).rejects.toThrow('no stock')
+  expect(await ids()).toEqual([])
+  await deliver(() => {})
+  expect(await ids()).toEqual([1, 2])
+})
