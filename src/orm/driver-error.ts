@@ -1,4 +1,4 @@
-import { sqlErrorFromCode } from '../engines/index.ts'
+import { classifySqlError, type SqlDialect, sqlErrorFromCode } from '../engines/index.ts'
 
 interface Wrapper {
   readonly code?: unknown
@@ -24,4 +24,17 @@ export function driverErrorOf(error: unknown): unknown {
   const reported = (meta?.driverAdapterError?.cause ?? cause) as Wrapper | null | undefined
   if (typeof reported?.originalCode !== 'string') return error
   return sqlErrorFromCode(reported.originalCode, reported.originalMessage, error)
+}
+
+/** Most errors of a chain of causes that are examined. A chain may be circular. */
+const CAUSES_MAX = 8
+
+/**
+ * True if the error or one of its causes says that the server is read-only. After a failover such a connection still leads
+ * to the demoted primary, so it must not return to its pool.
+ */
+export function isReadOnlyError(dialect: SqlDialect, error: unknown): boolean {
+  for (let depth = 0, each = error; each && depth < CAUSES_MAX; depth++, each = (each as Wrapper).cause)
+    if (classifySqlError(dialect, driverErrorOf(each)) === 'read-only') return true
+  return false
 }

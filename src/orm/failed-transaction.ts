@@ -2,7 +2,7 @@
 // waits behind a running statement, and the next user of the connection would commit the failed transaction.
 import { classifySqlError, isPgQueryTimeout, type SqlDialect } from '../engines/index.ts'
 import { releasePgClient } from './driver-beneath.ts'
-import { driverErrorOf } from './driver-error.ts'
+import { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 import type { PooledConnection } from './orm.ts'
 
 interface Connection {
@@ -16,7 +16,7 @@ const ROLLBACK = { postgres: 'begin; rollback', mysql: 'rollback and no chain no
 
 /**
  * Runs a transaction of the ORM on a connection that fenbu has taken, and releases it. After a failure the connection is
- * destroyed unless a rollback succeeds; the caller does not wait for that.
+ * destroyed if it is read-only or a rollback fails; the caller does not wait for that.
  */
 export async function releasing<Result>(
   dialect: Exclude<SqlDialect, 'sqlite'>,
@@ -30,8 +30,9 @@ export async function releasing<Result>(
   } catch (error) {
     const connection = pooled.connection as Connection
     connection.query(ROLLBACK[dialect], (failure) => {
-      if (dialect === 'postgres') return releasePgClient(pooled, Boolean(failure))
-      if (failure) connection.destroy()
+      const isLost = Boolean(failure) || isReadOnlyError(dialect, error)
+      if (dialect === 'postgres') return releasePgClient(pooled, isLost)
+      if (isLost) connection.destroy()
       pooled.release()
     })
     throw error

@@ -1,5 +1,5 @@
 export { driverBeneath, mysqlConnectionOf, releasePgClient } from './driver-beneath.ts'
-export { driverErrorOf } from './driver-error.ts'
+export { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 export { untilAnswered } from './failed-transaction.ts'
 export { compiledQuery, isKysely, kyselyOrm } from './kysely.ts'
 export { corePoolOf } from './mysql2.ts'

@@ -1,4 +1,5 @@
 import { abortable } from '../base/index.ts'
+import { isReadOnlyError } from './driver-error.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import type { Orm, Query, TransactionOptions } from './orm.ts'
 import { hasMethods } from './shape.ts'
@@ -57,7 +58,7 @@ export function mysqlOrm(client: object): Orm {
         return result
       } catch (error) {
         await send('rollback and no chain no release').then(
-          () => connection.release(),
+          () => (isReadOnlyError('mysql', error) ? connection.destroy() : connection.release()),
           () => connection.destroy(),
         )
         throw error

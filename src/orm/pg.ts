@@ -1,4 +1,5 @@
 import { abortable } from '../base/index.ts'
+import { isReadOnlyError } from './driver-error.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
@@ -53,6 +54,7 @@ export function pgOrm(pool: PgPool): Orm {
         await send(CHECKED_COMMIT)
         return result
       } catch (error) {
+        isLost = isReadOnlyError('postgres', error)
         await send('rollback').catch(() => (isLost = true))
         throw error
       } finally {

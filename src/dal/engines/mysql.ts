@@ -130,7 +130,7 @@ class MysqlSession extends Session {
   }
 
   release(): void {
-    if (this.isLost || this.isInTransaction) this.#connection.destroy()
+    if (this.isLost || this.isInTransaction || this.isOnReadOnlyServer) this.#connection.destroy()
     else this.#connection.release()
     this.#onRelease()
   }

@@ -152,7 +152,7 @@ class PostgresSession extends Session {
   }
 
   release(): void {
-    this.#client.release(this.isLost || this.isInTransaction)
+    this.#client.release(this.isLost || this.isInTransaction || this.isOnReadOnlyServer)
   }
 }
 

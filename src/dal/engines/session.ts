@@ -34,6 +34,9 @@ export abstract class Session {
   isAborted = false
   /** The connection is unusable and does not return to its pool. */
   isLost = false
+  /** The server has refused a write, as a demoted primary does. The connection does not return to its pool. */
+  protected isOnReadOnlyServer = false
+  #hasAskedReadOnly = false
 
   constructor(engine: EngineSyntax, label: string) {
     this.engine = engine
@@ -77,6 +80,7 @@ export abstract class Session {
   }
 
   async begin(settings: TransactionSettings = {}): Promise<void> {
+    this.#hasAskedReadOnly = settings.accessMode === 'read only'
     for (const sql of this.engine.beginSql(settings)) await this.query(statementOf(sql))
     this.isInTransaction = true
   }
@@ -117,7 +121,10 @@ export abstract class Session {
   }
 
   protected failure(error: unknown): unknown {
-    const code = isFenbuError(error) ? undefined : CODES[classifySqlError(this.engine.name, error)]
+    const kind = isFenbuError(error) ? 'other' : classifySqlError(this.engine.name, error)
+    const code = CODES[kind]
+    if (kind === 'read-only' && !(this.isInTransaction && this.#hasAskedReadOnly))
+      this.isOnReadOnlyServer = true
     if (code === 'DAL_CONNECTION_LOST') this.isLost = true
     if (this.isInTransaction && (this.isLost || this.abortsTransaction(error, code))) this.isAborted = true
     if (code) return dalError(code, `${this.label}: ${(error as Error).message}`, { cause: error })

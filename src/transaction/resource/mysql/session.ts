@@ -35,7 +35,11 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
     new Promise((resolve, reject) => {
       const refuse = (): void => reject(guard.revocation() ?? new Error('the connection was destroyed'))
       unanswered.add(refuse)
-      void answer.then(resolve, reject).then(() => unanswered.delete(refuse))
+      const failed = (error: unknown): void => {
+        guard.noteFailure(error)
+        reject(error)
+      }
+      void answer.then(resolve, failed).then(() => unanswered.delete(refuse))
     })
   // A list of values turns `namedPlaceholders` off.
   const send = async (sql: string): Promise<unknown> =>
@@ -58,7 +62,7 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
     },
     query,
     release(isLost) {
-      if (!isLost) return connection.release()
+      if (!isLost && !guard.isOnReadOnlyServer) return connection.release()
       connection.destroy()
       for (const refuse of unanswered) refuse()
     },

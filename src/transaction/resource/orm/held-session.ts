@@ -127,6 +127,7 @@ function sessionOn(
       const rows = await (isPostgres ? send(text, values) : send(mysqlStatement(text, values), []))
       return plainRows<Row>(rows, text)
     } catch (error) {
+      guard.noteFailure(error)
       throw driverErrorOf(error)
     }
   }
@@ -150,7 +151,8 @@ function sessionOn(
     query,
     release(isLost) {
       const drained = queue.close(RELEASED)
-      void (isLost ? drained.then(reset) : drained).then(release, release)
+      const isUnusable = isLost || (!isPostgres && guard.isOnReadOnlyServer)
+      void (isUnusable ? drained.then(reset) : drained).then(release, release)
     },
   }
 }

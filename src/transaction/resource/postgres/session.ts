@@ -28,8 +28,13 @@ export function postgresSession(
     readonly text: string
     readonly onRows: ((rows: readonly unknown[]) => void) | undefined
   }[] = []
+  const failed = (error: unknown): never => {
+    guard.noteFailure(error)
+    throw error
+  }
   const query = <Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]> => {
-    if (deferred.length === 0) return client.query({ text, values, types: AS_TEXT }).then(lastRows<Row>)
+    if (deferred.length === 0)
+      return client.query({ text, values, types: AS_TEXT }).then(lastRows<Row>, failed)
     const before = deferred.splice(0)
     const message = `${before
       .map(
@@ -40,7 +45,7 @@ export function postgresSession(
     return client.query({ text: message, types: AS_TEXT }).then((results) => {
       for (const [at, { onRows }] of before.entries()) onRows?.((results as unknown as Result[])[at]!.rows)
       return lastRows<Row>(results)
-    })
+    }, failed)
   }
   const guard = postgresGuard({ query })
   return {
@@ -53,7 +58,7 @@ export function postgresSession(
     query,
     defer: (text, values, onRows) => void deferred.push({ text: withLiterals(text, values), onRows }),
     release(isLost) {
-      release(isLost)
+      release(isLost || guard.isOnReadOnlyServer)
       client.off('error', ignore)
     },
   }

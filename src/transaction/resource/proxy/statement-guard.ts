@@ -1,4 +1,5 @@
 import { shownError } from '../../../base/index.ts'
+import { isReadOnlyError } from '../../../orm/internal.ts'
 import { isConflict, txError } from '../../errors.ts'
 import type { SqlSyntax } from './split-statements.ts'
 import { type Classified, type Control, classify, ISOLATION_LEVELS } from './transaction-control.ts'
@@ -32,6 +33,8 @@ export class StatementGuard {
   revocation: Revocation = () => undefined
   /** Number of statements that were accepted. */
   sent = 0
+  /** The server has refused a write although the application did not ask for READ ONLY. See `isReadOnlyError`. */
+  isOnReadOnlyServer = false
   readonly #connection: GuardedConnection
   /** Savepoint of the open inner transaction. */
   #savepoint: string | undefined
@@ -46,6 +49,7 @@ export class StatementGuard {
   /** The function has returned: statements that it did not await still belong to the transaction. */
   #isDraining = false
   #isAdopting = false
+  #hasAskedReadOnly = false
 
   constructor(connection: GuardedConnection) {
     this.#connection = connection
@@ -76,6 +80,11 @@ export class StatementGuard {
     } finally {
       this.#isAdopting = false
     }
+  }
+
+  /** Takes note of a failed statement on the connection. The session calls it for those that bypass `send`. */
+  noteFailure(error: unknown): void {
+    this.isOnReadOnlyServer ||= !this.#hasAskedReadOnly && isReadOnlyError(this.#connection.syntax, error)
   }
 
   /** The error for a driver method that would end the transaction. */
@@ -131,6 +140,7 @@ export class StatementGuard {
       if (translation) this.#savepoint = translation.open
       return result
     } catch (error) {
+      this.noteFailure(error)
       if (this.#connection.wasRolledBack) this.#unchecked = { error }
       if (translation) this.#failed(classified, translation.used, error)
       throw error
@@ -177,6 +187,7 @@ export class StatementGuard {
       const { kind, start, end, isReadOnly } = control
       this.#checkSupported(control)
       if (kind === 'set-session') continue
+      if (isReadOnly) this.#hasAskedReadOnly = true
       text += source.slice(copied, start)
       copied = end
       if (kind === 'set' || (kind === 'begin' && this.#isAdopting)) text += isReadOnly ? READ_ONLY : noOp
