@@ -11,6 +11,12 @@ export class TransactionEnded extends Error {
 
 /** The first value of an insert, as `mysqlStatement` writes it. It is part of the primary key in each of fenbu's tables. */
 const FIRST_VALUE = /_utf8mb4 x'\w*'/
+/**
+ * True where a statement of the binary log is run again, on a replica or from `mysqlbinlog`: `row_count()` has another value
+ * there. MariaDB runs only the first comment, MySQL only the second; 999999 is MySQL's value in a client's session.
+ */
+const OR_IS_REPLAYED =
+  '/*M! or @@pseudo_slave_mode or @@session.server_id <> @@global.server_id */ /*!80014 or @@immediate_server_version <> 999999 */'
 /** Most attempts of an insert on MySQL. One is repeated if a statement of the application ran just before it. */
 const ATTEMPTS_MAX = 20
 
@@ -89,7 +95,10 @@ async function insertInMysql(
     if (await isOpen('mysql', send)) return query(text, [])
     throw new TransactionEnded()
   }
-  const guarded = text.replace(FIRST_VALUE, 'if(row_count() < 0 or not @@autocommit, $&, null)')
+  const guarded = text.replace(
+    FIRST_VALUE,
+    `if(row_count() < 0 or not @@autocommit ${OR_IS_REPLAYED}, $&, null)`,
+  )
   for (let attempt = 1; ; attempt++) {
     const [wasOpen, inserted] = await Promise.allSettled([isOpen('mysql', send), query(guarded, [])])
     if (wasOpen.status === 'rejected') throw wasOpen.reason

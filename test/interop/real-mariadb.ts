@@ -19,7 +19,10 @@ export interface RealMariaDb {
 }
 
 /** A real MariaDB on a free port of the loopback and a temporary folder; `root` has no password. */
-export async function startRealMariaDb(build: EngineBuild = defaultBuild): Promise<RealMariaDb> {
+export async function startRealMariaDb(
+  build: EngineBuild = defaultBuild,
+  flags: readonly string[] = [],
+): Promise<RealMariaDb> {
   const mysqld = build === 'conda' ? join(condaPrefix('mysql-server'), 'bin/mysqld') : undefined
   const program = mysqld ?? '/usr/sbin/mariadbd'
   if (!existsSync(program)) throw new Error('this needs the Debian package mariadb-server')
@@ -35,7 +38,7 @@ export async function startRealMariaDb(build: EngineBuild = defaultBuild): Promi
   const network = [`--port=${port}`, '--bind-address=127.0.0.1', `--socket=${join(folder, 'socket')}`]
   if (mysqld) network.push('--mysqlx=off')
   const isReady = (output: string): boolean => output.includes('ready for connections')
-  const start = (): Promise<EngineProcess> => startEngine(program, [...where, ...network], isReady)
+  const start = (): Promise<EngineProcess> => startEngine(program, [...where, ...network, ...flags], isReady)
   let running = await start()
   return {
     url: `mysql://root@127.0.0.1:${port}/mysql`,

@@ -7,7 +7,7 @@ import { actualName, ast, dalError, type Layout, type Node, planDdl, type Shard 
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import type { Connection } from '../runtime/connection.ts'
-import { createOwnTable, run, tableExists } from './own-tables.ts'
+import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 
 const { raw, value } = ast
 
@@ -120,7 +120,7 @@ export class DdlJournal {
   /** Runs in the transaction in which the migrator records a migration. */
   async completeMigration(session: Session): Promise<void> {
     if (await tableExists(session, 'fenbu_ddl'))
-      await run(session, raw`update fenbu_ddl set state = 'done' where state = 'applied'`)
+      await runUnindexed(session, raw`update fenbu_ddl set state = 'done' where state = 'applied'`)
   }
 
   async #append(change: Change, entries: readonly Entry[]): Promise<number> {

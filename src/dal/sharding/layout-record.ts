@@ -4,7 +4,7 @@ import { isFenbuError } from '../../base/index.ts'
 import { ast, dalError, type Layout, specOf, type TableSpec } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
-import { createOwnTable, run, tableExists } from './own-tables.ts'
+import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 
 const { raw, value } = ast
 
@@ -52,7 +52,7 @@ export async function writeRecord(
 ): Promise<void> {
   const text = value(JSON.stringify(record))
   if (expected) {
-    await run(
+    await runUnindexed(
       session,
       raw`update fenbu_layout set layout = ${text} where layout = ${value(JSON.stringify(expected))}`,
     )

@@ -9,6 +9,19 @@ export function run(session: Session, node: Node): Promise<RawResult> {
   return session.query(session.engine.compile(node))
 }
 
+/** Runs an update or delete that may not use an index. `sql_safe_updates` stays in force for the application's statements. */
+export async function runUnindexed(session: Session, node: Node): Promise<void> {
+  const isChecked =
+    session.engine.name === 'mysql' && Number(await session.scalar('select @@sql_safe_updates + 0')) === 1
+  if (isChecked) await session.query(statementOf('set sql_safe_updates = 0'))
+  try {
+    await run(session, node)
+  } finally {
+    if (isChecked)
+      await session.query(statementOf('set sql_safe_updates = 1')).catch(() => (session.isLost = true))
+  }
+}
+
 export async function tableExists(session: Session, table: string): Promise<boolean> {
   const { name } = session.engine
   if (name === 'postgres')

@@ -16,7 +16,7 @@ import {
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { createSteps, markDone, stateOfStep } from './ddl-journal.ts'
-import { run } from './own-tables.ts'
+import { run, runUnindexed } from './own-tables.ts'
 
 const { raw, value } = ast
 
@@ -131,9 +131,9 @@ export class TableMove {
     for (const shard of this.#columns.length > 0 ? this.added : [])
       await this.#use(shard, (session) =>
         session.atomically(async () => {
-          await session.query(statementOf(`delete from ${this.#nameOf(shard)}`))
+          await runUnindexed(session, raw`delete from ${ast.identifier(actualName(this.table.name, shard))}`)
           const prefix = `${this.#stepPrefix}/`
-          await run(
+          await runUnindexed(
             session,
             raw`delete from fenbu_step where substr(step, 1, ${ast.literal([...prefix].length)}) = ${value(prefix)}`,
           )
@@ -150,7 +150,7 @@ export class TableMove {
         // MySQL would compare a 64-bit integer with text as a double.
         const keys = moved.map(({ key }) => value(kind === 'integer' ? BigInt(key as string) : key))
         const statement = raw`delete from ${ast.identifier(actualName(this.table.name, from))} where ${ast.identifier(name)} in (${ast.joined(keys, ', ')})`
-        await this.#use(from, (session) => run(session, statement))
+        await this.#use(from, (session) => runUnindexed(session, statement))
         step(moved.reduce((sum, { rows }) => sum + rows, 0))
       })
   }

@@ -155,7 +155,8 @@ export class Pivots {
       await branch.query(
         `insert into ${table} (gid, branch, op) select gid, branch, op from ${table} where 1 = 0`,
       )
-      await branch.query(`delete from ${table} where 1 = 0`)
+      // `sql_safe_updates` refuses a constant condition.
+      await branch.query(`delete from ${table} where gid is null`)
       if (roleSql === undefined) return undefined
       return (await branch.query<{ role: string }>(`select ${roleSql} as role`))[0]?.role
     })

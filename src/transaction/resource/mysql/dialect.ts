@@ -30,7 +30,8 @@ export const IDENTITY_TABLE: TableDefinition = {
   name: 'fenbu_identity',
   create: [
     'create table if not exists fenbu_identity (slot int primary key, id char(36) not null)',
-    'insert ignore into fenbu_identity values (1, uuid())',
+    // Unlike `uuid()`, these functions have the same values on a replica with `binlog_format = STATEMENT`.
+    'insert ignore into fenbu_identity values (1, left(sha2(concat(rand(), utc_timestamp(6), connection_id()), 256), 32))',
   ],
 }
 

@@ -71,7 +71,8 @@ async function readAt(
   await session.query(`set transaction isolation level ${isolation}`)
   await session.query('start transaction read only')
   try {
-    return await session.query(text, [keys])
+    // The limit overrides `sql_select_limit`.
+    return await session.query(`${text} limit ${keys.length}`, [keys])
   } catch (error) {
     if (classifySqlError('mysql', error) !== 'missing-table') throw error
     return []

@@ -32,6 +32,9 @@ const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
  */
 const BY_KEY = 'force index (primary)'
 
+/** With `sql_safe_updates`, MariaDB refuses a delete that joins a derived table. MySQL skips the comment. */
+const WITHOUT_SAFE_UPDATES = '/*M! set statement sql_safe_updates = 0 for */'
+
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
   due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
@@ -104,7 +107,8 @@ function lease<Row>(
     const claim = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${workLeaseMs}, taker = $2
       where message_id in $1 and ${dueSql(NOW_MS)}`
     await inOwnTransaction(session, claim, values)
-    const taken = `select ${columns} from ${table} where message_id in $1 and taker = $2`
+    // The limit overrides `sql_select_limit`.
+    const taken = `select ${columns} from ${table} where message_id in $1 and taker = $2 limit ${limit}`
     return inOwnTransaction(session, taken, values)
   }
 }
@@ -199,8 +203,8 @@ async function remove(
   const wanted = rows.map(
     (_, row) => `select ${key.map((name, at) => `$${row * key.length + at + 1} as wanted_${name}`)}`,
   )
-  const text = `delete ${table} from (${wanted.join(' union all ')}) as wanted straight_join ${table} ${BY_KEY}
-    on ${key.map((name) => `${name} = wanted_${name}`).join(' and ')} where ${condition}`
+  const text = `${WITHOUT_SAFE_UPDATES} delete ${table} from (${wanted.join(' union all ')}) as wanted
+    straight_join ${table} ${BY_KEY} on ${key.map((name) => `${name} = wanted_${name}`).join(' and ')} where ${condition}`
   await inOwnTransaction(session, text, rows.flat())
 }
 
