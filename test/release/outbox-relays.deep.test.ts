@@ -46,3 +46,27 @@ it.each(RELEASES)(
     await expect.poll(failures, { timeout: 30_000 }).toEqual([])
   },
 )
+
+it('a relay of cb9c403 publishes the keyed events that this version has leased, in order', async () => {
+  const released = await importFrom(await buildRelease('cb9c403'), 'fenbu/transaction')
+  const { url, query } = await openDatabase('postgres')
+  const start = async (connectVersion, publish) => {
+    const [shop, topic] = [new pg.Pool({ connectionString: url }), { name: 'steps', ordered: true, publish }]
+    onTestFinished(() => shop.end())
+    const transactions = await closing(connectVersion({ log: url, databases: { shop }, topics: [topic] }))
+    return { transactions, topic }
+  }
+  const { transactions, topic } = await start(connect, () => Promise.reject(new Error('refused')))
+  await transactions.run(async (tx) => {
+    for (const event of [1, 2]) await tx.publish(topic, event, { key: 'k' })
+  })
+  await expect
+    .poll(() => query('select options from fenbu_event'), { timeout: 30_000 })
+    .toEqual(Array(2).fill({ options: '{"leased":true,"key":"k"}' }))
+  await transactions.close()
+
+  const sent = []
+  await query('update fenbu_event set due_ms = 0')
+  await start(released.connect, async (event, { key }) => void sent.push(`${key} ${event}`))
+  await expect.poll(() => sent, { timeout: 30_000 }).toEqual(['k 1', 'k 2'])
+})
