@@ -75,7 +75,8 @@ export class BrokerLink implements ConnectionHandler {
   /** The error from the broker's `connection.close`, which is more specific than the end of the socket. */
   #refusal: FenbuError | undefined
   #isClosing = false
-  #isDisconnected = false
+  /** The reason why the socket has closed. */
+  #lost: FenbuError | undefined
   #disconnected!: () => void
   readonly #whenDisconnected: Promise<void>
 
@@ -104,11 +105,13 @@ export class BrokerLink implements ConnectionHandler {
 
   /** True if the connection has ended or is about to, so that a closed channel must not be reopened. */
   get isClosed(): boolean {
-    return this.#isDisconnected || this.#refusal !== undefined
+    return this.#lost !== undefined || this.#refusal !== undefined
   }
 
   /** Opens a channel. Rejects with `MQ_…`. */
   async channel(handlers: ChannelHandlers): Promise<Channel> {
+    // Nothing would answer or end a later channel.
+    if (this.#lost) throw this.#lost
     const channel = new Channel(this, this.#freeNumber(), handlers)
     this.#channels.set(channel.number, channel)
     await channel.call('channel.open')
@@ -153,13 +156,13 @@ export class BrokerLink implements ConnectionHandler {
   }
 
   closed(reason: FenbuError): void {
-    this.#isDisconnected = true
     this.#heartbeat?.cancel()
     const lost =
       this.#refusal ??
       (this.#isClosing
         ? mqClientError('MQ_CLOSED', 'the client was closed')
         : mqClientError('MQ_CONNECTION_LOST', reason.message, { cause: reason }))
+    this.#lost = lost
     for (const channel of [...this.#channels.values()]) channel.ended(lost)
     this.#channels.clear()
     this.#owner.closed(lost)
