@@ -206,6 +206,59 @@ describe('the redelivered flag', () => {
   })
 })
 
+describe('a full queue whose answers are lost with the connection', () => {
+  async function startWith(bodies) {
+    const scene = await start()
+    const queue = scene.client().queue('q', { ...ORDERED, maxLength: 2 })
+    for (const body of bodies) await scene.run(queue.send(body, KEY))
+    const link = scene.broker.network.links.at(-1)
+    link.toClient.stall()
+    return { ...scene, queue, link }
+  }
+
+  it('makes the outcome of a refused resend unknown', async () => {
+    const { run, pause, until, collect, queue, link } = await startWith(['a'])
+    const sending = queue.send('b', KEY).catch((error) => error)
+    await pause(100)
+    link.reset()
+    expect(await run(sending)).toMatchObject({ code: 'MQ_NOT_TAKEN', outcome: 'unknown' })
+    const refused = await run(queue.send('c', KEY).catch((error) => error))
+    expect(refused).toMatchObject({ code: 'MQ_NOT_TAKEN', outcome: 'not-executed' })
+    const seen = await collect(queue)
+    await until(() => seen.length === 2)
+    expect(seen).toEqual(['a', 'b'])
+  })
+
+  it('can get a resend after a later message that was not awaited, and flags it', async () => {
+    const { client, run, pause, until, collect, queue, link } = await startWith(['a', 'b'])
+    const sends = [queue.send('refused', KEY)]
+    await pause(100)
+    const seen = await collect(client().queue('q', { ...ORDERED, maxLength: 2 }))
+    sends.push(queue.send('later', KEY))
+    await until(() => seen.length === 3)
+    link.reset()
+    await run(Promise.all(sends))
+    await until(() => seen.length === 4)
+    expect(seen).toEqual(['a', 'b', 'later', 'refused!'])
+  })
+})
+
+it('all consumers start although the connection is lost while they declare their queues', async () => {
+  const { broker, client, run, pause, until } = await start()
+  const [mq, seen] = [client(), []]
+  await run(mq.queue('first').consume(() => {}))
+  const link = broker.network.links.at(-1)
+  link.swallow()
+  const names = ['a', 'b', 'c']
+  const starts = names.map((name) => mq.queue(name).consume((body) => void seen.push(body)))
+  await pause(100)
+  link.reset()
+  await run(Promise.all(starts))
+  for (const name of names) await run(mq.queue(name).send(name))
+  await until(() => seen.length === 3)
+  expect(seen).toEqual(names)
+})
+
 describe('a consumer with prefetched messages', () => {
   const consumers = {
     'an ordered queue': [ORDERED, KEY, (queue, handle) => queue.consume(handle)],

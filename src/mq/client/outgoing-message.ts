@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../base/index.ts'
+import { FenbuError, isFenbuError } from '../../base/index.ts'
 import type { MessageProperties } from '../core/index.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
 import { HEADER, withHeaders } from './message-headers.ts'
@@ -45,6 +45,8 @@ export class OutgoingMessage {
   readonly dueMs: number
   /** True once it has been written to a channel, so that the broker may have it. */
   wasWritten = false
+  /** True if the answer to an earlier write was lost, so that a refusal of the resend proves nothing. */
+  mayHaveArrived = false
   /** Set by `basic.return`; the confirm that follows fails the message with this error. */
   returned: FenbuError | undefined
   #settle: ((error: unknown) => void) | undefined
@@ -69,7 +71,9 @@ export class OutgoingMessage {
   settle(error?: unknown): void {
     const settle = this.#settle
     this.#settle = undefined
-    settle?.(error)
+    settle?.(
+      this.mayHaveArrived && error !== this.envelope.signal?.reason ? withUnknownOutcome(error) : error,
+    )
   }
 
   /** The properties for the next write; a resend is flagged as such. */
@@ -77,4 +81,10 @@ export class OutgoingMessage {
     const { properties } = this.envelope
     return this.wasWritten ? withHeaders(properties, [[HEADER.RESENT, true]]) : properties
   }
+}
+
+function withUnknownOutcome(error: unknown): unknown {
+  if (!isFenbuError(error) || error.outcome !== 'not-executed') return error
+  const message = `${error.message} (an unconfirmed earlier copy may have arrived)`
+  return new FenbuError(error.code, 'unknown', message, { cause: error })
 }

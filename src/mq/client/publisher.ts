@@ -222,7 +222,11 @@ export class Publisher implements ConnectionListener {
 
   #confirmed(tag: number, multiple: boolean, isAck: boolean): void {
     for (const message of this.#sent.take(tag, multiple)) {
-      if (this.#suspects > 0) this.#suspects--
+      if (this.#suspects > 0) {
+        this.#suspects--
+        // Another message had closed the channel.
+        message.mayHaveArrived = true
+      }
       if (message.returned) message.settle(message.returned)
       else if (isAck) message.settle()
       else
@@ -254,7 +258,10 @@ export class Publisher implements ConnectionListener {
     if (reason.code === 'MQ_NOT_FOUND') for (const { destination } of lost) link.topology.forget(destination)
     if (!isUnrelated && lost.length === 1) lost.pop()!.settle(reason)
     else if (!isUnrelated) this.#suspects = lost.length
-    for (const message of lost) message.returned = undefined
+    for (const message of lost) {
+      message.returned = undefined
+      message.mayHaveArrived ||= isUnrelated
+    }
     this.#waiting = [...lost, ...this.#waiting.slice(this.#next)]
     this.#next = 0
     if (!link.isClosed) this.#openChannel(link)
@@ -268,7 +275,8 @@ export class Publisher implements ConnectionListener {
       this.counters.failed++
       this.#held.failed(message)
       const { messageId } = message.envelope.properties
-      if (messageId !== undefined && message.wasWritten && !message.returned) this.#inDoubt.add(messageId)
+      const isInDoubt = message.mayHaveArrived || (message.wasWritten && !message.returned)
+      if (messageId !== undefined && isInDoubt) this.#inDoubt.add(messageId)
     }
     if (this.#messages === 0) this.#drained?.()
   }
