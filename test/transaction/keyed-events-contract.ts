@@ -1,5 +1,8 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type DatabaseHandle, type Transactions } from '../../src/transaction/index.ts'
+import { mysqlTables } from '../../src/transaction/resource/mysql/tables.ts'
+import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
+import { sqliteTables } from '../../src/transaction/resource/sqlite/dialect.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 
@@ -70,6 +73,28 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
     // The first process had leased the refused event and those behind it, and the others cannot know which it has published.
     const flags = sent.filter(({ key }) => key === '键').map(({ mayBeDuplicate = false }) => mayBeDuplicate)
     expect([flags[0], flags[2], flags[3]]).toEqual([false, true, true])
+  })
+
+  it('an event is flagged if another relay marks it after this one has read it', async () => {
+    const [database, sent] = [await open(), [] as Published[]]
+    const { transactions, steps } = await start(database, sent)
+    for (const { keyedEvents } of [sqliteTables, postgresTables, mysqlTables]) {
+      const { markLeased } = keyedEvents
+      const spy = vi.spyOn(keyedEvents, 'markLeased').mockImplementationOnce(async (session, table, ids) => {
+        await markLeased(session, table, ids.slice(1))
+        return markLeased(session, table, ids)
+      })
+      onTestFinished(() => spy.mockRestore())
+    }
+    await transactions.run(async (tx) => {
+      for (const event of [1, 2]) await tx.publish(steps, event, { key: 'k' })
+    })
+    await expect
+      .poll(() => sent, WAIT)
+      .toEqual([
+        { event: 1, key: 'k' },
+        { event: 2, key: 'k', mayBeDuplicate: true },
+      ])
   })
 
   it('a delayed event is stored with its due time, outside the table of the released relay', async () => {

@@ -27,14 +27,14 @@ export interface KeyedEventsSetup extends PollOptions {
 /** The oldest events of one key, in order, or one event without a key. */
 interface KeyBatch {
   readonly rows: readonly KeyedEventRow[]
+  /** Ids of the rows that this lease has marked. Any other row may have been published before. */
+  readonly originals: ReadonlySet<string>
   /** Monotonic time from which another relay may have leased the rows. */
   readonly leaseEndMs: number
   /** Number of rows that the broker has confirmed. */
   confirmed: number
 }
 
-/** The start of options that no relay has marked. */
-const UNMARKED = /^\{"(?!leased")/
 /** Most events in one batch that are not the first of their key. */
 const FOLLOWING_MAX = 100
 /** A key's counter is deleted after this time without an event, in ms. */
@@ -49,7 +49,7 @@ const FOLLOWING_MS = 2_000
  *
  * Only the oldest event of a key can be leased, and its lease covers the later ones. Each is published after the confirm of
  * the one before. A key's events therefore first reach the broker in order, even if two relays publish them. At most one
- * of the two publishes is unflagged: a relay marks the rows first, and flags those that were marked or whose lease has ended.
+ * of the two publishes is unflagged: a relay marks the rows first, and flags all that it did not mark itself or whose lease has ended.
  */
 export class KeyedEvents {
   readonly relay: RelayTask<KeyBatch>
@@ -121,18 +121,14 @@ export class KeyedEvents {
         hashes.length === 0
           ? []
           : await keyedEvents.oldest(session, events, hashes, hashes.length + FOLLOWING_MAX)
-      const batches = heads.map((head) => {
+      const rowsOfKeys = heads.map((head) => {
         const rows = oldest.filter(({ key_hash }) => key_hash === head.key_hash)
-        return { rows: rows[0]?.message_id === head.message_id ? rows : [head], leaseEndMs, confirmed: 0 }
+        return rows[0]?.message_id === head.message_id ? rows : [head]
       })
-      const unmarked = batches.flatMap(({ rows }) => rows.filter(({ options }) => UNMARKED.test(options)))
-      if (unmarked.length > 0)
-        await keyedEvents.markLeased(
-          session,
-          events,
-          unmarked.map((row) => row.message_id),
-        )
-      return batches
+      const ids = rowsOfKeys.flat().map((row) => row.message_id)
+      const marked = ids.length === 0 ? [] : await keyedEvents.markLeased(session, events, ids)
+      const originals = new Set(marked.map((row) => row.message_id))
+      return rowsOfKeys.map((rows) => ({ rows, originals, leaseEndMs, confirmed: 0 }))
     }, signal)
   }
 
@@ -142,11 +138,12 @@ export class KeyedEvents {
     const untilMs = batch.rows.length > 1 ? clock.monotonicMs() + FOLLOWING_MS : 0
     try {
       for (const row of batch.rows) {
-        const { key, atMs = 0, leased } = JSON.parse(row.options) as StoredOptions
+        const { key, atMs = 0 } = JSON.parse(row.options) as StoredOptions
+        const isOriginal = batch.originals.has(row.message_id) && clock.monotonicMs() < batch.leaseEndMs
         await this.#setup.publish(row, {
           ...(key !== undefined && { key }),
           ...(atMs > Date.now() && { at: new Date(atMs) }),
-          ...((leased || clock.monotonicMs() >= batch.leaseEndMs) && { mayBeDuplicate: true }),
+          ...(!isOriginal && { mayBeDuplicate: true }),
         })
         if (++batch.confirmed === batch.rows.length || signal.aborted || clock.monotonicMs() >= untilMs)
           return

@@ -8,6 +8,7 @@ import {
   type KeyedEventTable,
   LEASED_PREFIX,
   type TableSql,
+  UNMARKED_SQL,
 } from './tables.ts'
 
 /** Most expired rows that one statement deletes. */
@@ -103,9 +104,10 @@ function keyedEventTable(fragments: SqlFragments): KeyedEventTable {
       const text = `select ${KEYED_EVENT_COLUMNS} from ${table} where key_hash in ${texts('$1')} order by seq limit ${limit}`
       return alone(session).query(text, [JSON.stringify(keyHashes)])
     },
-    async markLeased(session, table, messageIds) {
-      const text = `update ${table} set options = ${LEASED_PREFIX} || substr(options, 2) where message_id in ${texts('$1')}`
-      await alone(session).query(text, [JSON.stringify(messageIds)])
+    markLeased(session, table, messageIds) {
+      const text = `update ${table} set options = ${LEASED_PREFIX} || substr(options, 2)
+  where message_id in ${texts('$1')} and ${UNMARKED_SQL} returning message_id`
+      return alone(session).query(text, [JSON.stringify(messageIds)])
     },
   }
 }

@@ -114,12 +114,18 @@ export interface KeyedEventTable {
     keyHashes: readonly string[],
     limit: number,
   ): Promise<readonly KeyedEventRow[]>
-  /** Adds `"leased":true` to the options of these events. */
-  markLeased(session: Session, table: string, messageIds: readonly string[]): Promise<void>
+  /** Adds `"leased":true` to the options of those events that lack it. No two calls return the same event. */
+  markLeased(
+    session: Session,
+    table: string,
+    messageIds: readonly string[],
+  ): Promise<readonly Pick<EventRow, 'message_id'>[]>
 }
 
 /** Replaces the opening brace of the options of an event. They are never empty. */
 export const LEASED_PREFIX = `'{"leased":true,'`
+/** Condition for an event whose options lack that prefix. */
+export const UNMARKED_SQL = `options not like '{"leased"%'`
 
 /** The columns of an `EventRow` and of a `KeyedEventRow`. */
 export const EVENT_COLUMNS = 'message_id, topic, event'

@@ -12,6 +12,7 @@ import {
   type KeyedEventTable,
   LEASED_PREFIX,
   type TableSql,
+  UNMARKED_SQL,
 } from '../tables.ts'
 
 /** Independent of `completion_type`. */
@@ -82,8 +83,12 @@ const keyedEvents: KeyedEventTable = {
   },
 
   async markLeased(session, table, messageIds) {
-    const text = `update ${table} ${BY_KEY} set options = concat(${LEASED_PREFIX}, substr(options, 2)) where message_id in $1`
-    await inOwnTransaction(session, text, [messageIds])
+    const values = [messageIds, randomUUID()]
+    const mark = `update ${table} ${BY_KEY} set options = concat(${LEASED_PREFIX}, substr(options, 2)), taker = $2
+      where message_id in $1 and ${UNMARKED_SQL}`
+    await inOwnTransaction(session, mark, values)
+    const marked = `select message_id from ${table} where message_id in $1 and taker = $2 limit ${messageIds.length}`
+    return inOwnTransaction(session, marked, values)
   },
 }
 
