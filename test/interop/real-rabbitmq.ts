@@ -50,6 +50,7 @@ export async function startRealRabbitMq(
   hasManagement = false,
   build: EngineBuild = defaultBuild,
   cluster?: Membership,
+  erlangFlags = '',
 ): Promise<RealRabbitMq> {
   const prefix = build === 'conda' ? condaPrefix('rabbitmq-server') : undefined
   const scripts = prefix ? join(prefix, 'lib/rabbitmq/sbin') : dirname(PROGRAM)
@@ -74,7 +75,7 @@ export async function startRealRabbitMq(
   const env = {
     PATH: `${erlang}:${process.env['PATH']}`,
     // Erlang's schedulers otherwise spin while they are idle, and take a core from the tests.
-    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: '+sbwt none +sbwtdcpu none +sbwtdio none',
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `+sbwt none +sbwtdcpu none +sbwtdio none ${erlangFlags}`,
     HOME: folder,
     ERL_EPMD_PORT: String(mapperPort),
     RABBITMQ_NODENAME: `fenbu-${port}@localhost`,
