@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest'
+import { createRequire } from 'node:module'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { closing, openShop, recordingTopic } from './databases.ts'
 import { itFailsAfterServerRollback, itWorksInLocalTransactions } from './local-contract.ts'
@@ -13,13 +14,18 @@ describe('Prisma on PostgreSQL', () => {
     const topic = recordingTopic(true)
     const plain = { ...recordingTopic(), name: 'plain' }
     const outbox = await closing(openOutbox(client, { topics: [topic, plain] }))
-    const statements = []
-    const observed = client.$extends({
-      query: { $allOperations: ({ args, query }) => statements.push(args[0]) && query(args) },
-    })
-    await observed.$transaction(async (tx) => {
+    const adapter = createRequire(new URL('../interop/package.json', import.meta.url)).resolve(
+      '@prisma/adapter-pg',
+    )
+    const query = vi.spyOn(createRequire(adapter)('pg').Client.prototype, 'query')
+    onTestFinished(() => query.mockRestore())
+    const statements = await client.$transaction(async (tx) => {
+      await tx.$queryRawUnsafe('select 1 as start')
       await outbox.publish(tx, plain, 1)
       await outbox.publish(tx, topic, 2, { key: 'k' })
+      const sent = query.mock.calls.map(([{ text }], at) => ({ text, on: query.mock.contexts[at] }))
+      const start = sent.findIndex(({ text }) => text === 'select 1 as start')
+      return sent.filter(({ on }, at) => at > start && on === sent[start].on).map(({ text }) => text)
     })
     expect(statements).toEqual([
       expect.stringMatching(/^insert into/),

@@ -209,8 +209,9 @@ describe('a client that meets a server', () => {
     const client = callFrom(registry, { keepaliveMs: 1, keepaliveTimeoutMs: 300 })
     expect(await client.invoke('s', 'a')).toBe('ok')
     const seen = (name: string) => server.connections[0]!.frames.filter((frame) => frame.name === name)
+    // A heartbeat is a PONG too, with a token of zeros.
     await expect
-      .poll(() => seen('PONG'))
+      .poll(() => seen('PONG').filter(({ fields }) => fields.token.some(Boolean)))
       .toMatchObject([{ fields: { token: Buffer.of(1, 2, 3, 4, 5, 6, 7, 8) } }])
     await expect.poll(() => seen('PING').length).toBe(1)
     // It does not answer: the connection is given up, and another made.
