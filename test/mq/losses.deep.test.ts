@@ -56,3 +56,29 @@ it.each([
   },
   RESTART_MS_MAX * 2,
 )
+
+/** Checks the warning below the table of `whenFull` in docs/guide/mq.md. */
+it.each([
+  ['fenbu', [1, 2, 3, 4]],
+  ['RabbitMQ', [3, 4]],
+])('a restart of %s leaves %j in a full queue with unacknowledged messages', async (name, left) => {
+  const broker = await BROKERS[name]!()
+  onTestFinished(() => broker.stop())
+  const mq = connect(`amqp://127.0.0.1:${broker.port}`, { sendTimeoutMs: RESTART_MS_MAX })
+  onTestFinished(() => mq.close())
+  const queues = [false, true].map((replicated) =>
+    mq.queue(`full-${replicated}`, { maxLength: 2, replicated }),
+  )
+  const before = await mq.channel()
+  for (const queue of queues)
+    for (const number of [1, 2, 3, 4]) {
+      await queue.send(number)
+      if (number <= 2) await before.get(queue.name)
+    }
+  await broker.syncDefinitions?.()
+  await broker.kill()
+  await broker.start()
+  const seen = [[], []]
+  for (const [at, queue] of queues.entries()) await queue.consume((number) => void seen[at].push(number))
+  await expect.poll(() => seen.map((numbers) => numbers.toSorted())).toEqual([left, [1, 2, 3, 4]])
+})

@@ -24,7 +24,10 @@ export interface LayoutOptions {
    * that consume at the same time. Default 8.
    */
   readonly partitions?: number
-  /** Maximum number of waiting messages; in an ordered queue, of each partition. Default: unlimited. */
+  /**
+   * Maximum number of waiting messages; in an ordered queue, of each partition. Default: unlimited. Without `replicated`, a
+   * restart of RabbitMQ counts unacknowledged messages too, and drops the oldest beyond the limit.
+   */
   readonly maxLength?: number
   /**
    * The effect of a message beyond `maxLength`. `refuse` (default): its `send` fails with `MQ_NOT_TAKEN`. `dead-letter`: the

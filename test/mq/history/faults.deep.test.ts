@@ -50,7 +50,16 @@ it.each(Object.keys(BROKERS))(
       return actor
     }
     const replicated = firstSeed % 2 === 1
-    const settings = { seed: firstSeed, database, history, replicated, retryDelayMs: RETRY_DELAY_MS }
+    // A restart of RabbitMQ cuts a classic queue to its `maxLength`, as losses.deep.test.ts shows.
+    const replicatesLimited = replicated || name === 'RabbitMQ'
+    const settings = {
+      seed: firstSeed,
+      database,
+      history,
+      replicated,
+      replicatesLimited,
+      retryDelayMs: RETRY_DELAY_MS,
+    }
     const startTwo = async (role) => {
       const actors = []
       for (const label of [`${role}-a`, `${role}-b`]) {

@@ -11,7 +11,9 @@ const KEYS = 3
 /** Also the time limit for a start while the broker is down. */
 const START_MS = 200_000
 
-const { role, name, seed, url, database, history, replicated, retryDelayMs } = JSON.parse(process.argv[2])
+const { role, name, seed, url, database, history, replicated, replicatesLimited, retryDelayMs } = JSON.parse(
+  process.argv[2],
+)
 const file = openSync(history, 'a')
 const record = (type, fields) =>
   writeSync(file, `${JSON.stringify({ type, process: name, atMs: Date.now(), ...fields })}\n`)
@@ -25,7 +27,7 @@ const ordered = { ordered: true, partitions: 2, replicated }
 const validate = (value) => delay(below(10, `schema ${value.id}`), { value })
 const schema = { '~standard': { version: 1, vendor: 'test', validate } }
 const steps = mq.queue('steps', { ...ordered, schema })
-const limited = mq.queue('limited', { ...ordered, maxLength: 4 })
+const limited = mq.queue('limited', { ...ordered, replicated: replicatesLimited, maxLength: 4 })
 const reminders = mq.queue('reminders', { replicated })
 const changes = mq.topic('changes', { ordered: true, replicated })
 const notices = mq.topic('notices', { replicated })
@@ -117,7 +119,7 @@ async function consume() {
     concurrency: 4,
     onDead: (_error, { messageId }) => record('dead', { messageId }),
   }
-  const moved = mq.queue('moved', { ...ordered, maxLength: 12 })
+  const moved = mq.queue('moved', { ...ordered, replicated: replicatesLimited, maxLength: 12 })
   const consumers = await Promise.all([
     ...[steps, limited, moved, reminders].map((queue) => queue.consume(handle, options)),
     changes.subscribe('audit', handle, { ...options, partitions: 2 }),
