@@ -102,8 +102,12 @@ export async function restrictedUrl(dialect: string, { url, query }): Promise<st
           `create user ${role}@'127.0.0.1' identified by 'pw'`,
           `${rights} ${database}.* to ${role}@'127.0.0.1'`,
         ]
-  if (dialect === 'mysql' && !/maria/i.test((await query('select version() as version'))[0].version))
-    statements.push(`grant xa_recover_admin on *.* to ${role}@'127.0.0.1'`)
+  const isMysql =
+    dialect === 'mysql' && !/maria/i.test((await query('select version() as version'))[0].version)
+  if (isMysql) statements.push(`grant xa_recover_admin on *.* to ${role}@'127.0.0.1'`)
   for (const text of statements) await query(text)
-  return Object.assign(new URL(url), { username: role, password: 'pw' }).href
+  const restricted = Object.assign(new URL(url), { username: role, password: 'pw' })
+  // Without TLS, MySQL's default authentication needs the server's public key.
+  if (isMysql) restricted.searchParams.set('allowPublicKeyRetrieval', 'true')
+  return restricted.href
 }
