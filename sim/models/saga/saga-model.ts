@@ -10,7 +10,7 @@ const PAUSE_MS_MAX = 800
 const SHARES = {
   'taken over': 0.6,
   'decision resent': 0.8,
-  'duplicate call': 0.8,
+  'duplicate call': 0.7,
   'too late': 0.3,
   'empty compensation': 0.9,
   'pivot found committed': 0.2,
