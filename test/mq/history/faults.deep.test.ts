@@ -89,10 +89,12 @@ it.each(Object.keys(BROKERS))(
     })
     /** Injects each fault at least once, in random order. */
     const inject = async (random, faults) => {
-      do
-        for (const left = [...faults]; left.length > 0; await delay(between(random, 300, 1_200)))
-          await left.splice(below(random, left.length), 1)[0](random)
-      while (!isOver)
+      const left = []
+      for (let injected = 0; injected < faults.length || !isOver; injected++) {
+        if (left.length === 0) left.push(...faults)
+        await left.splice(below(random, left.length), 1)[0](random)
+        await delay(between(random, 300, 1_200))
+      }
     }
     const fillQueues = async () => {
       for (const consumer of consumers) consumer.command('pause')
