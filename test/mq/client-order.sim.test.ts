@@ -358,3 +358,32 @@ it('a message that is sent with the headers of a delivery inherits only those of
   ])
   expect(Object.keys(seen[0].headers).filter((name) => name.startsWith('fenbu-'))).toEqual(['fenbu-due-at'])
 })
+
+it.each([
+  ['an ordered queue', ORDERED, KEY],
+  ['a plain queue', {}, {}],
+])('a dead letter that is sent to %s again runs, also when it is redelivered', async (_, options, key) => {
+  const { client, run, pause, until } = await start()
+  const queue = client().queue('q', options)
+  const handled = []
+  let isDead = false
+  const handle = (body) => {
+    if (!isDead) throw new Error('no')
+    handled.push(body)
+  }
+  const onDead = () => {
+    isDead = true
+  }
+  const consumer = await run(queue.consume(handle, { retryDelaysMs: [10], onDead }))
+  await run(queue.send('x', { ...key, messageId: 'id' }))
+  await until(() => isDead)
+  await pause(100)
+  await run(consumer.pause())
+  await run(queue.send('x', { ...key, messageId: 'id' }))
+  const channel = await run(client().channel())
+  expect(await run(channel.get(options.ordered ? 'q.part.0' : 'q'))).toBeDefined()
+  await run(channel.close())
+  await run(consumer.resume())
+  await pause(1_000)
+  expect(handled).toEqual(['x'])
+})

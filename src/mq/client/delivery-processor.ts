@@ -101,7 +101,7 @@ export class DeliveryProcessor {
   readonly #onHeld: () => void
   /** Runs whose handler is executing, oldest first. */
   readonly #executing = new LinkedList<Run>()
-  /** A redelivery waits for the run that lost its channel, and is not handled again if that one finished. */
+  /** A redelivery waits for the run that lost its channel, and is not handled again if that one succeeded. */
   readonly #attempts = new RecentAttempts()
   readonly #seen = new SeenMessages()
   /** Consecutive redelivered messages that turned out to have no marker. */
@@ -384,7 +384,8 @@ export class DeliveryProcessor {
         const { messageId, attempt } = delivery
         if (disposition === 'dead') this.#setup.onDeadLetter(delivery, failure.error)
         else log('message.failed', { queue: this.#setup.queue, messageId, attempt, error: failure.error })
-        this.#finish(delivery)
+        // Not recorded as finished: a dead letter that is put back has the identity of its first attempt, and has to run.
+        delivery.ack()
         resolve(marker?.remove())
       })
     })

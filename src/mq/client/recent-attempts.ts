@@ -54,7 +54,7 @@ export class RecentAttempts {
     return running && new Promise((resolve) => this.#indexed.get(running)!.waiters.push(resolve))
   }
 
-  /** Records that the attempt was handled, or that its copy was published. */
+  /** Records that the attempt was handled successfully. */
   finished(attempt: AttemptIdentity): void {
     this.#finished.add(attempt)
     if (this.#finished.size < REMEMBERED_MIN) return
