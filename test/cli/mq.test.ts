@@ -1,9 +1,12 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { findQueue } from '../../src/cli/verbs/mq-queues.ts'
 import { trendOf } from '../../src/cli/verbs/mq-watch.ts'
 import { connect } from '../../src/mq/index.ts'
 import { startServer } from '../../src/server/index.ts'
+import { scriptedBroker } from '../mq/scripted-broker.ts'
+import { VirtualBroker } from '../mq/virtual-broker.ts'
 import { EXIT, fenbu } from './command-line.ts'
 import { useMq } from './mq.ts'
 
@@ -91,6 +94,32 @@ describe('fenbu mq', () => {
     })
     expect(await run(...move, '--force')).toMatchObject({ exitCode: EXIT.OK })
     expect((await run('get', 'old')).stderr).toContain('MQ_NOT_FOUND')
+  })
+
+  it.each([
+    ["queue 'q.part.1' in vhost '/' process is stopped by supervisor", 'MQ_RESOURCE_ERROR'],
+    ["home node 'a@b' of durable queue 'q.part.1' in vhost '/' is down or inaccessible", 'MQ_RESOURCE_ERROR'],
+    ["queue 'q.part.1' in vhost '/' has crashed and failed to restart", 'MQ_RESOURCE_ERROR'],
+    ["failed to perform operation on queue 'q.part.1' in vhost '/' due to timeout", 'MQ_RESOURCE_ERROR'],
+    ["no queue 'q.part.1' in vhost '/'", ['q.part.0']],
+  ])('tells an unavailable partition from an absent one: %s', async (text, expected) => {
+    const broker = new VirtualBroker('unavailable')
+    const refusal = { replyCode: 404, replyText: `NOT_FOUND - ${text}`, classId: 50, methodId: 10 }
+    broker.listen(
+      scriptedBroker({
+        'queue.declare': (peer, channel, { fields: { queue } }) =>
+          queue === 'q.part.1'
+            ? peer.send(channel, 'channel.close', refusal)
+            : peer.send(channel, 'queue.declare-ok', { queue, messageCount: 0, consumerCount: 0 }),
+      }),
+    )
+    const client = broker.client()
+    onTestFinished(() => broker.until(client.close()))
+    const found = findQueue(client, 'q').then(
+      ({ queues }) => queues,
+      ({ code }) => code,
+    )
+    expect(await broker.until(found)).toEqual(expected)
   })
 
   it('replays nothing for a queue that has never had a dead letter', async () => {

@@ -80,6 +80,7 @@ export async function measureQueue(
   }
 }
 
+/** Rejects with `MQ_RESOURCE_ERROR` for a queue that exists but is unavailable, which RabbitMQ also answers with 404. */
 export async function exists(client: MqClient, queue: string): Promise<boolean> {
   // AMQP has no longer names, and takes the empty one for the channel's last queue.
   if (queue === '' || Buffer.byteLength(queue) > 255) return false
@@ -87,7 +88,12 @@ export async function exists(client: MqClient, queue: string): Promise<boolean> 
     await measureQueue(client, queue)
     return true
   } catch (error) {
-    if (isFenbuError(error, 'MQ_NOT_FOUND')) return false
-    throw error
+    if (!isFenbuError(error, 'MQ_NOT_FOUND')) throw error
+    // The end of the text is cut off for a long name.
+    if (error.message.includes('404 NOT_FOUND - no queue ')) return false
+    throw mqError(
+      'MQ_RESOURCE_ERROR',
+      `queue ${JSON.stringify(queue)} is unavailable (${error.message}); try again when its node is running`,
+    )
   }
 }
