@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { findQueue } from '../../src/cli/verbs/mq-queues.ts'
 import { trendOf } from '../../src/cli/verbs/mq-watch.ts'
+import { Channel } from '../../src/mq/client/channel.ts'
 import { connect } from '../../src/mq/index.ts'
 import { startServer } from '../../src/server/index.ts'
 import { scriptedBroker } from '../mq/scripted-broker.ts'
@@ -120,6 +121,22 @@ describe('fenbu mq', () => {
       ({ code }) => code,
     )
     expect(await broker.until(found)).toEqual(expected)
+  })
+
+  it.each([
+    ['a plain queue', {}],
+    ['an ordered queue', { ordered: true, partitions: 1 }],
+  ])('does not close its channel directly after many acknowledgements to %s', async (_, options) => {
+    const { mq, run } = await startBroker()
+    const queue = mq.queue('old', options)
+    await Promise.all(Array.from({ length: 60 }, (_, n) => queue.send(n, options.ordered && { key: `${n}` })))
+    const [send, call] = [vi.spyOn(Channel.prototype, 'send'), vi.spyOn(Channel.prototype, 'call')]
+    onTestFinished(() => void vi.restoreAllMocks())
+    expect((await run('move', 'old', 'new', '--create', 'classic')).stdout).toBe('60 message(s) moved\n')
+    const timesOf = ({ mock }, name) => mock.invocationCallOrder.filter((_, at) => mock.calls[at][0] === name)
+    const [acks, cancelled] = [timesOf(send, 'basic.ack'), timesOf(call, 'basic.cancel').at(-1) ?? 0]
+    expect(acks).toHaveLength(60)
+    expect(acks.filter((time) => time > cancelled).length).toBeLessThanOrEqual(16)
   })
 
   it('replays nothing for a queue that has never had a dead letter', async () => {

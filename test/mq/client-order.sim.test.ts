@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Channel } from '../../src/mq/client/channel.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 
 const ORDERED = { ordered: true, partitions: 1 }
@@ -386,4 +387,20 @@ it.each([
   await run(consumer.resume())
   await pause(1_000)
   expect(handled).toEqual(['x'])
+})
+
+it('the consumer of a replicated ordered queue flushes its acknowledgements before it closes', async () => {
+  const { client, run, until } = await start()
+  const queue = client().queue('q', { ...ORDERED, arguments: { 'x-queue-type': 'quorum' } })
+  await run(Promise.all(Array.from({ length: 40 }, (_, n) => queue.send(n, { key: `${n}` }))))
+  let handled = 0
+  const consumer = await run(queue.consume(() => void handled++))
+  await until(() => handled === 40)
+  const call = vi.spyOn(Channel.prototype, 'call')
+  onTestFinished(() => call.mockRestore())
+  await run(consumer.close())
+  const { calls, contexts } = call.mock
+  const channel = contexts[calls.findIndex(([, fields]) => fields?.queue === 'q.part.0')]
+  const methods = calls.filter((_, at) => contexts[at] === channel).map(([name]) => name)
+  expect(methods).toEqual(['basic.consume', 'basic.cancel', 'channel.close'])
 })

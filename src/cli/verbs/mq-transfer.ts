@@ -1,6 +1,6 @@
 import { type FenbuError, sleep, withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
-import { mqClientError } from '../../mq/client/internal.ts'
+import { flushPartitionAcks, mqClientError, UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
 import { Copies } from './mq-copies.ts'
@@ -84,6 +84,8 @@ export class Transfer {
   #tag = 0
   /** Deliveries to the current consumer that stay unacknowledged. */
   #held = 0
+  /** Acknowledgements on the channel since its last `basic.cancel`. */
+  #acks = 0
   /** The queue that is being read. */
   #pass!: Pass
   /** Keys with an unconfirmed copy. */
@@ -154,6 +156,7 @@ export class Transfer {
 
   async #open(): Promise<void> {
     const pass = this.#pass
+    this.#acks = 0
     this.#channel = await this.#plan.source.channel({
       message: (message) => {
         this.#inbox.push(message)
@@ -174,6 +177,7 @@ export class Transfer {
   }
 
   async #cancel(): Promise<void> {
+    this.#acks = 0
     if (this.#channel.isOpen) await this.#channel.call('basic.cancel', { consumerTag: `${this.#tag}` })
   }
 
@@ -257,10 +261,14 @@ export class Transfer {
     await this.#keepInbox()
     // RabbitMQ would put the held messages of a key behind those that were returned earlier, so it has to return all.
     const mustReadOn = (): boolean => (pass.hasKeys && pass.isAmongReturned) || pass.requeuedKeys.size > 0
-    for (let hasNext = true; hasNext && pass.unread > 0 && this.#channel.isOpen && mustReadOn(); ) {
-      await this.#channel.call('basic.qos', { prefetchCount: WINDOW })
+    for (let hasNext = true; this.#channel.isOpen; ) {
+      const readsOn = hasNext && pass.unread > 0 && mustReadOn()
+      if (!readsOn) await this.#confirms(this.#requeues)
+      if (!readsOn && !this.#mayLoseAcks) break
+      // Another consumer also flushes the acknowledgements, as in `flushPartitionAcks`, but receives a message.
+      await this.#channel.call('basic.qos', { prefetchCount: readsOn ? WINDOW : 1 })
       await this.#consume()
-      hasNext = await this.#hasNext()
+      if (pass.unread > 0) hasNext = await this.#hasNext()
       await this.#cancel()
       await this.#keepInbox()
     }
@@ -274,6 +282,7 @@ export class Transfer {
     const pass = this.#pass
     await this.#confirms(this.#copies)
     let [first] = this.#takeUncopied()
+    if (this.#mayLoseAcks) await flushPartitionAcks(this.#channel, pass.queue)
     const mayReorder = (): boolean => pass.isAmongReturned && pass.unread > 0 && this.#channel.isOpen
     if (first === undefined && mayReorder() && (await this.#hasNext())) first = this.#inbox[0]
     const returned = first &&
@@ -310,7 +319,12 @@ export class Transfer {
     this.#inbox = []
   }
 
+  get #mayLoseAcks(): boolean {
+    return this.#channel.isOpen && this.#acks > UNBUFFERED_ACKS_MAX
+  }
+
   #ack({ method }: Delivered): void {
+    this.#acks++
     if (this.#channel.isOpen) this.#channel.send('basic.ack', { deliveryTag: method.fields.deliveryTag })
   }
 

@@ -8,6 +8,23 @@ const PENDING_MS_MAX = 5
 const ACKS_PER_CLOCK_READ = 16
 
 /**
+ * Number of `basic.ack` frames that may directly precede a close. Once 32 commands of a channel await a quorum queue
+ * (`quorum_commands_soft_limit`), RabbitMQ buffers further acknowledgements, and discards them if the channel closes.
+ */
+export const UNBUFFERED_ACKS_MAX = 16
+
+/**
+ * Waits until RabbitMQ has passed the channel's acknowledgements to a partition: it answers `basic.consume` and
+ * `basic.cancel` only after the queue has applied the earlier commands. The channel must have the partition's active
+ * consumer, so that the added one receives nothing. Rejects with `MQ_…`.
+ */
+export async function flushPartitionAcks(channel: Channel, queue: string): Promise<void> {
+  const consumerTag = 'fenbu-flush'
+  await channel.call('basic.consume', { queue, consumerTag })
+  await channel.call('basic.cancel', { consumerTag })
+}
+
+/**
  * Settles the deliveries of one channel. The acknowledgements of one tick become one `basic.ack` with `multiple`, as far as
  * no earlier delivery is still unsettled; the others are sent one by one. They are written before any later frame of the
  * channel, so that a close or a requeue never overtakes them.

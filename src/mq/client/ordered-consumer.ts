@@ -1,6 +1,7 @@
 import { BackgroundTask, type FenbuError } from '../../base/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { mqError } from '../core/index.ts'
+import { flushPartitionAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
 import { BaseConsumer, type BaseConsumerSetup, REQUESTS_TIMEOUT_MS } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'
 import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts'
@@ -20,6 +21,10 @@ interface Partition {
   isActive: boolean
   /** True from the start of a hand-over until the channel has closed. No handler starts meanwhile. */
   isLeaving: boolean
+  /** Number of deliveries on the channel. */
+  received: number
+  /** Defined while the channel's acknowledgements are flushed before its close. */
+  flushing: Promise<void> | undefined
 }
 
 /** Interval at which a process checks whether it has more than its share of the partitions, in ms. */
@@ -32,7 +37,7 @@ const BALANCE_MS = 1_000
  * The broker would leave all partitions with the first process. The processes count themselves as consumers of `<queue>.members`
  * (a quorum queue does not report waiting consumers), so each knows its share.
  * It hands over the excess: it lets the partition's handlers finish, closes the channel and consumes again, as
- * the last in line. It never cancels or requeues on an open channel, because later messages would overtake the ones that it holds.
+ * the last in line. It never cancels its consumer or requeues on an open channel, because later messages would overtake the ones that it holds.
  */
 export class OrderedConsumer extends BaseConsumer {
   readonly #partitions: readonly Partition[]
@@ -60,6 +65,8 @@ export class OrderedConsumer extends BaseConsumer {
       opening: undefined,
       isActive: false,
       isLeaving: false,
+      received: 0,
+      flushing: undefined,
     })
     this.#partitions = partitions.map(idle)
     this.#membership = idle(membersName(setup.queue))
@@ -116,7 +123,7 @@ export class OrderedConsumer extends BaseConsumer {
   }
 
   protected async closeChannels(): Promise<void> {
-    await Promise.all(this.#all.map(({ current }) => current?.channel.close()))
+    await Promise.all(this.#all.map((partition) => this.#closeChannel(partition)))
   }
 
   async #subscribe(link: BrokerLink, partition: Partition): Promise<void> {
@@ -150,12 +157,29 @@ export class OrderedConsumer extends BaseConsumer {
     if (partition.current === undefined) return
     partition.isLeaving = true
     const running = partition === this.#strays ? this.#forwarding : partition.keys.running
-    if (running === 0) await partition.current.channel.close()
+    if (running === 0) await this.#closeChannel(partition)
+  }
+
+  async #closeChannel(partition: Partition): Promise<void> {
+    const channel = partition.current?.channel
+    const isQuorum = this.setup.queueArguments?.get('x-queue-type') === 'quorum'
+    if (channel?.isOpen && isQuorum && partition.received > UNBUFFERED_ACKS_MAX) {
+      // A failure closes the channel, which is handled there.
+      partition.flushing ??= flushPartitionAcks(channel, partition.queue).catch(() => undefined)
+      await partition.flushing
+    }
+    await channel?.close()
   }
 
   #closed(link: BrokerLink, partition: Partition, reason: FenbuError): void {
     const { isLeaving } = partition
-    Object.assign(partition, { current: undefined, isActive: false, isLeaving: false })
+    Object.assign(partition, {
+      current: undefined,
+      isActive: false,
+      isLeaving: false,
+      received: 0,
+      flushing: undefined,
+    })
     partition.keys.dropLost()
     if (isLeaving && reason.code === 'MQ_CLOSED') void this.#rejoin(partition)
     else this.resubscribeLater(link, reason)
@@ -170,6 +194,7 @@ export class OrderedConsumer extends BaseConsumer {
         `queue "${queue}": the broker delivered more messages than the prefetch limit of ${this.setup.prefetch}`,
       )
     keys.add(delivery)
+    partition.received++
     if (!partition.isActive) this.#balancing.schedule(BALANCE_MS)
     partition.isActive = true
     this.dispatch()
