@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { findQueue } from '../../src/cli/verbs/mq-queues.ts'
+import { findQueue, measureQueue } from '../../src/cli/verbs/mq-queues.ts'
 import { trendOf } from '../../src/cli/verbs/mq-watch.ts'
 import { Channel } from '../../src/mq/client/channel.ts'
 import { connect } from '../../src/mq/index.ts'
@@ -18,6 +18,8 @@ async function startBroker() {
   onTestFinished(() => mq.close().then(() => server.close()))
   return { mq, run: (...args: string[]) => fenbu('mq', ...args, '--url', url) }
 }
+
+const readyIn = async (mq, queue) => (await measureQueue(mq, queue)).ready
 
 describe('fenbu mq', () => {
   it('publishes to a queue, shows what there is, and empties it', async () => {
@@ -137,6 +139,20 @@ describe('fenbu mq', () => {
     const [acks, cancelled] = [timesOf(send, 'basic.ack'), timesOf(call, 'basic.cancel').at(-1) ?? 0]
     expect(acks).toHaveLength(60)
     expect(acks.filter((time) => time > cancelled).length).toBeLessThanOrEqual(16)
+  })
+
+  it('replays an event that was delayed to its subscription, not through the delay queue', async () => {
+    const { mq, run } = await startBroker()
+    const channel = await mq.channel()
+    for (const queue of ['due:mailer', 'due:mailer.dead', 'due.delay.1s'])
+      await channel.call('queue.declare', { queue, durable: true })
+    const headers = new Map([
+      ['x-death', [new Map(Object.entries({ queue: 'due.delay.1s', reason: 'expired' }))]],
+    ])
+    channel.publish({ exchange: '', routingKey: 'due:mailer.dead' }, Buffer.from('event'), { headers })
+    await expect.poll(() => readyIn(mq, 'due:mailer.dead')).toBe(1)
+    expect((await run('replay', 'due:mailer')).stdout).toBe('1 message(s) replayed\n')
+    expect([await readyIn(mq, 'due:mailer'), await readyIn(mq, 'due.delay.1s')]).toEqual([1, 0])
   })
 
   it('replays nothing for a queue that has never had a dead letter', async () => {

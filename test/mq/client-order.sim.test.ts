@@ -404,3 +404,25 @@ it('the consumer of a replicated ordered queue flushes its acknowledgements befo
   const methods = calls.filter((_, at) => contexts[at] === channel).map(([name]) => name)
   expect(methods).toEqual(['basic.consume', 'basic.cancel', 'channel.close'])
 })
+
+describe('a message that the broker has dead-lettered', () => {
+  it('is flagged as redelivered', async () => {
+    const { client, run, until, collect } = await start()
+    await run(client().queue('q', { keepExpired: true }).send('x', { expiresMs: 1_000 }))
+    const seen = await collect(client().queue('q.dead'))
+    await until(() => seen.length === 1)
+    expect(seen).toEqual(['x!'])
+  })
+
+  it('does not expire again, although it was delayed', async () => {
+    const { client, run, pause, collect } = await start()
+    const queue = client().queue('q', { maxLength: 1, whenFull: 'dead-letter' })
+    await run(queue.send('delayed', { delayMs: 1_000, expiresMs: 1_000 }))
+    await pause(1_500)
+    await run(queue.send('plain'))
+    await pause(5_000)
+    const seen = await collect(client().queue('q.dead'))
+    await pause(1_000)
+    expect(seen).toEqual(['delayed!'])
+  })
+})

@@ -2,7 +2,9 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   ATTEMPT_HEADERS,
   BROKER_HEADERS,
+  brokerDeathOf,
   HEADER,
+  isDeadLetter,
   mqClientError,
   ORDERED_DEFAULTS,
   partitionOf,
@@ -162,8 +164,7 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
     const copyOf: TransferPlan['copyOf'] = async (message) => {
       const key = keyOf(message)
       const to = targets[key === undefined ? next++ % targets.length : partitionOf(key, targets.length)]!
-      const mayBeHandled =
-        message.method.fields.redelivered || message.properties.headers?.has(HEADER.QUEUE) === true
+      const mayBeHandled = message.method.fields.redelivered || isDeadLetter(message.properties)
       const properties = copiedProperties(
         message,
         (header) => !UNMOVED_HEADERS.test(header),
@@ -250,16 +251,13 @@ function filterOf({ type, header = [], contains, reason, error }: TransferFlags)
 }
 
 /** The cause of a dead letter. A consumer removes `x-death` from its dead letters, so that header is the newer record. */
-function deathOf({ properties: { headers }, method }: Delivered): {
+function deathOf({ properties, method }: Delivered): {
   origin: string | undefined
   reason: string
   routingKey: string
 } {
-  const deaths = headers?.get('x-death')
-  const death =
-    Array.isArray(deaths) && deaths[0] instanceof Map
-      ? (deaths[0] as ReadonlyMap<string, FieldValue>)
-      : undefined
+  const { headers } = properties
+  const death = brokerDeathOf(properties)
   const isDead = method.fields.routingKey.endsWith(DEAD)
   const keys = isDead ? death?.get('routing-keys') : undefined
   const routingKey =

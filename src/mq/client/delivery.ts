@@ -6,7 +6,7 @@ import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
 import { mqClientError } from './errors.ts'
 import type { Liveness } from './liveness.ts'
-import { HEADER } from './message-headers.ts'
+import { brokerDeathOf, HEADER, isDeadLetter } from './message-headers.ts'
 import type { AttemptIdentity } from './recent-attempts.ts'
 
 /** Metadata of a message, passed to its handler beside the body. */
@@ -85,7 +85,11 @@ export class Delivery implements MessageContext {
 
   get redelivered(): boolean {
     return (
-      this.hasKnownCopy || this.mayBeRepeated || this.attempt > 1 || this.#replays > 0 || this.#isDeadLetter
+      this.hasKnownCopy ||
+      this.mayBeRepeated ||
+      this.attempt > 1 ||
+      this.#replays > 0 ||
+      isDeadLetter(this.message.properties)
     )
   }
 
@@ -116,8 +120,9 @@ export class Delivery implements MessageContext {
     return this.#hasFlag(HEADER.CRASHED)
   }
 
-  /** True for a copy or a delayed message. Its expiry is only in a header, so the consumer must check it. */
+  /** True for a copy or a delayed message. Its expiry is only in a header, so the consumer must check it. A dead letter has none. */
   get hasOwnExpiry(): boolean {
+    if (brokerDeathOf(this.message.properties)) return false
     const isDelayed = this.message.properties.headers?.has(HEADER.DUE_AT) === true
     return isDelayed || this.attempt > 1 || this.#hasFlag(HEADER.REQUEUED)
   }
@@ -191,10 +196,6 @@ export class Delivery implements MessageContext {
 
   #hasFlag(header: string): boolean {
     return this.message.properties.headers?.get(header) === true
-  }
-
-  get #isDeadLetter(): boolean {
-    return this.message.properties.headers?.has(HEADER.QUEUE) === true
   }
 
   get #replays(): number {

@@ -1,5 +1,5 @@
 import { shownError } from '../../base/index.ts'
-import type { FieldValue, MessageProperties } from '../core/index.ts'
+import type { FieldTable, FieldValue, MessageProperties } from '../core/index.ts'
 
 /** Headers that this client adds to messages; `docs/guide/mq.md` lists them. */
 export const HEADER = {
@@ -50,6 +50,21 @@ const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(HEADER))
 /** True for a header that this client or the broker has added to a received message. `CC` and `BCC` are the sender's. */
 export function isDeliveryHeader(name: string): boolean {
   return OWN_HEADERS.has(name) || (name.startsWith('x-') && BROKER_HEADERS.test(name))
+}
+
+/** The names that `retryQueueName` and `delayQueueName` give. */
+const WAITING_QUEUE = /\.(?:retry\.\d+|delay\.\d+s)$/
+
+/** The newest `x-death` entry of a message that the broker has dead-lettered. The end of a delay or retry delay does not count. */
+export function brokerDeathOf({ headers }: MessageProperties): FieldTable | undefined {
+  const deaths = headers?.get('x-death')
+  if (!Array.isArray(deaths)) return undefined
+  return deaths.find((death) => death instanceof Map && !WAITING_QUEUE.test(String(death.get('queue'))))
+}
+
+/** True if a consumer or the broker has dead-lettered the message. */
+export function isDeadLetter(properties: MessageProperties): boolean {
+  return properties.headers?.has(HEADER.QUEUE) === true || brokerDeathOf(properties) !== undefined
 }
 
 /** Maximum length of the error text in a header: all headers must fit into one frame. */

@@ -7,7 +7,14 @@ import {
   withWireTypes,
 } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
-import { ATTEMPT_HEADERS, BROKER_HEADERS, errorText, HEADER, withHeaders } from './message-headers.ts'
+import {
+  ATTEMPT_HEADERS,
+  BROKER_HEADERS,
+  brokerDeathOf,
+  errorText,
+  HEADER,
+  withHeaders,
+} from './message-headers.ts'
 import type { Destination } from './outgoing-message.ts'
 import { partitionName } from './partitions.ts'
 import { durableQueue, waitingQueueArguments } from './topology.ts'
@@ -191,8 +198,10 @@ function copyOf(delivery: Delivery, dropped: readonly string[], added: Headers):
 /** Also drops `userId`, which the broker checks against our login, and `expiration`, which would restart. */
 function withoutHeaders({ message }: Delivery, dropped: readonly string[]): MessageProperties {
   const { userId: _user, expiration: _expiry, headers = EMPTY_TABLE, ...properties } = message.properties
+  // Without `x-death`, the expiry of the broker's dead letter would apply again.
+  const stale = brokerDeathOf(message.properties) && HEADER.EXPIRES_AT
   const kept = [...withWireTypes(headers)].filter(
-    ([name]) => !BROKER_HEADERS.test(name) && !dropped.includes(name),
+    ([name]) => !BROKER_HEADERS.test(name) && !dropped.includes(name) && name !== stale,
   )
   return { ...properties, deliveryMode: 2, headers: new Map(kept) }
 }
