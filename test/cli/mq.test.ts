@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { findQueue, measureQueue } from '../../src/cli/verbs/mq-queues.ts'
+import { Transfer } from '../../src/cli/verbs/mq-transfer.ts'
 import { trendOf } from '../../src/cli/verbs/mq-watch.ts'
 import { Channel } from '../../src/mq/client/channel.ts'
 import { connect } from '../../src/mq/index.ts'
@@ -153,6 +154,27 @@ describe('fenbu mq', () => {
     await expect.poll(() => readyIn(mq, 'due:mailer.dead')).toBe(1)
     expect((await run('replay', 'due:mailer')).stdout).toBe('1 message(s) replayed\n')
     expect([await readyIn(mq, 'due:mailer'), await readyIn(mq, 'due.delay.1s')]).toEqual([1, 0])
+  })
+
+  it('leaves messages that arrive in a later partition during a transfer', async () => {
+    const { mq } = await startBroker()
+    const steps = mq.queue('steps', { ordered: true, partitions: 2 })
+    const fill = () => Promise.all(['张三', '李四'].map((key) => steps.send(1, { key })))
+    await fill()
+    await mq.queue('new').send(0)
+    const transfer = new Transfer({
+      source: mq,
+      target: mq,
+      from: await findQueue(mq, 'steps'),
+      copyOf: ({ properties }) => fill().then(() => ({ queue: 'new', properties })),
+      limit: Number.POSITIVE_INFINITY,
+      rate: Number.POSITIVE_INFINITY,
+      partitionPrefetch: 64,
+      timeoutMs: 60_000,
+      onProgress() {},
+    })
+    await transfer.run()
+    expect(transfer.transferred).toBe(2)
   })
 
   it('replays nothing for a queue that has never had a dead letter', async () => {

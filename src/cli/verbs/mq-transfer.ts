@@ -113,14 +113,15 @@ export class Transfer {
     this.#copies = await Copies.open(target, () => this.#wake?.())
     this.#requeues = await Copies.open(source, () => this.#wake?.())
     // The queue under an ordered queue's own name can hold messages too.
-    for (const queue of new Set([...from.queues, from.name]))
-      if (this.#selected < limit) await this.#read(queue)
+    const queues = [...new Set([...from.queues, from.name])]
+    const counts = await Promise.all(queues.map((queue) => measureQueue(source, queue)))
+    for (const [at, queue] of queues.entries())
+      if (this.#selected < limit) await this.#read(queue, counts[at]!.ready)
     await Promise.all([this.#copies.close(), this.#requeues.close()])
   }
 
-  async #read(queue: string): Promise<void> {
+  async #read(queue: string, ready: number): Promise<void> {
     const { source, filter, limit, rate, partitionPrefetch, isDryRun, onProgress } = this.#plan
-    const { ready } = await measureQueue(source, queue)
     if (ready === 0) return
     const isOrdered = await isPartition(source, queue)
     const pass: Pass = {
