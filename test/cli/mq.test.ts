@@ -177,6 +177,25 @@ describe('fenbu mq', () => {
     expect(transfer.transferred).toBe(2)
   })
 
+  it.each(['SIGINT', 'SIGTERM'])('ends a move on %s without a duplicate', async (signal) => {
+    const { mq, run } = await startBroker()
+    await Promise.all([1, 2, 3].map((n) => mq.queue('old').send(n)))
+    const others = process.listeners(signal)
+    const { publish } = Channel.prototype
+    const spy = vi.spyOn(Channel.prototype, 'publish').mockImplementation(function (...args) {
+      publish.apply(this, args)
+      for (const listener of process.listeners(signal)) if (!others.includes(listener)) listener(signal)
+    })
+    onTestFinished(() => spy.mockRestore())
+    expect(await run('move', 'old', 'new', '--create', 'classic')).toMatchObject({
+      exitCode: EXIT.FAILED,
+      stdout: '1 message(s) moved\n',
+      stderr: expect.stringContaining('CLI_INTERRUPTED'),
+    })
+    expect([await readyIn(mq, 'old'), await readyIn(mq, 'new')]).toEqual([2, 1])
+    expect(process.listeners(signal)).toEqual(others)
+  })
+
   it('replays nothing for a queue that has never had a dead letter', async () => {
     const { mq, run } = await startBroker()
     await mq.queue('work').send(1)

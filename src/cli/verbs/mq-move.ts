@@ -47,6 +47,7 @@ const FAILURE_HEADERS: readonly string[] = [...ATTEMPT_HEADERS, HEADER.ERROR, HE
 const UNMOVED_HEADERS = /^(?:B?CC|x-(?:delivery|acquired)-count)$/
 const BAR_WIDTH = 30
 const PROGRESS_MS = 200
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
 /** `fenbu mq replay` and `move`. */
 export function mqTransferCommands(): readonly Command[] {
@@ -211,9 +212,21 @@ async function transfer(
     timeoutMs,
     onProgress,
   })
+  // A second signal finds no listener, and ends the process at once.
+  const stopListening = (): void => {
+    for (const signal of SIGNALS) process.off(signal, interrupt)
+  }
+  const interrupt = (): void => {
+    stopListening()
+    running.interrupt(
+      cliError('CLI_INTERRUPTED', 'interrupted; run the command again for the remaining messages'),
+    )
+  }
+  for (const signal of SIGNALS) process.on(signal, interrupt)
   try {
     await running.run()
   } finally {
+    stopListening()
     showStatusLine('')
     report(verb, running, flags)
   }

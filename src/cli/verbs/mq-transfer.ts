@@ -81,6 +81,7 @@ export class Transfer {
   /** Copies for the tail of the source queue. */
   #requeues!: Copies
   #failure: unknown
+  #interruption: FenbuError | undefined
   #tag = 0
   /** Deliveries to the current consumer that stay unacknowledged. */
   #held = 0
@@ -118,6 +119,12 @@ export class Transfer {
     for (const [at, queue] of queues.entries())
       if (this.#selected < limit) await this.#read(queue, counts[at]!.ready)
     await Promise.all([this.#copies.close(), this.#requeues.close()])
+  }
+
+  /** Makes `run` wait for the pending confirms, return the held messages in order, and reject with `reason`. */
+  interrupt(reason: FenbuError): void {
+    this.#interruption = reason
+    this.#wake?.()
   }
 
   async #read(queue: string, ready: number): Promise<void> {
@@ -343,7 +350,7 @@ export class Transfer {
   }
 
   #check(): void {
-    const failure = this.#failure ?? this.#copies.failure ?? this.#requeues.failure
+    const failure = this.#failure ?? this.#copies.failure ?? this.#requeues.failure ?? this.#interruption
     if (failure) throw failure
   }
 
