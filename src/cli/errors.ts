@@ -33,7 +33,7 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
   CLI_INTERRUPTED: {
     outcome: 'unknown',
     meaning:
-      'Ctrl-C interrupted a backup, a restore, or a call before its result arrived. A call is also cancelled at its provider.',
+      'Ctrl-C interrupted a backup, a restore, a move or replay of messages, or a call before its result arrived. A call is also cancelled at its provider.',
     remedy:
       'Run the command again. Repeat a call only if its method is idempotent or it has an idempotency key.',
   },
