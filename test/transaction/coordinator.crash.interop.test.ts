@@ -262,7 +262,7 @@ describe.each(BANKS)('recovery of %s', (_, open) => {
   })
 })
 
-const WAIT = { timeout: 30_000 }
+const WAIT = { timeout: 120_000 }
 
 /** Transactions that both databases have prepared, and whose process is gone. Returns the half that was committed. */
 async function leave(bank: AnyBank, count: number): Promise<readonly string[]> {

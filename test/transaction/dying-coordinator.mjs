@@ -8,7 +8,12 @@ import { connect } from '../../dist/transaction/index.js'
 const [leftUrl, rightUrl, plan] = process.argv.slice(2)
 const { dies, when, holds, signal = 'SIGKILL', by, lastAgent } = JSON.parse(plan)
 /** However slow the machine is and however long this stands still, no time of its own runs out. */
-const LONG_TIMEOUTS = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
+const LONG_TIMEOUTS = {
+  timeoutMs: 600_000,
+  commitTimeoutMs: 600_000,
+  // A renewal that is due after the freeze would report the lost lease before the database has answered the commit.
+  ...(signal === 'SIGSTOP' && { leaseMs: 600_000 }),
+}
 let isDead = false
 const kill = () => {
   isDead = true
