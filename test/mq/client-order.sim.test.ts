@@ -426,3 +426,22 @@ describe('a message that the broker has dead-lettered', () => {
     expect(seen).toEqual(['delayed!'])
   })
 })
+
+it('the consumer of a quorum queue flushes the acknowledgements of its last handlers', async () => {
+  const { broker, client, run, until, collect } = await start()
+  const queue = client().queue('q', { arguments: { 'x-queue-type': 'quorum' } })
+  await run(Promise.all(Array.from({ length: 22 }, (_, n) => queue.send(n))))
+  let started = 0
+  const consumer = await run(
+    queue.consume(() => ++started && broker.pause(5_000), { concurrency: 20, prefetch: 20 }),
+  )
+  await until(() => started === 20)
+  const call = vi.spyOn(Channel.prototype, 'call')
+  onTestFinished(() => call.mockRestore())
+  await run(consumer.close())
+  const methods = call.mock.calls.map(([name]) => name)
+  expect(methods.slice(-3)).toEqual(['basic.consume', 'basic.cancel', 'channel.close'])
+  const seen = await collect(queue)
+  await until(() => seen.length === 2)
+  expect(seen).toEqual(['20!', '21'])
+})

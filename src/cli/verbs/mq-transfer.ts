@@ -1,6 +1,6 @@
 import { type FenbuError, sleep, withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
-import { flushPartitionAcks, mqClientError, UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
+import { flushAcks, mqClientError, UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
 import { Copies } from './mq-copies.ts'
@@ -273,7 +273,7 @@ export class Transfer {
       const readsOn = hasNext && pass.unread > 0 && mustReadOn()
       if (!readsOn) await this.#confirms(this.#requeues)
       if (!readsOn && !this.#mayLoseAcks) break
-      // Another consumer also flushes the acknowledgements, as in `flushPartitionAcks`, but receives a message.
+      // Another consumer also flushes the acknowledgements, as in `flushAcks`.
       await this.#channel.call('basic.qos', { prefetchCount: readsOn ? WINDOW : 1 })
       await this.#consume()
       if (pass.unread > 0) hasNext = await this.#hasNext()
@@ -290,7 +290,7 @@ export class Transfer {
     const pass = this.#pass
     await this.#confirms(this.#copies)
     let [first] = this.#takeUncopied()
-    if (this.#mayLoseAcks) await flushPartitionAcks(this.#channel, pass.queue)
+    if (this.#mayLoseAcks) await flushAcks(this.#channel, pass.queue)
     const mayReorder = (): boolean => pass.isAmongReturned && pass.unread > 0 && this.#channel.isOpen
     if (first === undefined && mayReorder() && (await this.#hasNext())) first = this.#inbox[0]
     const returned = first &&

@@ -12,16 +12,17 @@ const ACKS_PER_CLOCK_READ = 16
  * (`quorum_commands_soft_limit`), RabbitMQ buffers further acknowledgements, and discards them if the channel closes.
  */
 export const UNBUFFERED_ACKS_MAX = 16
+/** The consumer tag of `flushAcks`. */
+export const FLUSH_TAG = 'fenbu-flush'
 
 /**
- * Waits until RabbitMQ has passed the channel's acknowledgements to a partition: it answers `basic.consume` and
- * `basic.cancel` only after the queue has applied the earlier commands. The channel must have the partition's active
- * consumer, so that the added one receives nothing. Rejects with `MQ_…`.
+ * Waits until RabbitMQ has passed the channel's acknowledgements to a quorum queue: it answers `basic.consume` and
+ * `basic.cancel` only after the queue has applied the earlier commands. The added consumer can receive messages,
+ * unless it waits behind a single active consumer. Rejects with `MQ_…`.
  */
-export async function flushPartitionAcks(channel: Channel, queue: string): Promise<void> {
-  const consumerTag = 'fenbu-flush'
-  await channel.call('basic.consume', { queue, consumerTag })
-  await channel.call('basic.cancel', { consumerTag })
+export async function flushAcks(channel: Channel, queue: string): Promise<void> {
+  await channel.call('basic.consume', { queue, consumerTag: FLUSH_TAG })
+  await channel.call('basic.cancel', { consumerTag: FLUSH_TAG })
 }
 
 /**

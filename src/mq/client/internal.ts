@@ -1,5 +1,5 @@
 // Exports for other modules of fenbu; not part of the public API.
-export { flushPartitionAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
+export { flushAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
 export { delayQueueName } from './delay-ladder.ts'
 export { mqClientError } from './errors.ts'
 export { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from './key-and-delay.ts'

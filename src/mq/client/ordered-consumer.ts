@@ -1,7 +1,7 @@
 import { BackgroundTask, type FenbuError } from '../../base/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { mqError } from '../core/index.ts'
-import { flushPartitionAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
+import { flushAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
 import { BaseConsumer, type BaseConsumerSetup, REQUESTS_TIMEOUT_MS } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'
 import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts'
@@ -165,7 +165,7 @@ export class OrderedConsumer extends BaseConsumer {
     const isQuorum = this.setup.queueArguments?.get('x-queue-type') === 'quorum'
     if (channel?.isOpen && isQuorum && partition.received > UNBUFFERED_ACKS_MAX) {
       // A failure closes the channel, which is handled there.
-      partition.flushing ??= flushPartitionAcks(channel, partition.queue).catch(() => undefined)
+      partition.flushing ??= flushAcks(channel, partition.queue).catch(() => undefined)
       await partition.flushing
     }
     await channel?.close()

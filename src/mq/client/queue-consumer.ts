@@ -1,5 +1,6 @@
 import type { FenbuError } from '../../base/index.ts'
 import { type FieldTable, mqError } from '../core/index.ts'
+import { FLUSH_TAG, flushAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
 import { BaseConsumer } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'
 import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts'
@@ -20,6 +21,8 @@ export class QueueConsumer extends BaseConsumer {
   #renewals = 0
   /** Sum of the prefetch limits of all consumers that the current channel has had. */
   #allowance = 0
+  /** Number of deliveries that were running or ready when `close` began. */
+  #unsettledAtStop = 0
 
   protected dispatch(): void {
     while (this.hasFreeSlot && this.#ready.length > 0) this.run(this.#ready.shift()!)
@@ -31,6 +34,7 @@ export class QueueConsumer extends BaseConsumer {
   }
 
   protected stop(): Promise<void> {
+    this.#unsettledAtStop = this.running + this.#ready.length
     return this.renew()
   }
 
@@ -39,7 +43,17 @@ export class QueueConsumer extends BaseConsumer {
   }
 
   protected async closeChannels(): Promise<void> {
-    await this.#current?.channel.close()
+    const channel = this.#current?.channel
+    const args = this.setup.queueArguments
+    // The flush costs one message a delivery, which a low limit may not allow.
+    const mayFlush = args?.get('x-queue-type') === 'quorum' && !args.has('x-delivery-limit')
+    if (channel?.isOpen && mayFlush && this.#unsettledAtStop > UNBUFFERED_ACKS_MAX)
+      await channel
+        .call('basic.qos', { prefetchCount: 1 })
+        .then(() => flushAcks(channel, this.queue))
+        // A failure closes the channel.
+        .catch(() => undefined)
+    await channel?.close()
   }
 
   /**
@@ -99,6 +113,8 @@ export class QueueConsumer extends BaseConsumer {
       )
     // The first delivery can be handled before the reply to `basic.consume` is.
     this.accepted()
+    // A requeued message would come back to the consumer of the flush; the close returns it.
+    if (delivery.message.method.fields.consumerTag === FLUSH_TAG) return
     if (!this.isClosing && isNearDeliveryLimit(delivery, queueArguments)) this.track(this.#requeue(delivery))
     else this.#enqueue(delivery)
   }
