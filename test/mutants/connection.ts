@@ -155,9 +155,9 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     id: 'source not closed when its reader leaves',
     file: 'src/rpc/transport/stream-writer.ts',
     find: '    this.#stream.close()\n    this.#closeSource()\n',
-    replace: '    this.#stream.close()\n    this.#finish()\n',
+    replace: '    this.#stream.close()\n    this.#owner.finished()\n',
     why: 'Whatever a generator holds open would stay open after its reader left.',
-    tests: SIMULATION,
+    tests: ['test/rpc/streams.test.ts', 'test/rpc/stream-ownership.test.ts'],
   },
   {
     id: 'call in flight at a server for ever',

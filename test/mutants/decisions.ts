@@ -117,7 +117,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     id: 'last agent of the decision log lets the others commit before it has',
     file: 'src/transaction/coordinator/last-agent-writer.ts',
     find: 'this.#uncertain.set(transaction, waiting)',
-    replace: 'this.#written.add(transaction)',
+    replace: 'this.#written.set(transaction, agent)',
     why: 'A deferred constraint would roll back one half.',
     tests: AGENT,
     title: 'is waited for',

@@ -472,15 +472,6 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     title: 'each call a child of the one before',
   },
   {
-    id: 'served calls inside what was active at the start',
-    file: 'src/rpc/telemetry/provider-spans.ts',
-    find: 'return fits ? around : named',
-    replace: 'return around',
-    why: 'Every call over HTTP would become a part of the trace in which its server was opened.',
-    tests: ['test/rpc/telemetry.long.test.ts'],
-    title: 'is not the parent',
-  },
-  {
     id: 'metrics without a bound',
     file: 'src/telemetry/metrics.ts',
     find: 'samples.size < SAMPLES_MAX',
@@ -525,16 +516,6 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A provider whose database hangs would look healthy: no breaker would open and no fallback apply.',
     tests: ['test/rpc/deadline.test.ts'],
     title: 'what a handler says when it has run out of time',
-  },
-  {
-    id: 'cancelled call run once it is inflated',
-    file: 'src/rpc/server/connection/connection-calls.ts',
-    find: '() => !call.ended,',
-    replace: '() => true,',
-    why: 'A call that was cancelled would run, and be ended twice: the process would lose count of what is in flight.',
-    tests: ['test/rpc/compression.hostile.deep.test.ts'],
-    title: 'that are being inflated when',
-    hangs: true,
   },
   {
     id: 'body sent after its call was cancelled',

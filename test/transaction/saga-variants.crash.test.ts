@@ -12,7 +12,6 @@ describe.concurrent.each(['an idempotency key', 'a replicated log', 'fenbu/dal']
   (variant) => {
     it.for(['before', 'after'] as const)(
       'is settled by a second process after a kill %s the commit',
-      { timeout: 60_000 },
       async (when, { expect, onTestFinished }) => {
         const folder = await mkdtemp(`${tmpdir()}/fenbu-saga-`)
         onTestFinished(() => rm(folder, { recursive: true }))
