@@ -40,7 +40,7 @@ it.each([
     'loss a',
     [sent('a'), fail('a'), { type: 'dead', messageId: '#a' }],
   ],
-  ['a message that nobody sent', 'phantom a', [run('a')]],
+  ['a message that was never sent', 'phantom a', [run('a')]],
   ['a message that failed as not executed', 'phantom a', [send('a'), failed('a', 'not-executed'), run('a')]],
   ['an overtaken message', 'order b', [both, run('b'), run('a')]],
   ['an overtaken message although both are flagged', 'order b', [both, run('b', COPY), run('a', COPY)]],
