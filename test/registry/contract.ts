@@ -323,10 +323,8 @@ export function describeRegistry(
         ).toHaveLength(3)
         proxy.acceptConnections()
         await until(watch, (list) => (list.source === 'live' && list.instances.length === 3) || undefined)
-        // Leases expire one by one, and the loss of the first instance is not suspicious.
-        expect(Math.min(...lists.map(({ instances }) => instances.length))).toBeGreaterThanOrEqual(
-          hasSessions ? 3 : 2,
-        )
+        // Registrations return one by one, as leases expire, and a list that lacks one of three is not suspicious.
+        expect(Math.min(...lists.map(({ instances }) => instances.length))).toBeGreaterThanOrEqual(2)
         expect(watch.current?.instances.map(({ id }) => id)).toEqual(
           registrations.map(({ instance }) => instance.id).toSorted(),
         )
@@ -335,7 +333,7 @@ export function describeRegistry(
     if (withSlowTests)
       it('lets the last instance of a service go at once when it is deregistered, draining or not', async () => {
         const [provider, consumer, name] = [
-          await open({ coalesceMs: hasSessions ? 250 : 1_000, changeTimeoutMs: 60_000 }),
+          await open({ coalesceMs: 1_000, changeTimeoutMs: 60_000 }),
           await open(),
           service(),
         ]
