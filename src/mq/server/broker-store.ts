@@ -122,6 +122,22 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
     return this.#disk.shortage
   }
 
+  /** True while this server lacks disk space for the broker, whatever the other members have. */
+  get isLowOnDisk(): boolean {
+    return this.#lowOnDisk.size > Number(this.#lowOnDisk.has(OTHER_MEMBERS))
+  }
+
+  /** Measures free disk space now. Never rejects. */
+  measureDisk(): Promise<void> {
+    return this.#disk.poll()
+  }
+
+  /** Sets the addresses of the other cluster members that lack disk space. Publishers are blocked while there is any. */
+  setMembersLowOnDisk(addresses: readonly string[]): void {
+    const shortage = `the disk alarm is raised on ${addresses.join(', ')}`
+    this.#setShortage(OTHER_MEMBERS, addresses.length > 0 ? shortage : undefined)
+  }
+
   /** Deletes the page files that a crashed process left behind, and starts to watch disk space. */
   async startMonitoring(): Promise<void> {
     await this.pages.removeOrphans()
@@ -175,6 +191,8 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
 
   apply(entry: Entry): void {
     this.#current.machine.apply(entry)
+    // A leader has counted its entries when it proposed them.
+    if (this.#isMonitoring && !this.#current.log.replica) this.#disk.wrote(entry.data.length)
   }
 
   snapshot(): SnapshotCursor {
@@ -251,3 +269,5 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
 }
 
 const LOW_ON_DISK = 'low on disk'
+/** The component of `#lowOnDisk` that stands for the other members of a cluster. */
+const OTHER_MEMBERS = {}

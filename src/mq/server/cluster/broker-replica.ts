@@ -9,6 +9,7 @@ import { type BrokerReplication, BrokerStore, type BrokerStoreSetup } from '../b
 import type { DiskShortage } from '../disk-monitor.ts'
 import type { ReplicaAdapter } from '../replica-adapter.ts'
 import { DeliveryLease } from './delivery-lease.ts'
+import { DiskAlarms } from './disk-alarms.ts'
 import { decodePageFrame, encodePageFrame, PAGES_GROUP } from './page-frames.ts'
 import { PageImport } from './page-import.ts'
 import { PageSource } from './page-source.ts'
@@ -33,6 +34,7 @@ export class BrokerReplica {
   readonly #store: BrokerStore
   readonly #source: PageSource
   readonly #pagePeers: PeerGroup
+  readonly #diskAlarms: DiskAlarms
   readonly #closed = new AbortController()
   #replica!: Replica<void>
   #lease: DeliveryLease | undefined
@@ -53,6 +55,12 @@ export class BrokerReplica {
         void this.#source
           .answer(decodePageFrame(payload))
           .then((page) => answer(encodePageFrame(page, scratch))),
+    })
+    this.#diskAlarms = new DiskAlarms(setup.network, setup.world.clock, {
+      members: () => this.#replica.status().members,
+      measure: () => void store.measureDisk(),
+      isLowOnDisk: () => store.isLowOnDisk,
+      changed: (addresses) => store.setMembersLowOnDisk(addresses),
     })
     store.onReplacing = () => {
       this.#lease?.abandon()
@@ -112,6 +120,7 @@ export class BrokerReplica {
   async close(): Promise<void> {
     this.#closed.abort(clusterError('CLUSTER_CLOSED', 'the broker was closed by this process'))
     this.#pagePeers.close()
+    this.#diskAlarms.close()
     await this.#store.close()
   }
 
@@ -125,6 +134,8 @@ export class BrokerReplica {
       },
       onTick: () => {
         if (this.#closed.signal.aborted) return
+        // The first tick comes before the replica is open.
+        if (this.#lease) this.#diskAlarms.tick()
         this.#lease?.tick()
         this.#setup.onTick()
       },
