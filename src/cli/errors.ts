@@ -8,6 +8,7 @@ export type CliErrorCode =
   | 'CLI_MANAGEMENT_FAILED'
   | 'CLI_NO_INSTANCES'
   | 'CLI_OUTPUT_FAILED'
+  | 'CLI_QUORUM_AT_RISK'
   | 'CLI_SCHEMA_OUTDATED'
   | 'CLI_TRANSACTIONS_LEFT'
 
@@ -54,6 +55,13 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
       'The command stopped because its output could not be written, as on a full disk. fenbu outbox drop has deleted only events that it had written.',
     remedy:
       'Keep the output so far. Free disk space or correct the reader of the pipe, and run the command again.',
+  },
+  CLI_QUORUM_AT_RISK: {
+    outcome: 'not-executed',
+    meaning:
+      'Without the member, a replica group would have no majority of voters that are up to date and connected.',
+    remedy:
+      'Start the other members, wait until they have caught up, and check again. A cluster of one or two cannot spare a member.',
   },
   CLI_SCHEMA_OUTDATED: {
     outcome: 'not-executed',

@@ -1,6 +1,5 @@
-import { type FenbuError, sleep, type World } from '../base/index.ts'
-import type { Replica } from '../cluster/index.ts'
-import { ClusterNode } from '../cluster/peers/index.ts'
+import type { FenbuError, World } from '../base/index.ts'
+import { ClusterNode, membersOf } from '../cluster/peers/index.ts'
 import type { Members, NodeId } from '../consensus/index.ts'
 import { CoordinationServer, type EnsembleMember } from '../coordination/server/index.ts'
 import {
@@ -20,6 +19,7 @@ import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
 import { COORDINATION_FOLDER, type DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
+import { GroupCatchUp } from './group-catch-up.ts'
 import { groupConsensus } from './group-consensus.ts'
 import type { ServerIdentity } from './identity.ts'
 import { MemberBroker } from './member-broker.ts'
@@ -28,14 +28,12 @@ import type { ResolvedServerOptions } from './options.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
 
-/** Delay before a rejected read barrier is retried at startup. */
-const RETRY_MS = 50
-
 /** A cluster member. Bootstraps or joins its cluster, then runs replicas of the coordination tree and of the map. */
 export class ClusterServer extends BaseServer {
   readonly #cluster: ResolvedClusterOptions
   /** The peers read `tls` for each new connection, so replacing it renews this member's client certificate. */
   readonly #credentials: { secret?: string; certificateName?: string; tls?: TlsOptions }
+  readonly #catchUp = new GroupCatchUp(nodeTimers)
   #identity: ServerIdentity
   #node: ClusterNode | undefined
   #coordination: CoordinationServer | undefined
@@ -80,6 +78,7 @@ export class ClusterServer extends BaseServer {
       brokerDiskShortage: this.#mq?.broker.diskShortage,
       dataSets: this.#dataSets?.usage,
       cluster: this.#node?.report(),
+      laggingGroups: this.#catchUp.lagging,
     }
   }
 
@@ -157,8 +156,7 @@ export class ClusterServer extends BaseServer {
     const members = (): Members => this.#coordination!.replica.status().members
     await this.#dataSets?.join({ node, agreementOf, members, onProblem: this.#cluster.onProblem })
     this.#hasJoined = true
-    if (!this.#cluster.waitForMajority) return
-    await Promise.all([this.#caughtUp(this.#coordination.replica), this.#caughtUp(this.#map.replica)])
+    if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
   }
 
   #ensemble({ peers }: ClusterNode): readonly EnsembleMember[] {
@@ -229,26 +227,27 @@ export class ClusterServer extends BaseServer {
         files: this.folder.files,
       },
       written,
+      onGroup: (name, replica) => this.#catchUp.add(name, replica),
       onProblem,
       onFailure,
     })
   }
 
-  /** Resolves once the replica has applied everything that was acknowledged before this start. */
-  async #caughtUp(replica: Pick<Replica<never>, 'readBarrier'>): Promise<void> {
-    for (;;) {
-      const failure = await replica.readBarrier().then(
-        () => undefined,
-        (error: FenbuError) => error,
-      )
-      if (failure === undefined) return
-      if (failure.code !== 'CLUSTER_REJECTED' || this.isClosing) throw failure
-      await sleep(nodeTimers, RETRY_MS)
-    }
+  /** Resolves once this server has caught up in the groups that exist. */
+  async #caughtUp(node: ClusterNode, isNew: boolean): Promise<void> {
+    await this.#catchUp.of(['coordination', 'kv'])
+    // In a new cluster, the other groups have nothing to catch up with.
+    if (isNew && node.firstMembers) return
+    await node.refreshGroups()
+    // A group that an interrupted change has left without this server may have no member yet that resumes changes.
+    const { groups, nodeId } = node.report()
+    const joined = groups.filter((group) => isNew || membersOf(group).some(({ id }) => id === nodeId))
+    await this.#catchUp.of(joined.map(({ name }) => name))
   }
 
-  /** Aborts a bootstrap that is still waiting for other servers. */
+  /** Aborts a bootstrap or a catch-up that is still waiting for other servers. */
   protected override async abortOpening(): Promise<void> {
+    this.#catchUp.close()
     if (this.#map === undefined) await this.#node?.close()
   }
 

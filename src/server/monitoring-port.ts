@@ -1,4 +1,5 @@
 import { shownError } from '../base/index.ts'
+import type { NodeReport } from '../cluster/peers/index.ts'
 import { type Address, HttpListener } from '../host/index.ts'
 import { expose, log } from '../telemetry/index.ts'
 import { serverMetrics } from './server-metrics.ts'
@@ -59,16 +60,24 @@ function metrics(state: () => ServerState): Reply {
 
 /** A full tree or full data sets do not count: clients must still connect to delete data. */
 function whyNotReady(state: ServerState): readonly string[] {
-  const { phase, disk, cluster, coordination } = state
+  const { phase, disk, cluster, coordination, laggingGroups = [] } = state
   const reasons: string[] = []
   if (phase !== 'running') reasons.push(`${phase}: the server is ${phase}`)
   if (cluster) {
     const leaderless = cluster.groups.filter(({ leader }) => leader === undefined).map(({ name }) => name)
+    const lagging = [...laggingGroups, ...unopenedGroups(cluster)]
     if (!coordination?.isServing)
       reasons.push('quorum: this server has no contact with a majority of the members')
     else if (leaderless.length > 0) reasons.push(`quorum: no leader for ${leaderless.join(', ')}`)
+    else if (lagging.length > 0) reasons.push(`lag: this server has not caught up in ${lagging.join(', ')}`)
   }
   if (disk && alarmsOf(state)['disk'])
     reasons.push(`disk: ${disk.freeBytes} bytes are free, and ${disk.reserveBytes} are needed`)
   return reasons
+}
+
+/** The groups that exist and that this server is still loading. */
+function unopenedGroups({ groups, optionalGroups }: NodeReport): readonly string[] {
+  const existing = optionalGroups?.supported.filter((name) => name in optionalGroups.created) ?? []
+  return existing.filter((name) => !groups.some((group) => group.name === name))
 }

@@ -13,6 +13,8 @@ export interface FeatureState {
   readonly brokerDiskShortage: DiskSpace | undefined
   readonly dataSets: { readonly bytes: number; readonly maxBytes: number } | undefined
   readonly cluster: NodeReport | undefined
+  /** The replica groups of a cluster member that have not caught up since its start. */
+  readonly laggingGroups?: readonly string[]
 }
 
 /** The state of a server at one moment. */

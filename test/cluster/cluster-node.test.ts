@@ -43,14 +43,19 @@ function groupWith(
   outgoing: readonly Member[] = [],
 ): Group & { changes: string[] } {
   const changes: string[] = []
-  const members = () => ({ voters: [{ id: 'a', address: 'a:1' }, ...others], outgoing, learners: [] })
+  let changed: object | undefined
+  const members = () =>
+    changed ?? { voters: [{ id: 'a', address: 'a:1' }, ...others], outgoing, learners: [] }
   return {
     changes,
     status: () => ({ role: 'follower', members: members() }) as unknown as LogStatus,
     appliedIndex: 1 as LogIndex,
     ignored: new Map(),
     readBarrier: async () => 1 as LogIndex,
-    changeMembers: async (next) => void changes.push(next.map(({ id }) => id).join()),
+    changeMembers: async (voters, learners) => {
+      changes.push(voters.map(({ id }) => id).join())
+      changed = { voters, outgoing: [], learners }
+    },
     transfer: async () => undefined,
   }
 }
@@ -86,6 +91,25 @@ test.each([
   })
   await remove(server, DEAD.id)
   expect(group.changes).toEqual(['a,b'])
+})
+
+test('a removal that a later group could not follow is refused before it is stored', async () => {
+  const b = await started('b')
+  const first = groupWith([b, await started('c')])
+  await expect(remove(await started('a', first, groupWith([b, DEAD])), 'b')).rejects.toMatchObject({
+    outcome: 'not-executed',
+    message: expect.stringContaining('no majority without dead'),
+  })
+  expect(first.changes).toEqual([])
+})
+
+test('a server leaves its own removal to a member that stays', async () => {
+  const groupOfB = groupWith([])
+  const b = await started('b', groupOfB)
+  const groupOfA = groupWith([b])
+  await groupOfB.changeMembers([{ ...DEAD, id: 'a' as NodeId }, b], [])
+  await remove(await started('a', groupOfA), 'a')
+  expect([groupOfA.changes, groupOfB.changes]).toEqual([[], ['a,b', 'b']])
 })
 
 test('a transfer to an id that no member has is refused, and says where to find the ids', async () => {
@@ -136,12 +160,14 @@ test('a change may take longer than the idle timeout of its connection', async (
     now.mockRestore()
     vi.useRealTimers()
   })
-  group.changeMembers = async () => {
+  const { changeMembers } = group
+  group.changeMembers = async (...next) => {
     for (let ms = 0; ms < 4 * IDLE_MS; ms += 50) {
       vi.advanceTimersByTime(50)
       // Lets the server read the heartbeats.
       await tick()
     }
+    await changeMembers(...next)
   }
   await expect(remove(server, DEAD.id)).resolves.toMatchObject({ nodeId: 'a' })
 })

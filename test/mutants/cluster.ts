@@ -192,7 +192,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cluster: members are changed from a stale member list',
-    file: 'src/cluster/peers/cluster-node.ts',
+    file: 'src/cluster/peers/membership/member-changes.ts',
     find: '  await replica.readBarrier()\n',
     replace: '',
     why: 'To add one server at another that lags behind would remove the one that was added last.',

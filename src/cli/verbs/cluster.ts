@@ -1,6 +1,15 @@
 import { Command } from 'commander'
-import type { GroupReport, NodeName, NodeReport } from '../../cluster/peers/index.ts'
+import { sleep } from '../../base/index.ts'
+import type {
+  GroupReport,
+  MemberHealth,
+  MemberReports,
+  NodeName,
+  NodeReport,
+  RemainingQuorum,
+} from '../../cluster/peers/index.ts'
 import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
+import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printTable } from '../output.ts'
 import { quotedPath, withHome } from '../paths.ts'
@@ -21,10 +30,15 @@ interface NodeRequest {
 }
 
 const COLUMNS = ['MEMBER', 'ADDRESS', 'VOTE', 'STATE', 'CONNECTION'] as const
+const QUORUM_COLUMNS = ['GROUP', 'REMAINING', 'NEEDED', 'PROBLEMS'] as const
+const REPORT_TIMEOUT_MS = 5_000
+/** Time that `check-stop` gives a voter to apply what was committed when the check began. */
+const LAG_MS_MAX = 1_000
 
 const EXAMPLES = `
 Examples:
-  fenbu cluster status --server 127.0.0.1:7431                    show the members and the leader
+  fenbu cluster status --server 127.0.0.1:7431                    show each member's votes and lag
+  fenbu cluster check-stop 10.0.0.2:7430 --server 10.0.0.1:7430   exit with 0 if that member can be stopped
   fenbu cluster add 10.0.0.4:7430 --server 10.0.0.1:7430          add a server with an empty data directory
   fenbu cluster move 10.0.0.7:7430 --server 10.0.0.1:7430         a member now runs at 10.0.0.7
   fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430    remove a member permanently
@@ -40,9 +54,20 @@ export function clusterCommand(): Command {
     .description('Inspect a cluster, change its members, or restore a copied data directory.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
-      requestCommand('status', 'Show the members of the cluster, as seen by one server.', 5_000).action(
-        (flags: ClusterFlags) => ask(flags, { ask: 'report' }),
-      ),
+      requestCommand(
+        'status',
+        'Show the members, with their vote and lag in each replica group.',
+        REPORT_TIMEOUT_MS,
+      ).action((flags: ClusterFlags) => ask(flags, { ask: 'report' })),
+    )
+    .addCommand(
+      requestCommand(
+        'check-stop',
+        'Check that every replica group keeps a quorum of up-to-date voters if a member stops. Exits with 1 if not.',
+        REPORT_TIMEOUT_MS,
+      )
+        .argument('<member>', 'member id or address, as shown by fenbu cluster status')
+        .action(checkStop),
     )
     .addCommand(
       requestCommand('add', 'Add a server. It catches up as a learner before it becomes a voter.', 3_600_000)
@@ -121,33 +146,72 @@ function requestCommand(name: string, description: string, timeoutMs: number): C
   return withCredentialFlags(verb)
 }
 
-async function ask(flags: ClusterFlags, asked: Request): Promise<void> {
-  const { askServer } = await import('../../cluster/peers/index.ts')
-  const { server, timeoutMs, json } = flags
-  const report = await askServer(server, asked, { credentials: readCredentials(flags), timeoutMs })
-  if (json) printJson(report)
-  else show(report)
+/** Sends a request to `--server`. Returns its report, and those of the other members that respond. */
+async function survey(flags: ClusterFlags, asked: Request): Promise<[NodeReport, MemberReports]> {
+  const { askServer, collectReports } = await import('../../cluster/peers/index.ts')
+  const { server, timeoutMs } = flags
+  const credentials = readCredentials(flags)
+  const report = await askServer(server, asked, { credentials, timeoutMs })
+  const others = { credentials, timeoutMs: asked.ask === 'report' ? timeoutMs : REPORT_TIMEOUT_MS }
+  return [report, await collectReports(report, (address) => askServer(address, { ask: 'report' }, others))]
 }
 
-function show(report: NodeReport): void {
+async function ask(flags: ClusterFlags, asked: Request): Promise<void> {
+  const { membersHealth } = await import('../../cluster/peers/index.ts')
+  const [report, reports] = await survey(flags, asked)
+  const members = membersHealth(reports)
+  if (flags.json) printJson({ ...report, members })
+  else show(report, members)
+}
+
+async function checkStop(name: string, flags: ClusterFlags): Promise<void> {
+  const { membersHealth, quorumsWithout } = await import('../../cluster/peers/index.ts')
+  const { nodeTimers } = await import('../../host/index.ts')
+  const [, earlier] = await survey(flags, { ask: 'report' })
+  const member = membersHealth(earlier).find(({ id, address }) => id === name || address === name)
+  if (member === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${name} is not the id or address of a member of the cluster at ${flags.server}; fenbu cluster status lists them`,
+    )
+  await sleep(nodeTimers, LAG_MS_MAX)
+  const [, reports] = await survey(flags, { ask: 'report' })
+  const quorums = quorumsWithout(member.id, reports, earlier)
+  const lost = quorums.filter(({ remaining, needed }) => remaining < needed).map(({ group }) => group)
+  if (flags.json) printJson({ id: member.id, address: member.address, canStop: lost.length === 0, quorums })
+  else printTable(QUORUM_COLUMNS, quorums.map(quorumRow))
+  if (lost.length > 0)
+    throw cliError(
+      'CLI_QUORUM_AT_RISK',
+      `stopping ${member.address} would leave no quorum in ${[...new Set(lost)].join(', ')}`,
+    )
+  printMessage(`${member.address} can be stopped: every group keeps a quorum`)
+}
+
+function quorumRow({ group, remaining, needed, problems }: RemainingQuorum): string[] {
+  return [group, `${remaining}`, `${needed}`, problems.join('; ') || 'none']
+}
+
+function show(report: NodeReport, members: readonly MemberHealth[]): void {
   const [group] = report.groups
   if (group === undefined) {
     printMessage(`${report.address} (node ${report.nodeId}) is not a member of a cluster yet`)
     return
   }
-  const { voters, outgoing, learners, epoch, commitIndex } = group
+  const { epoch, commitIndex } = group
   printMessage(
     `cluster ${report.clusterId}, epoch ${epoch}, commit index ${commitIndex}, consensus ${report.consensus ?? 'raft'}`,
   )
-  const members = new Map([...voters, ...outgoing, ...learners].map((member) => [member.id, member]))
-  const rows = [...members.values()].map((member) => [
+  const rows = members.map((member) => [
     member.id,
     member.address,
-    voteOf(member, group),
+    member.vote,
     stateOf(member, report),
     connectionOf(member, report, group),
+    ...Object.values(member.groups).map(groupStateOf),
   ])
-  printTable(COLUMNS, rows)
+  const groupColumns = Object.keys(members[0]?.groups ?? {}).map((name) => name.toUpperCase())
+  printTable([...COLUMNS, ...groupColumns], rows)
   for (const { name, ignored } of report.groups) showCounts(`${name} has ignored`, ignored)
   showCounts('connections refused', report.refused)
 }
@@ -157,10 +221,8 @@ function showCounts(what: string, byReason: Readonly<Record<string, number>> = {
   if (counts.length > 0) printMessage(`${what}: ${counts.join(', ')}`)
 }
 
-/** During joint consensus, outgoing members still vote. */
-function voteOf({ id }: NodeName, { voters, outgoing }: GroupReport): string {
-  if (voters.some((voter) => voter.id === id)) return 'yes'
-  return outgoing.some((voter) => voter.id === id) ? 'leaving' : 'no'
+function groupStateOf({ role, lag }: MemberHealth['groups'][string]): string {
+  return role === 'absent' ? role : `${role}, lag ${lag ?? 'unknown'}`
 }
 
 /** Each replication group has its own leader. */

@@ -62,6 +62,13 @@ export interface GroupReport {
   readonly ignored: Readonly<Record<string, number>>
 }
 
+/** The voters, outgoing voters and learners of a group. During joint consensus a member can appear twice. */
+export function membersOf<Member>(
+  group: Readonly<Record<'voters' | 'outgoing' | 'learners', readonly Member[]>>,
+): readonly Member[] {
+  return [...group.voters, ...group.outgoing, ...group.learners]
+}
+
 /** A request that any holder of the cluster's credentials may send. */
 export type AdminRequest =
   | { readonly ask: 'report' }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { clusterError } from '../errors.ts'
-import type { GroupReport, NodeName, NodeReport } from './admin.ts'
+import { membersOf, type NodeName, type NodeReport } from './admin.ts'
 
 /** The cluster that a server belongs to, stored in its identity file. */
 export interface Membership {
@@ -95,7 +95,7 @@ function joinRunning(
 ): BootstrapDecision {
   for (const { clusterId, founders, groups } of running) {
     if (founders.some(({ id }) => id === nodeId)) return { membership: { clusterId, founders } }
-    if (groups.flatMap(allMembers).some(({ id }) => id === nodeId))
+    if (groups.flatMap(membersOf).some(({ id }) => id === nodeId))
       return { membership: { clusterId, founders: [] } }
   }
   const { seed, clusterId, groups } = running[0]!
@@ -104,7 +104,7 @@ function joinRunning(
       `${seed} runs cluster ${clusterId}, and the data directory of ${address} is not that of a member`,
       consensus,
     )
-  const former = groups.flatMap(allMembers).find((member) => member.address === address)
+  const former = groups.flatMap(membersOf).find((member) => member.address === address)
   const advice = `fenbu cluster add ${address} --server ${seed}`
   return {
     waiting: [
@@ -150,10 +150,6 @@ function bootstrap({ nodeId, address }: NewServer, reports: readonly SeedReport[
   founders.sort((a, b) => (a.id < b.id ? -1 : 1))
   const name = createHash('sha256').update(founders.map(({ id }) => id).join())
   return { clusterId: name.digest('hex').slice(0, 32), founders }
-}
-
-function allMembers({ voters, outgoing, learners }: GroupReport): readonly NodeName[] {
-  return [...voters, ...outgoing, ...learners]
 }
 
 function originOf(restoreId: string | undefined): string {

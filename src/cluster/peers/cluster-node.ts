@@ -11,7 +11,6 @@ import {
 import type { Member, Members, NodeId } from '../../consensus/index.ts'
 import type { DialWorld, Service } from '../../host/index.ts'
 import { clusterError } from '../errors.ts'
-import type { Replica } from '../replica.ts'
 import {
   type AdminRequest,
   askServer,
@@ -32,6 +31,8 @@ import type { PeerCredentials } from './connection/credentials.ts'
 import type { NodeIdentity } from './connection/node-identity.ts'
 import type { PeerOptions } from './connection/peer-options.ts'
 import { ADMIN_GROUP, Peers } from './connection/peers.ts'
+import { MemberChanges } from './membership/member-changes.ts'
+import type { GroupReplica } from './membership/reconciler.ts'
 import { OptionalGroups } from './optional/optional-groups.ts'
 
 export interface ClusterNodeSetup {
@@ -52,29 +53,26 @@ export interface ClusterNodeSetup {
   readonly onProblem?: (problem: string) => void
   /** Reports a failure after which the server must stop. */
   readonly onFailure?: (error: FenbuError) => void
+  /** Called when a group has been opened. */
+  readonly onGroup?: (name: string, replica: GroupReplica) => void
   readonly peers?: PeerOptions
   /** The optional groups that this server can run, and the data directory that records which of them exist. */
   readonly optionalGroups?: { readonly supported: readonly string[]; readonly files: Files }
 }
 
-/** Delay between two polls of the seeds, and between two attempts at a membership change. */
+/** Delay between two polls of the seeds. */
 const RETRY_MS = 250
 const REPORT_TIMEOUT_MS = 2_000
 /** Limit on concurrent admin changes. Each `add` makes this server connect to an address. */
 const CHANGES_MAX = 16
-/** Attempts at each step of a membership change. */
-const ATTEMPTS_MAX = 10
+/** Time limit for another member to remove this one. */
+const REMOVAL_TIMEOUT_MS = 60_000
 /** Delay before a missing server is reported, so that normal starts and restarts cause no warning. */
 const WARN_AFTER_MS = 3_000
 
-type GroupReplica = Pick<
-  Replica<never>,
-  'status' | 'appliedIndex' | 'ignored' | 'changeMembers' | 'transfer' | 'readBarrier'
->
-
 /**
- * The cluster membership of one server: bootstraps or joins the cluster, reports its status, and adds and removes
- * members in each of its replica groups.
+ * The cluster membership of one server: bootstraps or joins the cluster, reports its status, and serves the admin
+ * requests that change the members.
  */
 export class ClusterNode implements AsyncClosable {
   readonly peers: Peers
@@ -83,6 +81,7 @@ export class ClusterNode implements AsyncClosable {
   readonly #seeds: readonly string[]
   readonly #groups = new Map<string, GroupReplica>()
   readonly #optional: OptionalGroups | undefined
+  readonly #changes: MemberChanges
   #initialMembers: Membership['founders']
   #lastProblem = ''
   #changesInFlight = 0
@@ -105,6 +104,7 @@ export class ClusterNode implements AsyncClosable {
       ...(peers && { options: peers }),
     })
     this.#optional = setup.optionalGroups && this.#newOptionalGroups(setup.optionalGroups)
+    this.#changes = this.#newMemberChanges()
     this.peers.group(ADMIN_GROUP, {
       message: () => undefined,
       request: (_from, payload, answer) =>
@@ -148,8 +148,11 @@ export class ClusterNode implements AsyncClosable {
     throw clusterError('CLUSTER_CLOSED', 'the server was closed before it had joined a cluster')
   }
 
+  /** The group that is added first defines the members, and the others follow it. */
   addGroup(name: string, replica: GroupReplica): void {
     this.#groups.set(name, replica)
+    this.#changes.addGroup(name, replica)
+    this.#setup.onGroup?.(name, replica)
   }
 
   /**
@@ -167,9 +170,14 @@ export class ClusterNode implements AsyncClosable {
     return this.#optional?.awaited(name) ?? []
   }
 
-  /** Opens the groups that exist by now. Rejects with `CLUSTER_REJECTED` if this server does not run one of them. */
-  async requireAllGroups(): Promise<void> {
+  /** Opens the optional groups that exist by now. */
+  async refreshGroups(): Promise<void> {
     await this.#optional?.refresh()
+  }
+
+  /** Like `refreshGroups`. Rejects with `CLUSTER_REJECTED` if this server does not run one of them. */
+  async requireAllGroups(): Promise<void> {
+    await this.refreshGroups()
     const absent = this.#optional?.created.find((name) => !this.#groups.has(name))
     if (absent !== undefined)
       throw clusterError(
@@ -203,6 +211,7 @@ export class ClusterNode implements AsyncClosable {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.stopOpeningGroups()
+    await this.#changes.close()
     await this.peers.close()
   }
 
@@ -233,14 +242,29 @@ export class ClusterNode implements AsyncClosable {
     })
   }
 
-  async #fetchReport(seed: string): Promise<NodeReport | Error> {
+  #newMemberChanges(): MemberChanges {
+    const { identity, world } = this.#setup
+    return new MemberChanges({
+      nodeId: identity.nodeId,
+      timers: world.timers,
+      background: { ...world, timers: world.upkeep },
+      hasFixedMembers: this.consensus.hasFixedMembers,
+      fetchReport: (address) => this.#fetchReport(address),
+      checkNewcomer: (address, report) => this.#checkNewcomer(address, report),
+      requestOwnRemoval: (address) => this.#requestOwnRemoval(address),
+      refreshGroups: () => this.refreshGroups(),
+      warn: (problem) => this.#warn(problem),
+    })
+  }
+
+  #ask(address: string, request: AdminRequest, timeoutMs: number): Promise<NodeReport> {
     const { credentials, world } = this.#setup
+    return askServer(address, request, { world, timeoutMs, ...(credentials && { credentials }) })
+  }
+
+  async #fetchReport(seed: string): Promise<NodeReport | Error> {
     try {
-      return await askServer(
-        seed,
-        { ask: 'report' },
-        { world, timeoutMs: REPORT_TIMEOUT_MS, ...(credentials && { credentials }) },
-      )
+      return await this.#ask(seed, { ask: 'report' }, REPORT_TIMEOUT_MS)
     } catch (error) {
       if (!isFenbuError(error)) throw error
       return error
@@ -279,31 +303,14 @@ export class ClusterNode implements AsyncClosable {
 
   async #execute(request: Exclude<AdminRequest, { readonly ask: 'report' }>): Promise<void> {
     await this.requireAllGroups()
-    if ('address' in request) await this.#add(request.address, request.ask === 'move')
-    else if (request.ask === 'remove') await this.#remove(request.node as NodeId)
-    else await this.#transfer(request.node as NodeId)
+    if ('address' in request) await this.#changes.add(request.address, request.ask === 'move')
+    else if (request.ask === 'remove') await this.#changes.remove(request.node as NodeId)
+    else await this.#changes.transfer(request.node as NodeId)
   }
 
-  async #transfer(node: NodeId): Promise<void> {
-    if (!(await this.#allMembers()).some(({ id }) => id === node))
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `${node} is not the id of a member; fenbu cluster status lists the ids`,
-      )
-    for (const replica of this.#groups.values()) await replica.transfer(node)
-  }
-
-  /** Makes the server at `address` a voter. With `isMove` it must be a member already. */
-  async #add(address: string, isMove: boolean): Promise<void> {
-    const { clusterId } = this.peers.identity
-    const newcomer = await this.#withRetries(async () => {
-      const answer = await this.#fetchReport(address)
-      if (answer instanceof Error) throw answer
-      return answer
-    })
-    const id = newcomer.nodeId as NodeId
+  #checkNewcomer(address: string, newcomer: NodeReport): void {
     checkConsensus(this.#setup.address, this.consensus, address, newcomer)
-    if (newcomer.clusterId !== '' && newcomer.clusterId !== clusterId)
+    if (newcomer.clusterId !== '' && newcomer.clusterId !== this.peers.identity.clusterId)
       throw clusterError(
         'CLUSTER_FOREIGN',
         `${address} has the data of cluster ${newcomer.clusterId}; start it with an empty directory`,
@@ -314,110 +321,17 @@ export class ClusterNode implements AsyncClosable {
         'CLUSTER_REJECTED',
         `${address} cannot run the cluster's group ${lacking}; start it with the version and features of the other members`,
       )
-    const isOther = (member: Member): boolean => member.id !== id
-    const members = await this.#allMembers()
-    if (isMove && members.every(isOther))
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `the server at ${address} is not a member; start it with the data directory of the member that has moved, or use fenbu cluster add`,
-      )
-    const elsewhere = members.find((member) => member.id === id && member.address !== address)
-    // A member that has moved must report the new address itself. An alias such as localhost may mean another host to
-    // the others.
-    if (elsewhere && newcomer.address !== address)
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `${address} is member ${id} already, at ${elsewhere.address}; to move it, start it with its new address first`,
-      )
-    const former = members.find((member) => member.address === address && isOther(member))
-    if (former)
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `${address} is the address of member ${former.id}; remove it first`,
-      )
-    await this.#change(({ voters, learners }) => [
-      [...voters.filter(isOther), { id, address }],
-      learners.filter(isOther),
-    ])
   }
 
-  async #remove(node: NodeId): Promise<void> {
-    const stays = ({ id }: Member): boolean => id !== node
-    // A node that is in only some groups, after a removal that failed halfway, can still be removed.
-    if ((await this.#allMembers()).every(stays))
-      throw clusterError('CLUSTER_REJECTED', `${node} is not a member of the cluster`)
-    await this.#change(({ voters, learners }) => [voters.filter(stays), learners.filter(stays)])
-  }
-
-  /** The members of all groups. */
-  async #allMembers(): Promise<Member[]> {
-    const replicas = [...this.#groups.values()]
-    const members = await Promise.all(
-      replicas.map((replica) => this.#withRetries(() => newestMembers(replica))),
-    )
-    return members.flatMap(({ voters, learners }) => [...voters, ...learners])
-  }
-
-  /** Applies a membership change to each group in sequence. */
-  async #change(
-    wanted: (present: Members) => readonly [voters: readonly Member[], learners: readonly Member[]],
-  ): Promise<void> {
-    let mayHaveChanged = false
-    const attempt = async (replica: GroupReplica): Promise<void> => {
-      const [voters, learners] = wanted(await newestMembers(replica))
-      await this.#checkMajority(voters)
-      await replica.changeMembers(voters, learners).catch((error: unknown) => {
-        if (isFenbuError(error) && error.outcome !== 'not-executed') mayHaveChanged = true
-        throw error
-      })
-      mayHaveChanged = true
-    }
+  async #requestOwnRemoval(address: string): Promise<void> {
     try {
-      for (const replica of this.#groups.values()) {
-        await this.#withRetries(() => attempt(replica))
-        // A group that was created meanwhile, from the previous members, joins this iteration.
-        await this.#optional?.refresh()
-      }
+      await this.#ask(address, { ask: 'remove', node: this.peers.identity.nodeId }, REMOVAL_TIMEOUT_MS)
     } catch (cause) {
-      if (!mayHaveChanged || !isFenbuError(cause)) throw cause
-      throw clusterError(
-        'CLUSTER_UNKNOWN',
-        `the membership change may have been applied, fully or in part; last error: ${cause.message}`,
-        { cause },
-      )
+      if (!isFenbuError(cause) || cause.code === 'CLUSTER_REJECTED') throw cause
+      throw clusterError('CLUSTER_UNKNOWN', `${address} did not confirm the removal: ${cause.message}`, {
+        cause,
+      })
     }
-  }
-
-  /**
-   * Rejects a change whose new voters have no live majority: from its first entry on, both the change and its reversal
-   * would need one. The voters are polled, because the connection to a frozen server stays open for a while.
-   */
-  async #checkMajority(voters: readonly Member[]): Promise<void> {
-    const answers = await Promise.all(voters.map((voter) => this.#responds(voter)))
-    const absent = voters.filter((_, at) => !answers[at]).map(({ id, address }) => `${id} at ${address}`)
-    if (absent.length > 0 && absent.length * 2 >= voters.length)
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `the ${voters.length} voters after this change would have no majority without ${absent.join(', ')}; ` +
-          'first start or remove the servers that do not respond',
-      )
-  }
-
-  async #responds({ id, address }: Member): Promise<boolean> {
-    if (id === this.peers.identity.nodeId) return true
-    const answer = await this.#fetchReport(address)
-    return !(answer instanceof Error) && answer.nodeId === id
-  }
-
-  /** Retries an idempotent step, to ride out an election or a busy server. */
-  async #withRetries<Result>(work: () => Promise<Result>): Promise<Result> {
-    for (let attempts = 1; ; attempts++)
-      try {
-        return await work()
-      } catch (error) {
-        if (!isFenbuError(error) || this.#isClosed || attempts === ATTEMPTS_MAX) throw error
-        await sleep(this.#setup.world.timers, RETRY_MS)
-      }
   }
 
   #warnIfUnreachable({ id, address }: Member): void {
@@ -435,12 +349,6 @@ export class ClusterNode implements AsyncClosable {
 
 function memberOf({ id, address }: Membership['founders'][number]): Member {
   return { id: id as NodeId, address }
-}
-
-/** Reads the members behind a read barrier: a lagging server would otherwise drop a recently added member. */
-async function newestMembers(replica: GroupReplica): Promise<Members> {
-  await replica.readBarrier()
-  return replica.status().members
 }
 
 function groupReport(name: string, replica: GroupReplica): GroupReport {

@@ -1,4 +1,4 @@
-export { askServer, type GroupReport, type NodeName, type NodeReport } from './admin.ts'
+export { askServer, type GroupReport, membersOf, type NodeName, type NodeReport } from './admin.ts'
 export type { ClusterConsensus, Membership } from './bootstrap.ts'
 export { ClusterNode, type ClusterNodeSetup } from './cluster-node.ts'
 export {
@@ -19,4 +19,12 @@ export {
 } from './connection/peers.ts'
 export type { TunnelledProtocol, Tunnels } from './connection/tunnels.ts'
 export { type MessageCodec, networkPeers } from './group/network-group.ts'
+export {
+  collectReports,
+  type MemberHealth,
+  type MemberReports,
+  membersHealth,
+  quorumsWithout,
+  type RemainingQuorum,
+} from './health.ts'
 export { storedGroups, storeGroups } from './optional/groups-file.ts'

@@ -1,0 +1,55 @@
+import { abortable, type FenbuError, sleep, type Timers } from '../base/index.ts'
+import { clusterError, type Replica } from '../cluster/index.ts'
+
+/** Delay before a rejected read barrier is retried. */
+const RETRY_MS = 50
+
+type GroupReplica = Pick<Replica<never>, 'readBarrier'>
+
+/**
+ * Tracks, for each replica group of a member, whether it has applied everything that was acknowledged before the group was
+ * opened here. Until then, the member is no substitute for another one that an operator may stop next.
+ */
+export class GroupCatchUp {
+  readonly #timers: Timers
+  readonly #pending = new Map<string, Promise<void>>()
+  readonly #closed = new AbortController()
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  /** Names of the groups that have not caught up yet. */
+  get lagging(): readonly string[] {
+    return [...this.#pending.keys()]
+  }
+
+  add(name: string, replica: GroupReplica): void {
+    const caughtUp = this.#passBarrier(replica).then(() => void this.#pending.delete(name))
+    // A failed replica stops the server itself, and nobody may be waiting.
+    caughtUp.catch(() => undefined)
+    this.#pending.set(name, caughtUp)
+  }
+
+  /** Resolves once these groups have caught up. Rejects with `CLUSTER_FAILED` or `CLUSTER_CLOSED`. */
+  async of(names: readonly string[]): Promise<void> {
+    await Promise.all(names.map((name) => this.#pending.get(name)))
+  }
+
+  close(): void {
+    this.#closed.abort(clusterError('CLUSTER_CLOSED', 'the server was closed before it had caught up'))
+  }
+
+  async #passBarrier(replica: GroupReplica): Promise<void> {
+    const { signal } = this.#closed
+    for (;;) {
+      try {
+        await abortable(replica.readBarrier(), signal)
+        return
+      } catch (error) {
+        if ((error as FenbuError).code !== 'CLUSTER_REJECTED') throw error
+      }
+      await sleep(this.#timers, RETRY_MS, signal)
+    }
+  }
+}
