@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -107,5 +108,58 @@ it.each(releasesSince('cb9c403'))(
     const received = new Set()
     await mq.queue('orders').consume((number) => void received.add(number), { concurrency: 1 })
     await expect.poll(() => [...received]).toEqual(sent)
+  },
+)
+
+it.each(releasesSince('cb9c403'))(
+  'a member that an interrupted add of %s left as a learner of the broker votes once another is upgraded',
+  async (release) => {
+    const build = await buildRelease(release)
+    const directory = mkdtempSync(join(tmpdir(), 'fenbu-upgrade-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const [founderPort, addedPort, proxyPort] = [await freePort(), await freePort(), await freePort()]
+    const [founder, added] = [founderPort, proxyPort].map((port) => `127.0.0.1:${port}`)
+    const start = (version, port, ...flags) => {
+      const server = spawnServer(version, [
+        '--port',
+        `${port}`,
+        '--data',
+        join(directory, `${port}`),
+        ...flags,
+      ])
+      onTestFinished(() => server.stop('SIGKILL'))
+      return server
+    }
+    const first = start(build, founderPort, '--cluster', founder)
+    await using mq = (await importFrom(build, 'fenbu/mq')).connect(await first.ready)
+    await mq.queue('orders').send('the backlog', { timeoutMs: 60_000 })
+
+    // The founder is killed when it begins to copy the broker's log.
+    let killed: Promise<unknown> | undefined
+    const proxy = createServer((near) => {
+      const far = connect(addedPort, '127.0.0.1')
+      near.on('data', (data) => {
+        if (killed || !data.includes('the backlog')) return void far.write(data)
+        killed = first.stop('SIGKILL')
+        near.destroy()
+      })
+      far.pipe(near)
+      for (const socket of [near, far]) socket.on('error', () => undefined)
+      near.on('close', () => far.destroy())
+      far.on('close', () => near.destroy())
+    }).listen(proxyPort, '127.0.0.1')
+    onTestFinished(() => void proxy.close())
+    const second = start(build, addedPort, '--address', added, '--cluster', `${founder},${added}`)
+    const ask = (address, request) => askServer(address, request, { timeoutMs: 60_000 })
+    await expect.poll(() => ask(added, { ask: 'report' })).toBeDefined()
+    second.ready.catch(() => undefined)
+    await expect(ask(founder, { ask: 'add', address: added })).rejects.toThrow()
+    expect(killed).toBeDefined()
+    await killed
+
+    const voters = async () =>
+      (await ask(founder, { ask: 'report' })).groups.map(({ voters }) => voters.length)
+    await start(CURRENT, founderPort, '--cluster', founder).ready
+    await expect.poll(voters).toEqual([2, 2, 2, 2])
   },
 )

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { fenbu } from '../cli/command-line.ts'
 import { freePort } from '../free-port.ts'
 import { sharedConsul, sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 import { buildVersions, CURRENT, importFrom, RELEASES, releasesSince } from './released-build.js'
@@ -268,9 +269,14 @@ it.each([
       await expect.poll(() => lists.every(({ length }, at) => length >= before[at] + 20)).toBe(true)
     }
 
+    const checkStop = async (at) =>
+      (await fenbu('cluster', 'check-stop', addresses[at], '--server', addresses[at])).exitCode
+
     for (const [at, port] of ports.entries()) {
       await moreWrites()
+      await expect.poll(() => checkStop(at), { timeout: SLOW_MS }).toBe(0)
       expect(await servers[at].stop()).toBe(0)
+      expect(await checkStop((at + 1) % 3)).toBe(1)
       // For the second server, the quorum now consists of one server of each version.
       await moreWrites()
       await start('current', port).ready
