@@ -1,5 +1,4 @@
 import { stringifyJson } from '../../base/index.ts'
-import { copiedBytes } from './snapshot.ts'
 
 /** Converts between message bodies and bytes. */
 export interface MessageCodec {
@@ -30,7 +29,9 @@ export const jsonCodec: MessageCodec = {
  * Another codec may return memory that it or the caller reuses.
  */
 export function encodeBody(codec: MessageCodec, value: unknown): Uint8Array {
-  return isJsonCodec(codec) ? pooled(jsonText(value)) : copiedBytes(codec.encode(value))
+  if (isJsonCodec(codec)) return pooled(jsonText(value))
+  // Unlike the `slice` of a `Buffer`, this one shares no memory. It throws a `TypeError` for anything but a typed array.
+  return Uint8Array.prototype.slice.call(codec.encode(value))
 }
 
 export function isJsonCodec(codec: MessageCodec): boolean {

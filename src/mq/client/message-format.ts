@@ -1,4 +1,4 @@
-import { invalidOption, type SchemaIssue, shownError } from '../../base/index.ts'
+import { copyOf, invalidOption, type SchemaIssue, shownError } from '../../base/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../core/index.ts'
 import { encodeBody, isJsonCodec } from './codec.ts'
 import type { Delivery } from './delivery.ts'
@@ -12,7 +12,6 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { slotOf } from './partitions.ts'
-import { snapshot } from './snapshot.ts'
 
 /** Source of the application name, message id and timestamp that the client puts on every message. */
 export interface Stamp {
@@ -52,7 +51,7 @@ export class MessageFormat {
 
   /** Validates an outgoing body as it is now. Throws `MQ_BODY_INVALID`, or rejects with it if the schema is asynchronous. */
   check(value: unknown): Promise<void> | undefined {
-    const result = this.#options.schema?.['~standard'].validate(snapshot(value))
+    const result = this.#options.schema?.['~standard'].validate(copyOf(value))
     if (result === undefined) return undefined
     if ('then' in result) return Promise.resolve(result).then((settled) => this.#accept(settled))
     this.#accept(result)

@@ -3,6 +3,7 @@ import {
   checkFunction,
   checkKnownOptions,
   checkRecord,
+  copyOf,
   invalidOption,
   isStandardSchema,
   type StandardSchema,
@@ -15,7 +16,6 @@ import type { MessageContext } from './delivery.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.ts'
 import { HEADER, isDeliveryHeader } from './message-headers.ts'
 import { shortText } from './options.ts'
-import { snapshot } from './snapshot.ts'
 
 /** Options for all messages of a queue or topic. */
 export interface MessageOptions<Body = unknown> {
@@ -133,7 +133,7 @@ export function applySendOptions(where: string, options: SendOptions, properties
   if (headers !== undefined || isRepeat) {
     const kept = new Map<string, FieldValue>()
     for (const [name, value] of Object.entries(headers ?? {}))
-      if (!isDeliveryHeader(name)) kept.set(name, snapshot(value))
+      if (!isDeliveryHeader(name)) kept.set(name, copyOf(value))
     // Not `RESENT`, with which a consumer may skip the message.
     properties.headers = isRepeat ? kept.set(HEADER.REPLAYS, 1) : kept
   }
