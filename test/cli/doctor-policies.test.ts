@@ -59,8 +59,42 @@ describe("fenbu doctor and RabbitMQ's policies", () => {
     expect(await findings({ policies })).toEqual([])
   })
 
-  it('says what it could not check', async () => {
-    expect(await findings({ policies: [policy('\\Ajobs', { expires: 1 })] })).toMatchObject([
+  it('reports a policy that shares the highest priority with another', async () => {
+    const policies = [policy('', { 'queue-leader-locator': 'balanced' }), policy('^jobs', { expires: 1 })]
+    expect(await findings({ policies })).toMatchObject([{ severity: 'unsafe' }])
+  })
+
+  it('gives one pattern for all keys of a policy', async () => {
+    const definition = { expires: 1, 'delivery-limit': 5 }
+    const [{ todo }] = await findings({ policies: [policy('', definition)] })
+    expect(await findings({ policies: [policy(todo.split(' ').at(-1), definition)] })).toEqual([])
+  })
+
+  const REFUSES = { 'x-max-length': 5, 'x-overflow': 'reject-publish' }
+  it.each([
+    [{ arguments: REFUSES }, {}, true],
+    [{ arguments: {} }, { 'max-length-bytes': 5, overflow: 'reject-publish-dlx' }, true],
+    [{ arguments: { 'x-max-length': 5 } }, { overflow: 'reject-publish' }, true],
+    [{ arguments: { ...REFUSES, 'x-overflow': 'drop-head' } }, { overflow: 'reject-publish' }, false],
+    [{ arguments: { ...REFUSES, 'x-max-length': 0 } }, {}, false],
+    [{ arguments: { 'x-max-length': 5 } }, {}, false],
+    [{ arguments: { 'x-overflow': 'reject-publish' } }, {}, false],
+    [{ arguments: REFUSES, type: 'quorum' }, {}, false],
+    [{ arguments: REFUSES, durable: false }, {}, false],
+  ])('reports that a restart cuts the queue %j with the policy %j: %s', async (queue, definition, isCut) => {
+    const queues = [{ name: 'full', type: 'classic', durable: true, ...queue }]
+    const finding = {
+      severity: 'unsafe',
+      what: expect.stringContaining('queue "full"'),
+      todo: expect.stringContaining('replicated: true'),
+    }
+    expect(await findings({ queues, policies: [policy('^full$', definition)] })).toEqual(
+      isCut ? [finding] : [],
+    )
+  })
+
+  it.each(['\\Ajobs', '^\\p{L}+'])('says that it could not check %s, or any policy', async (pattern) => {
+    expect(await findings({ policies: [policy(pattern, { expires: 1 })] })).toMatchObject([
       { what: expect.stringContaining('could not be evaluated') },
     ])
     expect(await findings({ policies: undefined })).toMatchObject([

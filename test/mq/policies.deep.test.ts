@@ -37,5 +37,11 @@ it('a policy of RabbitMQ 4 makes no message early, and fenbu doctor names one th
   expect(exitCode).toBe(EXIT.FAILED)
   await put('operator-policies', /change its pattern to (.*)/.exec(stdout)![1]!, { expires: 3_600_000 })
   expect((await doctor()).stdout).toMatch(/: ok\n$/)
+  await mq.queue('steps', { ordered: true }).send(1, { key: 'k' })
+  for (const replicated of [false, true])
+    await mq.queue(`full-${replicated}`, { maxLength: 2, replicated }).send(1)
+  expect((await doctor()).stdout.match(/UNSAFE +classic queue "[^"]+"/g)).toEqual([
+    'UNSAFE  classic queue "full-false"',
+  ])
   expect((await fenbu('doctor', url)).stdout).toContain('policies were not checked')
 })

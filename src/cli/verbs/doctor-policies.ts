@@ -14,6 +14,8 @@ interface Policy {
 interface Listed {
   readonly name: string
   readonly type: string
+  readonly durable?: boolean
+  readonly arguments?: Readonly<Record<string, unknown>>
 }
 
 /** A policy key that harms a kind of queue which the client declares. */
@@ -75,11 +77,11 @@ const NOT_FOR_QUORUM =
 
 export const POLICIES_UNCHECKED: Finding = {
   severity: 'advice',
-  what: 'its policies were not checked; some make it lose delayed messages and retries',
+  what: 'its policies were not checked, nor its queues; some policies and length limits make it lose messages',
   todo: 'add --management http://user:password@host:15672',
 }
 
-/** The policies of a virtual host that harm the client's delay queues, retry queues or partitions. */
+/** The policies of a virtual host that harm the client's delay queues, retry queues or partitions, and the queues that a restart cuts. */
 export async function policyFindings(
   management: string,
   virtualHost: string,
@@ -87,7 +89,7 @@ export async function policyFindings(
 ): Promise<readonly Finding[]> {
   const list = <Item>(what: string, query = {}): Promise<readonly Item[]> =>
     fetchList(management, `${what}/${encodeURIComponent(virtualHost)}`, timeoutMs, query)
-  const brief = { columns: 'name,type', disable_stats: 'true' }
+  const brief = { columns: 'name,type,durable,arguments', disable_stats: 'true' }
   try {
     const [policies, operatorPolicies, queues, exchanges] = await Promise.all([
       list<Policy>('policies'),
@@ -108,6 +110,7 @@ export async function policyFindings(
     return [
       ...findingsOf('policy', policies, used, possible),
       ...findingsOf('operator policy', operatorPolicies, used, possible),
+      ...lengthLimitFindings(queues, policies, operatorPolicies),
     ]
   } catch (error) {
     const todo =
@@ -116,39 +119,66 @@ export async function policyFindings(
   }
 }
 
-/** Of each kind of policy, only the matching one with the highest priority applies to a queue. */
 function findingsOf(
   kind: string,
-  policies: readonly Policy[],
+  all: readonly Policy[],
   used: readonly string[],
   possible: readonly string[],
 ): readonly Finding[] {
-  const findings: Finding[] = []
-  const taken = new Set<string>()
-  for (const { name, pattern, definition } of policies.filter(isForQuorum).sort(byPriority)) {
-    const label = `${kind} ${JSON.stringify(name)}`
-    const matcher = compiled(pattern)
-    const matched = (names: readonly string[]): string[] =>
-      names.filter((queue) => !taken.has(queue) && matcher?.test(queue))
-    const [usedHere, possibleHere] = [matched(used), matched(possible)]
-    for (const queue of [...usedHere, ...possibleHere]) taken.add(queue)
-    for (const { key, applies, queues, losesData, effect } of HARMS) {
-      if (!(key in definition) || !applies(definition[key])) continue
-      const inUse = usedHere.find((queue) => queues.test(queue))
-      const queue = inUse ?? possibleHere.find((queue) => queues.test(queue))
-      if (matcher && queue === undefined) continue
-      const scope = matcher
+  const policies = all.filter(isForQuorum)
+  const policiesOf = matcherOf(policies)
+  return policies.flatMap((policy) => {
+    const { name, pattern, definition } = policy
+    const harms = HARMS.filter(({ key, applies }) => key in definition && applies(definition[key]))
+    // One pattern for all keys of the policy.
+    const excluded = new Set(harms.map(({ queues }) => (queues === PARTITION ? PARTITION : WAITING).source))
+    const todo = `change its pattern to ^${[...excluded].map((source) => `(?!.*${source})`).join('')}.*?(?:${pattern})`
+    return harms.flatMap(({ key, queues, losesData, effect }): readonly Finding[] => {
+      const isHarmed = (queue: string): boolean => queues.test(queue) && policiesOf(queue).includes(policy)
+      const inUse = used.find(isHarmed)
+      const queue = inUse ?? possible.find(isHarmed)
+      if (queue === undefined && compiled(pattern)) return []
+      const scope = queue
         ? `${inUse ? 'matches' : 'would match'} queue ${JSON.stringify(queue)}`
         : 'has a pattern that could not be evaluated'
-      const excluded = queues === PARTITION ? PARTITION : WAITING
-      findings.push({
-        severity: losesData && inUse ? 'unsafe' : 'advice',
-        what: `${label} ${scope}; its ${key} ${effect}`,
-        todo: `change its pattern to ^(?!.*${excluded.source}).*?(?:${pattern})`,
-      })
-    }
+      const what = `${kind} ${JSON.stringify(name)} ${scope}; its ${key} ${effect}`
+      return [{ severity: losesData && inUse ? 'unsafe' : 'advice', what, todo }]
+    })
+  })
+}
+
+/** When a classic queue recovers, RabbitMQ applies its length limit before its `overflow`, and so drops its head. */
+function lengthLimitFindings(
+  queues: readonly Listed[],
+  ...kinds: readonly (readonly Policy[])[]
+): readonly Finding[] {
+  const matchers = kinds.map((policies) => matcherOf(policies.filter(isForClassic)))
+  const isCut = ({ name, type, durable, arguments: args = {} }: Listed): boolean => {
+    if (type !== 'classic' || !durable) return false
+    const policies = matchers.flatMap((policiesOf) => policiesOf(name))
+    const valuesOf = (key: string): readonly unknown[] =>
+      [args[`x-${key}`], ...policies.map(({ definition }) => definition[key])].filter(
+        (one) => one !== undefined,
+      )
+    const limit = Math.min(...[...valuesOf('max-length'), ...valuesOf('max-length-bytes')].map(Number))
+    // The argument takes precedence. A limit of 0, as under the name of an ordered queue, keeps no message.
+    return limit > 0 && Number.isFinite(limit) && String(valuesOf('overflow')[0]).startsWith('reject-publish')
   }
-  return findings
+  return queues.filter(isCut).map(({ name }) => ({
+    severity: 'unsafe',
+    what: `classic queue ${JSON.stringify(name)} refuses messages at its length limit; a restart counts unacknowledged messages too, and drops the oldest beyond it`,
+    todo: 'declare a queue with { replicated: true } or without the limit, and move the messages there with fenbu mq move',
+  }))
+}
+
+/** Finds the policies that can apply to a queue: the matching ones with the highest priority. RabbitMQ picks any one of them. */
+function matcherOf(policies: readonly Policy[]): (queue: string) => readonly Policy[] {
+  const patterns = policies.map(({ pattern }) => compiled(pattern))
+  return (queue) => {
+    const matching = policies.filter((_, at) => patterns[at]?.test(queue))
+    const highest = Math.max(...matching.map(({ priority }) => priority))
+    return matching.filter(({ priority }) => priority === highest)
+  }
 }
 
 function isForQuorum(policy: Policy): boolean {
@@ -158,14 +188,17 @@ function isForQuorum(policy: Policy): boolean {
   )
 }
 
-function byPriority(a: Policy, b: Policy): number {
-  return b.priority - a.priority
+function isForClassic(policy: Policy): boolean {
+  return ['all', 'queues', 'classic_queues'].includes(policy['apply-to'])
 }
 
-/** Undefined for PCRE syntax that JavaScript lacks. */
+/** Undefined for PCRE syntax that JavaScript lacks, or would read as a literal letter. */
 function compiled(pattern: string): RegExp | undefined {
   try {
-    return /\\[AZzQ]|\[\[:/.test(pattern) ? undefined : new RegExp(pattern)
+    const escapes = pattern.match(/\\./gs) ?? []
+    const isForeign =
+      escapes.some((one) => /(?![bBdDsSwWnrt])[a-zA-Z]/.test(one)) || /\[:\^?\w+:\]/.test(pattern)
+    return isForeign ? undefined : new RegExp(pattern)
   } catch {
     return undefined
   }

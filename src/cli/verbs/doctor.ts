@@ -40,7 +40,10 @@ export function doctorCommand(): Command {
       'engine URLs: PostgreSQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
     )
     .option('--config <file>', 'JSON file that contains engine URLs')
-    .option('--management <url>', "URL of RabbitMQ's management API, to check the policies of the amqp: URLs")
+    .option(
+      '--management <url>',
+      "URL of RabbitMQ's management API, to check the policies and queues of the amqp: URLs",
+    )
     .option('--json', 'print JSON')
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
   return withTlsFlags(verb, 'verifies zookeeper:, fenbu:, etcd:, consul: and rediss: servers')
