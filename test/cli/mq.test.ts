@@ -13,11 +13,11 @@ import { EXIT, fenbu } from './command-line.ts'
 import { useMq } from './mq.ts'
 
 async function startBroker() {
-  const server = await startServer({ temporary: true, port: 0, only: ['mq'] })
+  const server = await startServer({ temporary: true, port: 0, only: ['mq'], managementPort: 0 })
   const url = `amqp://127.0.0.1:${server.port}`
   const mq = connect(url)
   onTestFinished(() => mq.close().then(() => server.close()))
-  return { mq, run: (...args: string[]) => fenbu('mq', ...args, '--url', url) }
+  return { mq, server, run: (...args: string[]) => fenbu('mq', ...args, '--url', url) }
 }
 
 const readyIn = async (mq, queue) => (await measureQueue(mq, queue)).ready
@@ -98,6 +98,47 @@ describe('fenbu mq', () => {
     })
     expect(await run(...move, '--force')).toMatchObject({ exitCode: EXIT.OK })
     expect((await run('get', 'old')).stderr).toContain('MQ_NOT_FOUND')
+  })
+
+  it.each([
+    ['a postponed message', 'old.retry.2097152000', false],
+    ['a retry with a custom delay', 'old.retry.123456', true],
+  ])('does not delete a source that %s waits for', async (_, waiting, isListed) => {
+    const { mq, server, run } = await startBroker()
+    for (const queue of ['old', waiting, 'old.retry.1.retry.5']) await mq.queue(queue).send(1)
+    const flags = isListed ? ['--management', `http://guest:guest@127.0.0.1:${server.managementPort}`] : []
+    expect(await run('move', 'old', 'new', '--create', 'classic', '--delete-source', ...flags)).toMatchObject(
+      {
+        exitCode: EXIT.USAGE,
+        stderr: expect.stringContaining('1 delayed message(s) or retries'),
+      },
+    )
+    await run('purge', waiting)
+    const { exitCode, stderr } = await run(
+      'move',
+      'old',
+      'new',
+      '--create',
+      'classic',
+      '--delete-source',
+      ...flags,
+    )
+    expect([exitCode, stderr.includes('were not checked')]).toEqual([EXIT.OK, !isListed])
+  })
+
+  it('does not delete a source for which a message was delayed during the move', async () => {
+    const { mq, run } = await startBroker()
+    await mq.queue('old').send(1)
+    const transfer = Transfer.prototype.run
+    const spy = vi.spyOn(Transfer.prototype, 'run').mockImplementation(function () {
+      return transfer.call(this).then(() => mq.queue('old').send(2, { delayMs: 3_600_000 }))
+    })
+    onTestFinished(() => spy.mockRestore())
+    expect(await run('move', 'old', 'new', '--create', 'classic', '--delete-source')).toMatchObject({
+      exitCode: EXIT.USAGE,
+      stdout: '1 message(s) moved\n',
+    })
+    expect(await readyIn(mq, 'old')).toBe(0)
   })
 
   it.each([

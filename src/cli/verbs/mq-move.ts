@@ -12,6 +12,7 @@ import {
 import { EMPTY_TABLE, withWireTypes } from '../../mq/core/index.ts'
 import type { FieldValue, MessageProperties, MqClient } from '../../mq/index.ts'
 import { cliError } from '../errors.ts'
+import { fetchList } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage } from '../output.ts'
 import { showStatusLine } from '../progress.ts'
@@ -36,6 +37,7 @@ interface MoveFlags extends TransferFlags {
   readonly toUrl?: string
   readonly create?: 'classic' | 'quorum'
   readonly deleteSource?: true
+  readonly management?: string
   readonly force?: true
 }
 
@@ -84,6 +86,10 @@ export function mqTransferCommands(): readonly Command[] {
         wholeNumber(1, 0xffff),
       )
       .option('--delete-source', 'afterwards delete the source, a classic queue, if it is empty and unused')
+      .option(
+        '--management <url>',
+        "for --delete-source: the source's management API, to find all its retry queues",
+      )
       .option('--force', 'delete the source although delayed messages or retries wait for it')
       .action(move),
   ]
@@ -145,12 +151,7 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
         'CLI_ARGUMENT_INVALID',
         `queue ${JSON.stringify(name)} is ordered; move it without a filter and without --delete-source`,
       )
-    const delayed = deleteSource && !flags.force ? await countDelayed(source, name) : 0
-    if (delayed > 0)
-      throw cliError(
-        'CLI_ARGUMENT_INVALID',
-        `${delayed} delayed message(s) or retries wait for queue ${JSON.stringify(name)}, and can be lost if they become due while it does not exist; wait for them, or add --force and create the queue again at once`,
-      )
+    if (deleteSource) await checkNoneDelayed(source, name, flags)
     const targets: FoundQueue[] = []
     for (const queue of names) {
       const isNew = create !== undefined && !(await exists(target, queue))
@@ -175,9 +176,35 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
       return { queue: queueFor(to, message), properties: withRemainingTtl(properties, message) }
     }
     await transfer('moved', { source, target, from, copyOf }, flags)
-    if (deleteSource && !dryRun)
-      await (await source.channel()).call('queue.delete', { queue: name, ifEmpty: true, ifUnused: true })
+    if (!deleteSource || dryRun) return
+    // Senders and consumers may have added some during the move.
+    await checkNoneDelayed(source, name, flags)
+    await (await source.channel()).call('queue.delete', { queue: name, ifEmpty: true, ifUnused: true })
+    if (flags.management === undefined && !flags.force)
+      printMessage(
+        `Without --management, retries with custom retryDelaysMs were not checked. If any wait, create queue ${JSON.stringify(name)} again at once.`,
+      )
   })
+}
+
+async function checkNoneDelayed(source: MqClient, name: string, flags: MoveFlags): Promise<void> {
+  const { force, management, timeoutMs } = flags
+  if (force) return
+  const query = { columns: 'name', disable_stats: 'true' }
+  const listed =
+    management && (await fetchList<readonly { name: string }[]>(management, 'queues', timeoutMs, query))
+  const names = listed ? listed.map((queue) => queue.name) : []
+  if (management !== undefined && !names.includes(name))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `--management does not list queue ${JSON.stringify(name)}; give the URL of the source's broker, with a user of its virtual host`,
+    )
+  const delayed = await countDelayed(source, name, names)
+  if (delayed > 0)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${delayed} delayed message(s) or retries wait for queue ${JSON.stringify(name)}, and can be lost if they become due while it does not exist; wait for them, or add --force and create the queue again at once`,
+    )
 }
 
 function withClients(

@@ -3,6 +3,7 @@ import {
   delayQueueName,
   HEADER,
   membersName,
+  POSTPONE_DELAYS_MS,
   partitionName,
   RETRY_DELAYS_MS_DEFAULT,
   retryQueueName,
@@ -47,13 +48,25 @@ export function keyOf({ properties }: ReceivedMessage): string | undefined {
   return typeof key === 'string' ? key : undefined
 }
 
-/** The number of messages that will enter a queue after a delay or a default retry delay. AMQP cannot list other retry queues. */
-export async function countDelayed(client: MqClient, name: string): Promise<number> {
+/**
+ * The number of delayed, postponed and retried messages that will enter a queue. AMQP cannot list queues, so a retry delay
+ * other than the default ones counts only if its queue is among the `listed` names.
+ */
+export async function countDelayed(
+  client: MqClient,
+  name: string,
+  listed: readonly string[],
+): Promise<number> {
   const queues: string[] = []
   // Longest delay first, so that a message that moves on meanwhile is not missed.
   for (let seconds = 0; await exists(client, delayQueueName(name, seconds)); seconds = seconds * 2 || 1)
     queues.unshift(delayQueueName(name, seconds))
-  for (const delayMs of RETRY_DELAYS_MS_DEFAULT)
+  const listedDelaysMs = listed.flatMap((queue) => {
+    const delayMs = Number(/\d+$/.exec(queue)?.[0])
+    return queue === retryQueueName(name, delayMs) ? [delayMs] : []
+  })
+  const delaysMs = new Set([...RETRY_DELAYS_MS_DEFAULT, ...POSTPONE_DELAYS_MS, ...listedDelaysMs])
+  for (const delayMs of [...delaysMs].sort((a, b) => b - a))
     if (await exists(client, retryQueueName(name, delayMs))) queues.push(retryQueueName(name, delayMs))
   let count = 0
   for (const queue of queues) count += (await measureQueue(client, queue)).ready

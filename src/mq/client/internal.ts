@@ -6,6 +6,6 @@ export { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } fr
 export { ATTEMPT_HEADERS, BROKER_HEADERS, brokerDeathOf, HEADER, isDeadLetter } from './message-headers.ts'
 export { ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './message-options.ts'
 export { membersName, partitionName, partitionOf } from './partitions.ts'
-export { retryQueueName } from './retry-policy.ts'
+export { POSTPONE_DELAYS_MS, retryQueueName } from './retry-policy.ts'
 export { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
 export { parseMqUrl } from './url.ts'

@@ -38,8 +38,8 @@ export interface Failure {
 
 type Headers = readonly (readonly [string, FieldValue])[]
 
-/** Longest wait of a postponed message: 2^21 s, the last power of two within a retry delay's range. */
-const POSTPONE_MS_MAX = 2 ** 21 * 1_000
+/** The waits of a postponed message: 1 s to 2^21 s, the last power of two within a retry delay's range. */
+export const POSTPONE_DELAYS_MS: readonly number[] = Array.from({ length: 22 }, (_, at) => 2 ** at * 1_000)
 
 /**
  * Decides where a failed message of one queue goes, and builds the copy. A retry waits in `<queue>.retry.<ms>`, whose TTL
@@ -83,7 +83,7 @@ export class RetryPolicy {
 
   /** A copy that waits for the largest power of two of seconds within `earlyMs`, so that few queues serve all delays. */
   postponed(delivery: Delivery, earlyMs: number, isOrdered: boolean): MessageCopy {
-    const delayMs = Math.min(POSTPONE_MS_MAX, 2 ** Math.floor(Math.log2(earlyMs / 1_000)) * 1_000)
+    const delayMs = POSTPONE_DELAYS_MS.findLast((ms) => ms <= earlyMs) ?? POSTPONE_DELAYS_MS[0]!
     const destination = retryQueue(isOrdered ? partitionName(this.#queue, 0) : this.#queue, delayMs)
     return { destination, properties: sameAttempt(delivery) }
   }
