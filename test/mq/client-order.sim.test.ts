@@ -427,21 +427,47 @@ describe('a message that the broker has dead-lettered', () => {
   })
 })
 
-it('the consumer of a quorum queue flushes the acknowledgements of its last handlers', async () => {
-  const { broker, client, run, until, collect } = await start()
-  const queue = client().queue('q', { arguments: { 'x-queue-type': 'quorum' } })
-  await run(Promise.all(Array.from({ length: 22 }, (_, n) => queue.send(n))))
-  let started = 0
-  const consumer = await run(
-    queue.consume(() => ++started && broker.pause(5_000), { concurrency: 20, prefetch: 20 }),
-  )
-  await until(() => started === 20)
-  const call = vi.spyOn(Channel.prototype, 'call')
-  onTestFinished(() => call.mockRestore())
-  await run(consumer.close())
-  const methods = call.mock.calls.map(([name]) => name)
-  expect(methods.slice(-3)).toEqual(['basic.consume', 'basic.cancel', 'channel.close'])
-  const seen = await collect(queue)
-  await until(() => seen.length === 2)
-  expect(seen).toEqual(['20!', '21'])
-})
+it.each([{}, { 'x-delivery-limit': 5 }])(
+  'the consumer of a quorum queue with %j flushes the acknowledgements of its last handlers',
+  async (args) => {
+    const { broker, client, run, until, collect } = await start()
+    const queue = client().queue('q', { arguments: { 'x-queue-type': 'quorum', ...args } })
+    await run(Promise.all(Array.from({ length: 22 }, (_, n) => queue.send(n))))
+    let started = 0
+    const consumer = await run(
+      queue.consume(() => ++started && broker.pause(5_000), { concurrency: 20, prefetch: 20 }),
+    )
+    await until(() => started === 20)
+    const call = vi.spyOn(Channel.prototype, 'call')
+    onTestFinished(() => call.mockRestore())
+    await run(consumer.close())
+    const methods = call.mock.calls.map(([name]) => name)
+    expect(methods.slice(-3)).toEqual(['basic.consume', 'basic.cancel', 'channel.close'])
+    const seen = await collect(queue)
+    await until(() => seen.length === 2)
+    expect(seen).toEqual(['20!', '21'])
+  },
+)
+
+it.each([
+  [{}, 23],
+  [{ 'x-delivery-limit': 1 }, 4],
+])(
+  'the flushes of closing consumers drop no message at the delivery limit of %j',
+  async (args, consumers) => {
+    const { broker, client, run, pause, until, collect } = await start()
+    const queue = client().queue('q', { arguments: { 'x-queue-type': 'quorum', ...args } })
+    await run(Promise.all(Array.from({ length: consumers * 17 }, () => queue.send('handled'))))
+    await run(queue.send('waiting'))
+    const running = []
+    for (let n = 0; n < consumers; n++) {
+      const handle = () => broker.pause(5_000 + n * 500)
+      running.push(await run(queue.consume(handle, { concurrency: 17, prefetch: 17 })))
+    }
+    await pause(100)
+    await run(Promise.all(running.map((consumer) => consumer.close())))
+    const seen = await collect(queue)
+    await until(() => seen.length === 1)
+    expect(seen).toEqual(['waiting!'])
+  },
+)

@@ -206,6 +206,15 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     title: 'for the CC queues',
   },
   {
+    id: 'mq client lets its flushes use up a delivery limit',
+    file: 'src/mq/client/queue-consumer.ts',
+    find: 'this.#flushed = delivery',
+    replace: 'this.#flushed = undefined',
+    why: 'The broker drops a waiting message when many consumers close.',
+    tests: ORDER,
+    title: 'flushes of closing consumers',
+  },
+  {
     id: 'mq client takes as many messages as it is sent',
     file: 'src/mq/client/queue-consumer.ts',
     find: 'if (this.#ready.length >= this.#allowance)',

@@ -30,7 +30,7 @@ export interface BaseConsumerSetup extends ProcessorSetup {
 }
 
 /** Time that `close` allows for copies and markers after the handlers have finished or were abandoned, in ms. */
-const SETTLE_TIMEOUT_MS = 2_000
+export const SETTLE_TIMEOUT_MS = 2_000
 /** Delay before consuming again after the broker closed the channel or refused the consumer, in ms. */
 const RESUBSCRIBE_DELAY_MS = 1_000
 /**

@@ -1,8 +1,9 @@
-import type { FenbuError } from '../../base/index.ts'
+import { type FenbuError, withTimeout } from '../../base/index.ts'
 import { type FieldTable, mqError } from '../core/index.ts'
 import { FLUSH_TAG, flushAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
-import { BaseConsumer } from './base-consumer.ts'
+import { BaseConsumer, SETTLE_TIMEOUT_MS } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'
+import type { Channel } from './channel.ts'
 import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts'
 import type { Delivery } from './delivery.ts'
 
@@ -23,6 +24,8 @@ export class QueueConsumer extends BaseConsumer {
   #allowance = 0
   /** Number of deliveries that were running or ready when `close` began. */
   #unsettledAtStop = 0
+  /** The message that the consumer of the flush has received. */
+  #flushed: Delivery | undefined
 
   protected dispatch(): void {
     while (this.hasFreeSlot && this.#ready.length > 0) this.run(this.#ready.shift()!)
@@ -44,16 +47,20 @@ export class QueueConsumer extends BaseConsumer {
 
   protected async closeChannels(): Promise<void> {
     const channel = this.#current?.channel
-    const args = this.setup.queueArguments
-    // The flush costs one message a delivery, which a low limit may not allow.
-    const mayFlush = args?.get('x-queue-type') === 'quorum' && !args.has('x-delivery-limit')
-    if (channel?.isOpen && mayFlush && this.#unsettledAtStop > UNBUFFERED_ACKS_MAX)
-      await channel
-        .call('basic.qos', { prefetchCount: 1 })
-        .then(() => flushAcks(channel, this.queue))
-        // A failure closes the channel.
-        .catch(() => undefined)
+    if (channel?.isOpen && this.#unsettledAtStop > UNBUFFERED_ACKS_MAX && mayFlush(this.setup.queueArguments))
+      // A failure closes the channel.
+      await this.#flush(channel).catch(() => undefined)
     await channel?.close()
+  }
+
+  /** The flush costs one message a delivery. Consumers that close one after the other can all get the same message. */
+  async #flush(channel: Channel): Promise<void> {
+    await channel.call('basic.qos', { prefetchCount: 1 })
+    await flushAcks(channel, this.queue)
+    const delivery = this.#flushed
+    if (delivery === undefined || !isNearDeliveryLimit(delivery, this.setup.queueArguments)) return
+    const { timers } = this.dependencies.world
+    await withTimeout(timers, SETTLE_TIMEOUT_MS, this.processor.requeue(delivery), () => false)
   }
 
   /**
@@ -114,8 +121,9 @@ export class QueueConsumer extends BaseConsumer {
     // The first delivery can be handled before the reply to `basic.consume` is.
     this.accepted()
     // A requeued message would come back to the consumer of the flush; the close returns it.
-    if (delivery.message.method.fields.consumerTag === FLUSH_TAG) return
-    if (!this.isClosing && isNearDeliveryLimit(delivery, queueArguments)) this.track(this.#requeue(delivery))
+    if (delivery.message.method.fields.consumerTag === FLUSH_TAG) this.#flushed = delivery
+    else if (!this.isClosing && isNearDeliveryLimit(delivery, queueArguments))
+      this.track(this.#requeue(delivery))
     else this.#enqueue(delivery)
   }
 
@@ -131,6 +139,14 @@ export class QueueConsumer extends BaseConsumer {
       this.dispatch()
     }
   }
+}
+
+/** True for a quorum queue in which an added delivery cannot make the broker drop or dead-letter a message. */
+function mayFlush(queueArguments: FieldTable | undefined): boolean {
+  if (queueArguments?.get('x-queue-type') !== 'quorum') return false
+  const limit = queueArguments.get('x-delivery-limit')
+  if (typeof limit !== 'number') return limit === undefined
+  return limit < 0 || (limit > 0 && !queueArguments.has('x-dead-letter-exchange'))
 }
 
 /** True if the message has used half of its queue's delivery limit; the other half allows for failed republishing. */
