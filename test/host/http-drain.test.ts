@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import https from 'node:https'
+import { connect } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { HttpListener } from '../../src/host/index.ts'
 
@@ -23,14 +24,17 @@ describe.each([
         response.flushHeaders()
       },
     )
+    // Connected first, so that the listener has accepted it when it answers the request.
+    const unused = connect(listener.address.port, '127.0.0.1').resume()
+    await once(unused, 'connect')
     const agent = new client.Agent({ keepAlive: true, ca: pem('ca.crt') })
     const request = client.get(`${scheme}://127.0.0.1:${listener.address.port}/`, { agent })
     const [response] = (await once(request, 'response')) as [IncomingMessage]
     if (when === 'before') sending.end(BODY)
     const closed = listener.close({ drainTimeoutMs: 600_000 })
     if (when === 'during') sending.end(BODY)
-    // Fires after the listener's first search for idle connections.
-    await new Promise((resolve) => setTimeout(resolve, 60))
+    // The listener closes it in its first search for idle connections.
+    if (!unused.closed) await once(unused, 'close')
     let bytes = 0
     for await (const piece of response) bytes += piece.length
     expect(bytes).toBe(BODY.length)

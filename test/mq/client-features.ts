@@ -1,17 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { ConsumeOptions, MessageContext, MqClient, Queue } from '../../src/mq/index.ts'
+import type { MessageContext, MqClient } from '../../src/mq/index.ts'
 import { gate } from '../rpc/fixture.ts'
+import type { ClientScene } from './client-behaviour/scene.ts'
 import { startCrashableClient } from './crashing-consumer.ts'
-
-/** The helpers of the client's contract. */
-export interface ClientScene {
-  readonly port: number
-  open(): MqClient
-  fresh(): string
-  /** Number of ready messages. */
-  count(queue: string): Promise<number>
-  take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOptions): Promise<Body[]>
-}
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
 const YEAR_MS = 366 * 24 * 3_600_000
@@ -81,7 +72,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
       }
       const done = () => expect.poll(() => [...new Set(next.values())]).toEqual([rounds])
 
-      const crashable = await startCrashableClient(scene.port)
+      const crashable = await startCrashableClient(scene.broker.port)
       onTestFinished(() => crashable.close())
       await consume(crashable.mq, 'first')
       const second = await consume(open(), 'second')

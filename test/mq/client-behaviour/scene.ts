@@ -1,0 +1,69 @@
+import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest'
+import {
+  type ConsumeOptions,
+  connect,
+  type MqClient,
+  type MqClientOptions,
+  type Queue,
+} from '../../../src/mq/index.ts'
+import type { ConfigurableBroker } from '../embedded-broker.ts'
+
+export const QUORUM = { 'x-queue-type': 'quorum' }
+export const RESTART_MS_MAX = 180_000
+
+export type ClientScene = ReturnType<typeof clientScene>
+
+/** Runs a broker for the tests of a file, and returns the helpers of the client's contract. */
+export function clientScene(startBroker: () => Promise<ConfigurableBroker>) {
+  let broker: ConfigurableBroker
+  let names = 0
+
+  beforeAll(async () => {
+    broker = await startBroker()
+  })
+  afterAll(() => broker.stop())
+
+  const open = (options: MqClientOptions = {}, url = `amqp://127.0.0.1:${broker.port}`): MqClient => {
+    const mq = connect(url, { drainTimeoutMs: 5_000, ...options })
+    onTestFinished(() => mq.close())
+    return mq
+  }
+  const fresh = (): string => `c${++names}-${Math.random().toString(36).slice(2)}`
+  /** Publishes a message with headers that `send` would drop. */
+  const publishRaw = async (queue: string, body: string, headers: object): Promise<void> => {
+    const confirmed = vi.fn()
+    const channel = await open().channel({ confirmed })
+    await channel.call('queue.declare', { queue, durable: true })
+    await channel.call('confirm.select')
+    const properties = { messageId: 'm-1', headers: new Map(Object.entries(headers)) }
+    channel.publish({ exchange: '', routingKey: queue }, Buffer.from(JSON.stringify(body)), properties)
+    await expect.poll(() => confirmed).toHaveBeenCalled()
+  }
+  /** Number of ready messages. */
+  const count = async (queue: string): Promise<number> => {
+    const mq = open()
+    const { messageCount } = await (await mq.channel()).call('queue.declare', { queue, passive: true })
+    await mq.close()
+    return messageCount
+  }
+
+  return {
+    get broker() {
+      return broker
+    },
+    open,
+    fresh,
+    publishRaw,
+    count,
+    take,
+  }
+}
+
+/** Consumes exactly `count` messages. */
+async function take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOptions): Promise<Body[]> {
+  const bodies: Body[] = []
+  const consumer = await queue.consume((body) => void bodies.push(body), options)
+  await expect.poll(() => bodies.length).toBe(count)
+  await consumer.close()
+  return bodies
+}
