@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from '../../src/bytes/index.ts'
 import { readTable, withWireTypes, writeTable } from '../../src/mq/core/wire/field-table.ts'
 import { connect, type MessageContext } from '../../src/mq/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
-import type { ClientScene } from './client-features.ts'
+import type { ClientScene } from './client-behaviour/scene.ts'
 import { startEmbeddedBroker } from './embedded-broker.ts'
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
@@ -11,7 +11,7 @@ const range = (length: number): number[] => Array.from({ length }, (_, at) => at
 /** The contract of `fenbu mq watch`, `replay` and `move`. */
 export function describeBacklogTools(name: string, scene: ClientScene): void {
   const { open, fresh, count, take } = scene
-  const mq = (...args: string[]) => fenbu('mq', ...args, '--url', `amqp://127.0.0.1:${scene.port}`)
+  const mq = (...args: string[]) => fenbu('mq', ...args, '--url', `amqp://127.0.0.1:${scene.broker.port}`)
   const json = async (...args: string[]) => {
     const { exitCode, stdout, stderr } = await mq(...args, '--json')
     expect(exitCode, stderr).toBe(EXIT.OK)
@@ -229,6 +229,26 @@ export function describeBacklogTools(name: string, scene: ClientScene): void {
         )
         await expect.poll(() => count(spill.name)).toBe(12)
         expect(await take(spill, 12, { prefetch: 20 })).toEqual(['first', 0, ...range(12).slice(2)])
+      },
+    )
+
+    it.each([
+      [{}, [40, 1, 12]],
+      [{ 'x-delivery-limit': 5 }, [2, 2]],
+    ])(
+      'is followed by fenbu mq get, which keeps the order of a key in a quorum queue with %j',
+      async (args, counts) => {
+        const [from, dead] = [fresh(), open().queue(fresh(), { replicated: true, arguments: args })]
+        const length = counts[0] + 4
+        await dead.send(0)
+        await sendKeyed(from, range(length).slice(1))
+        await json('move', from, dead.name)
+        for (const read of counts) {
+          const { stdout, stderr } = await mq('get', dead.name, '--count', `${read + 1}`)
+          expect(stdout, stderr).toBe(`${range(read + 1).join('\n')}\n`)
+          await expect.poll(() => count(dead.name)).toBe(length)
+        }
+        expect(await take(dead, length, { prefetch: length })).toEqual(range(length))
       },
     )
 

@@ -1,7 +1,9 @@
-import { shownError } from '../../base/index.ts'
+import { isFenbuError, shownError, sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../host/index.ts'
+import { UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
 import { EMPTY_TABLE, mqError, withWireTypes } from '../../mq/core/index.ts'
-import type { FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
-import { isPartition } from './mq-queues.ts'
+import type { Channel, FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
+import { isPartition, keyOf, measureQueue } from './mq-queues.ts'
 
 type Fetched = ReceivedMessage<'basic.get-ok'>
 type Read = ReceivedMessage<'basic.get-ok' | 'basic.deliver'>
@@ -10,47 +12,109 @@ type Read = ReceivedMessage<'basic.get-ok' | 'basic.deliver'>
 const DELIVERY_COUNT_MAX = 10
 /** Headers that would route a copy to other queues or carry the old count along. */
 const DROPPED_HEADERS = ['CC', 'BCC', 'x-delivery-count', 'x-acquired-count']
+/** Most messages that are read beyond the shown ones to keep the order of their keys. */
+const READ_ON_MAX = 10_000
+/** Longest wait for the broker to requeue a batch, and the interval of the checks, in ms. */
+const REQUEUE_MS_MAX = 5_000
+const REQUEUE_POLL_MS = 5
+
+interface GetResult {
+  /** Number of messages that had to be moved to the tail of the queue. */
+  readonly moved: number
+  /** True if the order of a key could not be ensured. */
+  readonly mayBeReordered: boolean
+}
 
 /**
- * Passes the next messages of a queue to `show`, and then removes them or puts them back. Resolves with the number of
- * messages that had to be moved to the tail of the queue.
+ * Passes the next messages of a queue to `show`, and then removes them or puts them back.
  *
  * AMQP cannot peek: every read is a delivery, and a quorum queue drops a message at its delivery limit. Messages near
  * that limit are therefore replaced by confirmed copies, whose count starts again.
+ *
+ * Messages with a key keep their order. RabbitMQ's quorum queues put a returned message behind those that were returned
+ * earlier, so all of these are read and returned too. If a message has to move to the tail, the whole queue follows.
  */
 export async function getMessages(
   client: MqClient,
   queue: string,
   { count, remove }: { readonly count: number; readonly remove: boolean },
   show: (body: Uint8Array) => void,
-): Promise<number> {
+): Promise<GetResult> {
   const channel = await client.channel()
   const ack = ({ method }: Fetched): void =>
     channel.send('basic.ack', { deliveryTag: method.fields.deliveryTag })
-  const counted: Fetched[] = []
+  const held: Fetched[] = []
   for (let left = count; left > 0; left--) {
     const message = await channel.get(queue)
     if (message === undefined) break
     show(message.body)
     if (remove) ack(message)
-    else if (deliveryCountOf(message) > 0) counted.push(message)
+    else held.push(message)
   }
-  const moved = (await isNearLimit(client, queue, counted)) ? counted : []
+  /** Holds at most `limit` further messages while the last one meets the condition. False if the limit has ended that. */
+  const readOn = async (limit: number, goesOn: (last: Fetched) => boolean): Promise<boolean> => {
+    for (let read = 0; held.at(-1)!.method.fields.messageCount > 0 && goesOn(held.at(-1)!); read++) {
+      if (read === limit) return false
+      const message = await channel.get(queue)
+      if (message === undefined) break
+      held.push(message)
+    }
+    return true
+  }
+  const safeCount = held.some(wasReturned) ? await safeDeliveryCount(client, queue) : DELIVERY_COUNT_MAX
+  const keepsOrder = Number.isFinite(safeCount) && held.some((message) => keyOf(message) !== undefined)
+  let isInOrder = !keepsOrder || (await readOn(READ_ON_MAX, wasReturned))
+  let moved = held.some((message) => deliveryCountOf(message) >= safeCount) ? held.filter(wasReturned) : []
+  if (keepsOrder && moved.length > 0) {
+    const { messageCount } = held.at(-1)!.method.fields
+    isInOrder &&= messageCount <= READ_ON_MAX && (await readOn(messageCount, () => true))
+    moved = held
+  }
   if (moved.length > 0) await republish(client, queue, moved, ack)
+  else if (keepsOrder && !(await requeueInOrder(client, channel, queue, held))) isInOrder = false
   // The broker requeues whatever is unacknowledged.
   await channel.close()
-  return moved.length
+  return { moved: moved.length, mayBeReordered: !isInOrder }
+}
+
+/**
+ * To a quorum queue each `basic.get` is a consumer of its own. RabbitMQ requeues their messages in no particular order when
+ * the channel closes, or when it has to buffer the `basic.nack`s. False if the queue did not show in time that it has taken a batch.
+ */
+async function requeueInOrder(
+  client: MqClient,
+  channel: Channel,
+  queue: string,
+  held: readonly Fetched[],
+): Promise<boolean> {
+  const { messageCount } = held.at(-1)!.method.fields
+  for (const [requeued, { method }] of held.entries()) {
+    const isBatchEnd = requeued > 0 && requeued % UNBUFFERED_ACKS_MAX === 0
+    if (isBatchEnd && !(await reachesLength(client, queue, messageCount + requeued))) return false
+    channel.send('basic.nack', { deliveryTag: method.fields.deliveryTag, requeue: true })
+  }
+  return true
+}
+
+/** False also if consumers take the messages, or if the user may not declare the queue. */
+async function reachesLength(client: MqClient, queue: string, length: number): Promise<boolean> {
+  for (const untilMs = performance.now() + REQUEUE_MS_MAX; ; await sleep(nodeTimers, REQUEUE_POLL_MS)) {
+    const isLast = performance.now() > untilMs
+    const measured = await measureQueue(client, queue).catch((error: unknown) => {
+      if (!isFenbuError(error, 'MQ_ACCESS_REFUSED')) throw error
+    })
+    if (measured && measured.ready >= length) return true
+    if (!measured || measured.consumers > 0 || isLast) return false
+  }
+}
+
+function wasReturned(message: Fetched): boolean {
+  return deliveryCountOf(message) > 0
 }
 
 export function deliveryCountOf({ method, properties }: Read): number {
   const count = properties.headers?.get('x-delivery-count')
   return method.fields.redelivered && typeof count === 'number' ? count : 0
-}
-
-async function isNearLimit(client: MqClient, queue: string, counted: readonly Fetched[]): Promise<boolean> {
-  if (counted.length === 0) return false
-  const safeCount = await safeDeliveryCount(client, queue)
-  return counted.some((message) => deliveryCountOf(message) >= safeCount)
 }
 
 /**

@@ -82,9 +82,16 @@ async function get(
       shown++
       printData(`${Buffer.from(body).toString()}\n`)
     }
-    const moved = await getMessages(client, queue, { count, remove: remove === true }, show)
+    const { moved, mayBeReordered } = await getMessages(
+      client,
+      queue,
+      { count, remove: remove === true },
+      show,
+    )
     if (moved > 0)
       printMessage(`Moved ${moved} message(s) to the tail of the queue to reset their delivery count.`)
+    if (mayBeReordered)
+      printMessage('The messages of a key may be out of order now, also for a later replay.')
     const partitions = shown > 0 ? [] : await permittedPartitions(client, queue)
     if (partitions.length > 0)
       throw cliError(
