@@ -1,4 +1,4 @@
-import { type FenbuError, TIMER_MS_MAX, type Timer, type World } from '../../base/index.ts'
+import type { FenbuError, Timer, World } from '../../base/index.ts'
 import type { Connection } from '../../host/index.ts'
 import { PACKAGE_VERSION } from '../../installation/index.ts'
 import {
@@ -18,6 +18,8 @@ import { ReplicaAdapter } from './replica-adapter.ts'
 
 /** Longer than the gap between two publishes of a busy application, and short enough that a crash repeats few deliveries. */
 const ACK_DELAY_MS = 10
+/** Longest wait for a deadline. Deadlines are wall-clock times, and a timer does not notice a step of that clock. */
+const WAIT_MS_MAX = 1_000
 
 /**
  * One broker core with its timers, its clients and its proposals. It serves at most once: when a cluster member stops
@@ -130,8 +132,8 @@ export class BrokerInstance {
     if (this.#isStopped || (this.#wakeUp !== undefined && this.#wakeUp.ms <= ms)) return
     this.#wakeUp?.timer.cancel()
     const { clock, timers } = this.#world
-    // A TTL can exceed the longest timer. A tick that comes too early sets the timer again.
-    const timer = timers.after(Math.min(Math.max(1, ms - clock.wallMs()), TIMER_MS_MAX), () => {
+    // A tick that comes too early sets the timer again.
+    const timer = timers.after(Math.min(Math.max(1, ms - clock.wallMs()), WAIT_MS_MAX), () => {
       this.#wakeUp = undefined
       this.#tick()
     })

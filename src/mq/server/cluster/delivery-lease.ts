@@ -1,9 +1,14 @@
 import type { Clock } from '../../../base/index.ts'
 import type { Replica } from '../../../cluster/index.ts'
 
-/** Time for which a confirmed leadership allows deliveries, and for which a new leader waits before it serves. */
+/** Time for which a new leader waits before it serves. Released versions wait as long, so no lease may be longer. */
 export const LEASE_MS = 400
-const RENEW_MS = 100
+/** Time for which a confirmed leadership allows deliveries. The successor's clock may run a tenth faster. */
+const HOLD_MS = 0.9 * LEASE_MS
+/** Renewals overlap, so that the lease has no gaps on links with a round trip of 200 ms. */
+const RENEW_MS = 75
+/** More renewals in flight would mean that the oldest has expired already. */
+const RENEWALS_MAX = Math.ceil(HOLD_MS / RENEW_MS)
 
 export interface LeaseOwner {
   /** Called when this node may start to serve, as the leader of `epoch`. */
@@ -20,8 +25,9 @@ interface Tenure {
   /** Time by which every lease of an earlier leader has expired. */
   readonly startsMs: number
   leaseEndsMs: number
-  /** Time of the next renewal; infinite while one is in flight. */
+  /** Time of the next renewal, and the number in flight. */
   renewsMs: number
+  renewals: number
   isServing: boolean
   interruption: string | undefined
 }
@@ -29,7 +35,7 @@ interface Tenure {
 /**
  * Decides when the leader of the broker's group serves clients. Confirms are safe on any node, because they follow a
  * commit. Deliveries are not logged, so a deposed leader could go on delivering beside its successor. The leader
- * therefore delivers only within `LEASE_MS` of starting a read barrier that succeeded, and a successor waits as long.
+ * therefore delivers only within `HOLD_MS` of starting a read barrier that succeeded, and a successor waits longer.
  * This relies on clock rates, and on no property of the consensus protocol.
  */
 export class DeliveryLease {
@@ -81,11 +87,12 @@ export class DeliveryLease {
       startsMs: nowMs + LEASE_MS,
       leaseEndsMs: Number.NEGATIVE_INFINITY,
       renewsMs: nowMs,
+      renewals: 0,
       isServing: false,
       interruption: undefined,
     }
     const tenure = this.#tenure
-    if (nowMs >= tenure.renewsMs) this.#renew(tenure, nowMs)
+    if (nowMs >= tenure.renewsMs && tenure.renewals < RENEWALS_MAX) this.#renew(tenure, nowMs)
     // Proposals of an interrupted tenure in the same epoch may still commit, and must not surprise the next one.
     const isCaughtUp = this.#replica.appliedIndex >= lastIndex
     if (tenure.isServing || nowMs < tenure.startsMs || nowMs >= tenure.leaseEndsMs || !isCaughtUp) return
@@ -99,13 +106,14 @@ export class DeliveryLease {
   }
 
   #renew(tenure: Tenure, askedMs: number): void {
-    tenure.renewsMs = Number.POSITIVE_INFINITY
+    tenure.renewsMs = askedMs + RENEW_MS
+    tenure.renewals++
     const ended = (isConfirmed: boolean): void => {
-      tenure.renewsMs = askedMs + RENEW_MS
+      tenure.renewals--
       // A barrier also succeeds on a follower.
       if (!isConfirmed || this.#tenure !== tenure || !this.#leadsIn(tenure.epoch)) return
       const wasHeld = this.isHeld
-      tenure.leaseEndsMs = askedMs + LEASE_MS
+      tenure.leaseEndsMs = Math.max(tenure.leaseEndsMs, askedMs + HOLD_MS)
       if (!wasHeld && this.isHeld) this.#owner.resume()
     }
     this.#replica.readBarrier().then(
