@@ -37,7 +37,7 @@ export interface Model<T extends ModelTypes = ModelTypes> {
    */
   readonly quota?: { readonly eventsPerRun: number; readonly shares: Readonly<Record<string, number>> }
   /** Generates the random settings of a run, as plain JSON. */
-  settings(random: RandomSource, nodes: number): T['settings']
+  settings(random: RandomSource, nodes: number, profile?: Profile): T['settings']
   /** Generates a random client operation, as plain JSON. `number` is unique within the run. */
   operation(random: RandomSource, number: number, settings: T['settings']): T['operation']
   /** The operation sent to each node in turn after healing, until one executes it. */

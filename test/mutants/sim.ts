@@ -81,8 +81,8 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   {
     id: 'recovery accepted on any answer',
     file: 'sim/simulator/run/simulation.ts',
-    find: 'if (this.#clients.hasProbed && this.cluster.isSettled(staysAway)) this.#end()',
-    replace: 'if (this.#clients.hasProbed || this.cluster.isSettled(staysAway)) this.#end()',
+    find: 'this.#clients.hasProbed && (lasting ||',
+    replace: 'this.#clients.hasProbed || (lasting ||',
     why: 'A protocol that stands still after a fault would pass for one that recovers.',
     tests: ['test/sim/run/simulation.test.ts'],
     title: 'demands progress',

@@ -107,4 +107,13 @@ export const ZAB_MUTANTS: readonly Mutant[] = [
     tests: SIMULATION,
     title: 'zab swarm',
   },
+  {
+    id: 'ZAB: a node without a quorum offers its history',
+    file: 'src/consensus/zab/election.ts',
+    find: 'isCutOff || clock',
+    replace: 'clock',
+    why: 'A node that only one other can reach would win every election.',
+    tests: ['test/consensus/slow-conditions.sim.test.ts'],
+    title: 'blocks no election',
+  },
 ]

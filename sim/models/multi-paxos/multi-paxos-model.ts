@@ -17,8 +17,9 @@ export const multiPaxosModel: ExploredModel<MultiPaxosTypes> = {
     'snapshot installed',
     'entries read back',
   ],
-  settings: (random, nodes) => {
-    const settings = randomFixedGroupSettings(random, nodes)
+  settings: (random, nodes, profile) => {
+    const settings = randomFixedGroupSettings(random, nodes, profile)
+    if (profile?.lasting) return settings
     const own = {
       windowSlots: pick(random, [1, 3, 100, 100]),
       stickyLeader: pick(random, [true, true, false]),

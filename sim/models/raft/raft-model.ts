@@ -1,4 +1,5 @@
-import { below, chance, type ExploredModel, type RandomSource, SURVIVABLE } from '../../simulator/index.ts'
+import { below, chance, type ExploredModel, type RandomSource } from '../../simulator/index.ts'
+import { LOG_PROFILES } from '../replicated-log/log-profiles.ts'
 import type { LogOperation } from '../replicated-log/log-types.ts'
 import { randomMapOperation } from '../replicated-log/map-machine.ts'
 import { RaftCluster, type RaftTypes } from './raft-cluster.ts'
@@ -20,13 +21,7 @@ export const raftModel: ExploredModel<RaftTypes> = {
   chaosMs: 10_000,
   recoveryMs: 10_000,
   messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
-  profiles: {
-    'lost-disks': {
-      about: 'swarm, plus wiped disks, after which a node must not take part',
-      faults: [...SURVIVABLE, 'wiped-disk'],
-      demands: 'safety',
-    },
-  },
+  profiles: LOG_PROFILES,
   // With membership changes, any single node may become the only voter.
   spare: (nodes, { unrest, founders }) =>
     unrest === 0 && founders === nodes ? Math.floor((nodes - 1) / 2) : 0,

@@ -1,6 +1,7 @@
 import type { Members } from '../../../src/consensus/index.ts'
 import type { RaftOptions } from '../../../src/consensus/raft/index.ts'
-import { pick, type RandomSource } from '../../simulator/index.ts'
+import { type Profile, pick, type RandomSource } from '../../simulator/index.ts'
+import { randomLimits } from '../replicated-log/log-profiles.ts'
 import { memberOf } from '../replicated-log/node-ids.ts'
 
 /** The random settings of a Raft run. */
@@ -15,8 +16,7 @@ export interface RaftSettings {
   readonly options: RaftOptions
 }
 
-/** Uses small limits, so that runs reach them. */
-export function randomRaftSettings(random: RandomSource, nodes: number): RaftSettings {
+export function randomRaftSettings(random: RandomSource, nodes: number, profile?: Profile): RaftSettings {
   const unrest = pick(random, [0, 0, 0.05, 0.2])
   return {
     nodes,
@@ -26,13 +26,9 @@ export function randomRaftSettings(random: RandomSource, nodes: number): RaftSet
     options: {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       heartbeatMs: 50,
-      // Without PreVote, a node that missed its removal may keep deposing leaders.
-      preVote: unrest > 0 || pick(random, [true, false]),
-      maxMessageBytes: pick(random, [1, 300, 100_000]),
-      maxInflightMessages: pick(random, [1, 4, 64]),
-      maxInflightBytes: pick(random, [500, 100_000]),
-      maxUncommittedBytes: pick(random, [1_000, 100_000]),
-      maxMemoryBytes: pick(random, [1, 800, 100_000]),
+      // Without PreVote, a node that missed its removal may keep deposing leaders, and slow disks split the votes.
+      preVote: unrest > 0 || profile?.lasting !== undefined || pick(random, [true, false]),
+      ...randomLimits(random, profile),
     },
   }
 }

@@ -4,10 +4,11 @@ import {
   chance,
   type Host,
   type Model,
+  type Profile,
   pick,
   type RandomSource,
-  SURVIVABLE,
 } from '../../simulator/index.ts'
+import { LOG_PROFILES, randomLimits } from './log-profiles.ts'
 import type { LogOperation } from './log-types.ts'
 import { randomMapOperation } from './map-machine.ts'
 import { memberOf, nodeId } from './node-ids.ts'
@@ -36,13 +37,7 @@ export const FIXED_GROUP_MODEL: Pick<Model, 'nodes' | 'tickMs' | 'timeoutMs' | '
   timeoutMs: 500,
   chaosMs: 10_000,
   recoveryMs: 10_000,
-  profiles: {
-    'lost-disks': {
-      about: 'swarm, plus wiped disks, after which a node must not take part',
-      faults: [...SURVIVABLE, 'wiped-disk'],
-      demands: 'safety',
-    },
-  },
+  profiles: LOG_PROFILES,
   spare: (nodes) => Math.floor((nodes - 1) / 2),
   operation: (random, number, { nodes, transfers, bursts }) => {
     if (chance(random, transfers)) return { f: 'transfer', to: below(random, nodes) }
@@ -53,20 +48,17 @@ export const FIXED_GROUP_MODEL: Pick<Model, 'nodes' | 'tickMs' | 'timeoutMs' | '
   probe: { f: 'put', key: 'probe', value: 'probe' },
 }
 
-/** Uses small limits, so that runs reach them. */
-export function randomFixedGroupSettings(random: RandomSource, nodes: number): FixedGroupSettings {
+export function randomFixedGroupSettings(
+  random: RandomSource,
+  nodes: number,
+  profile?: Profile,
+): FixedGroupSettings {
   return {
     nodes,
     snapshotAfter: pick(random, [3, 10, 1000]),
     transfers: pick(random, [0, 0, 0.05, 0.2]),
     bursts: pick(random, [0, 0.1, 0.5]),
-    options: {
-      maxMessageBytes: pick(random, [1, 300, 100_000]),
-      maxInflightMessages: pick(random, [1, 4, 64]),
-      maxInflightBytes: pick(random, [500, 100_000]),
-      maxUncommittedBytes: pick(random, [1_000, 100_000]),
-      maxMemoryBytes: pick(random, [1, 800, 100_000]),
-    },
+    options: randomLimits(random, profile),
   }
 }
 

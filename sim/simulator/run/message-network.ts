@@ -48,6 +48,8 @@ export class MessageNetwork {
   #lostType: string | undefined
   #lostTypeUntil = 0
   weather: LinkConditions
+  /** Added to the latency of every message between two nodes. */
+  delayMicros = 0
   readonly counts: MessageCounts = { lost: 0, copied: 0, overtaken: 0 }
 
   constructor(scheduler: Scheduler, decisions: FaultDecisions, options: MessageNetworkOptions) {
@@ -94,12 +96,13 @@ export class MessageNetwork {
       return
     }
     const travels = this.#keepsOrder ? Math.min(takes, RESENT_MICROS) : takes
-    this.#arrive(link, Math.max(now, link.cloggedUntil) + travels, from, to, message)
+    const leaves = Math.max(now, link.cloggedUntil) + this.delayMicros
+    this.#arrive(link, leaves + travels, from, to, message)
     if (this.#keepsOrder) return
     const again = this.#decisions.copy(from, to, now, link.nth, weather)
     if (again === LOST) return
     this.counts.copied++
-    this.#arrive(link, Math.max(now, link.cloggedUntil) + again, from, to, message)
+    this.#arrive(link, leaves + again, from, to, message)
   }
 
   /** False for a message that was in flight when its connection broke. */

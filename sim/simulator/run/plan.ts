@@ -20,6 +20,8 @@ export interface Plan {
   readonly absent?: readonly number[]
   /** Nodes that stay down after healing. */
   readonly gone: readonly number[]
+  /** Directed links that are cut from the healing on. */
+  readonly cuts?: readonly (readonly [from: number, to: number])[]
   /** Recorded decisions for single messages and writes. If absent, they are derived from the seed. */
   readonly fates?: DecisionList
   /** Latency of the messages that `fates` does not list. Default 0.5. */

@@ -7,6 +7,20 @@ export interface Profile {
   readonly faults: readonly FaultKind[]
   /** `progress`: the protocol must be safe and recover after healing. `safety`: it may block. */
   readonly demands: 'progress' | 'safety'
+  /** Conditions that are never healed. The protocol must make progress under them. */
+  readonly lasting?: LastingConditions
+}
+
+/** Slow disks and links, which last for the whole run, and links that fail for good when the other faults are healed. */
+export interface LastingConditions {
+  /** Duration of a sync. The disk is always busy, so a write waits for the sync in flight and then for its own. */
+  readonly syncMs?: number
+  /** Added to the latency of every message. */
+  readonly delayMs?: number
+  /** Cuts random links of as many nodes as the protocol can lose, in one direction or both. */
+  readonly partialLinks?: boolean
+  /** Time after healing within which a probe must be executed. It replaces the model's `recoveryMs`. */
+  readonly progressMs: number
 }
 
 /** Faults that a protocol must tolerate if it persists what it acknowledges. */

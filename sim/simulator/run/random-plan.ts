@@ -15,10 +15,10 @@ const OPERATIONS = 200
  * settings.
  */
 export function randomPlan(model: Model, profile: string, seed: number, given?: unknown): Plan {
-  const { faults: kinds, demands } = profileOf(model, profile)
+  const { faults: kinds, demands, lasting } = profileOf(model, profile)
   const random = seededRandom(`${model.name}/${profile}/${seed}`)
   const nodes = pick(random, model.nodes)
-  const drawn = model.settings(random, nodes)
+  const drawn = model.settings(random, nodes, profileOf(model, profile))
   const settings = given ?? drawn
   const spare = randomSpare(random, model, nodes, settings)
   const scope: FaultScope = {
@@ -39,7 +39,9 @@ export function randomPlan(model: Model, profile: string, seed: number, given?: 
       .flatMap((kind) => (chance(random, faultRate) ? randomFaults(random, kind, scope, model) : []))
       .sort((a, b) => a.atMs - b.atMs),
     operations: randomOperations(random, model, nodes, settings),
-    gone: kinds.length === 0 || chance(random, 0.7) ? [] : spare,
+    ...(lasting?.partialLinks
+      ? { gone: [], cuts: randomCuts(random, spare, nodes) }
+      : { gone: kinds.length === 0 || chance(random, 0.7) ? [] : spare }),
   }
 }
 
@@ -89,6 +91,19 @@ function randomOperations(
     operations.push(node === undefined ? { atMs, client, operation } : { atMs, client, node, operation })
   }
   return operations
+}
+
+/** Cuts most links of the `spare` nodes. The other nodes stay fully connected. */
+function randomCuts(random: RandomSource, spare: readonly number[], nodes: number): [number, number][] {
+  const direction = pick(random, ['both', 'both', 'outgoing', 'incoming'])
+  const cuts: [number, number][] = []
+  for (const node of spare)
+    for (let other = 0; other < nodes; other++) {
+      if (other === node || !chance(random, 0.7)) continue
+      if (direction !== 'incoming') cuts.push([node, other])
+      if (direction !== 'outgoing') cuts.push([other, node])
+    }
+  return cuts
 }
 
 /** Picks as many nodes as the protocol can lose. */

@@ -7,6 +7,7 @@ import { FAULTS } from './faults.ts'
 import { MessageNetwork } from './message-network.ts'
 import { NodeProcess } from './node-process.ts'
 import type { Plan } from './plan.ts'
+import type { Profile } from './profile.ts'
 import { profileOf } from './random-plan.ts'
 import { ReplayedDecisions } from './recorded-decisions.ts'
 import { EVENT, Scheduler, type SimulatedEvent } from './scheduler.ts'
@@ -55,6 +56,7 @@ export const PROGRESS = 'progress after healing'
 export class Simulation implements Run {
   readonly #model: Model
   readonly #plan: Plan
+  readonly #profile: Profile
   readonly #scheduler = new Scheduler()
   readonly #network: MessageNetwork
   readonly #clients: Clients
@@ -78,6 +80,7 @@ export class Simulation implements Run {
     const { watch } = options
     this.#model = model
     this.#plan = plan
+    this.#profile = profileOf(model, plan.profile)
     this.#watch = watch
     this.#restartMicros = Math.ceil(model.timeoutMs * 1000 * RESTART_SHARE)
     const keepsOrder = model.transport === 'connections'
@@ -98,7 +101,12 @@ export class Simulation implements Run {
       saw: (counter) => this.saw(counter),
     }
     this.#processes = Array.from({ length: nodes }, (_, node) => new NodeProcess(node, env))
-    for (const { disk } of this.#processes) disk.medianMicros = writeMs * 1000
+    const { syncMs = 0, delayMs = 0 } = this.#profile.lasting ?? {}
+    this.#network.delayMicros = delayMs * 1000
+    for (const { disk } of this.#processes) {
+      disk.medianMicros = writeMs * 1000
+      disk.syncMicros = syncMs * 1000
+    }
     for (const node of plan.absent ?? []) this.#processes[node]!.halt()
     for (const { node } of this.#processes) this.#scheduler.add(0, EVENT.start, node, 0, 0, undefined)
     this.#scheduler.add(model.chaosMs * 1000, EVENT.heal, 0, 0, 0, undefined)
@@ -170,6 +178,11 @@ export class Simulation implements Run {
     this.#seen[counter] = (this.#seen[counter] ?? 0) + 1
   }
 
+  /** Time after healing within which the protocol must make progress. */
+  get #progressMs(): number {
+    return this.#profile.lasting?.progressMs ?? this.#model.recoveryMs
+  }
+
   #stepped({ at, type, node, from }: SimulatedEvent, isAlive: boolean): void {
     this.#events++
     this.#digest = (Math.imul(this.#digest ^ at, 0x01000193) + (type | (node << 4) | (from << 12))) | 0
@@ -211,15 +224,19 @@ export class Simulation implements Run {
     this.#network.weather = CALM
     for (const { disk } of this.#processes) disk.medianMicros = WRITE_MICROS
     for (const node of this.#plan.gone) this.#processes[node]!.halt()
+    const endMicros = 2 * (this.#scheduler.nowMicros + this.#progressMs * 1000)
+    for (const [from, to] of this.#plan.cuts ?? []) this.#network.cut(from, to, endMicros)
     this.#probe(0)
   }
 
   /** Probes each node in turn, until a probe succeeds and the cluster has settled. */
   #probe(number: number): void {
-    const { chaosMs, recoveryMs, probe } = this.#model
+    const { chaosMs, probe } = this.#model
+    const { demands, lasting } = this.#profile
     const staysAway = (node: number): boolean => this.#plan.gone.includes(node)
-    if (this.#clients.hasProbed && this.cluster.isSettled(staysAway)) this.#end()
-    else if (this.nowMs < chaosMs + recoveryMs) {
+    // Under lasting conditions, a node may never catch up with the probes.
+    if (this.#clients.hasProbed && (lasting || this.cluster.isSettled(staysAway))) this.#end()
+    else if (this.nowMs < chaosMs + this.#progressMs) {
       this.#clients.probe(number % this.nodes, probe)
       this.#scheduler.add(
         this.#scheduler.nowMicros + this.#restartMicros,
@@ -229,9 +246,8 @@ export class Simulation implements Run {
         number + 1,
         undefined,
       )
-    } else if (profileOf(this.#model, this.#plan.profile).demands === 'safety' || this.cluster.isStuck?.())
-      this.#end()
-    else this.violated(PROGRESS, `not within ${recoveryMs} ms`)
+    } else if (demands === 'safety' || this.cluster.isStuck?.()) this.#end()
+    else this.violated(PROGRESS, `not within ${this.#progressMs} ms`)
   }
 
   #end(): void {

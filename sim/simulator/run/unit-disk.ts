@@ -25,6 +25,8 @@ export class UnitDisk {
   #failsNext = false
   /** Median write duration. */
   medianMicros: number = WRITE_MICROS
+  /** Duration of a sync on a disk that is always busy; 0 for an idle disk. */
+  syncMicros = 0
   /** The state that survives a crash. */
   durable: ModelDisk
   /** Number of pending writes lost in crashes. */
@@ -49,7 +51,7 @@ export class UnitDisk {
     const takes = this.#decisions.write(this.#node, now, this.#nth, this.medianMicros)
     const slowed =
       now < this.#slowUntil ? Math.min(now + takes * this.#slowness, this.#slowUntil + takes) : now + takes
-    this.#lastDone = Math.max(this.#lastDone, slowed)
+    this.#lastDone = Math.max(this.#lastDone, slowed, this.#endOfNextSync(now))
     const write: Write = { number, unit, held: [] }
     this.#pending.push(write)
     this.#scheduler.add(this.#lastDone, EVENT.written, this.#node, incarnation, number, write)
@@ -95,5 +97,11 @@ export class UnitDisk {
 
   failNext(): void {
     this.#failsNext = true
+  }
+
+  /** The end of the first sync that starts after `now`. The disks of a run are out of phase. */
+  #endOfNextSync(now: number): number {
+    const sync = this.syncMicros
+    return sync === 0 ? now : now + 2 * sync - ((now + Math.floor(sync * 0.37) * this.#node) % sync)
   }
 }

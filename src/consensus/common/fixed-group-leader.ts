@@ -87,11 +87,11 @@ export abstract class FixedGroupLeader<M extends Message, State extends FixedGro
     }
     const contact = this.contacted(from)
     contact.round = Math.max(contact.round, round)
-    const { requestId, readIndex } = this.#reads
-    if (requestId === undefined || reachedByQuorum([this.#contacts], roundOf) < requestId) return
-    for (const read of this.#reads.takeRequested())
-      if (typeof read === 'number') out.answerRead(read, readIndex as LogIndex)
-      else this.sendReadIndex(read, readIndex, out)
+    if (this.#reads.requestId === undefined) return
+    for (const { reads, readIndex } of this.#reads.takeUpTo(reachedByQuorum([this.#contacts], roundOf)))
+      for (const read of reads)
+        if (typeof read === 'number') out.answerRead(read, readIndex as LogIndex)
+        else this.sendReadIndex(read, readIndex, out)
     this.requestReadIndex(out)
   }
 
@@ -157,12 +157,13 @@ export abstract class FixedGroupLeader<M extends Message, State extends FixedGro
 
   /** Starts a heartbeat round for the waiting reads, unless one is pending. */
   protected requestReadIndex(out: LogOutput<M>): void {
-    if (!this.#reads.isDue || !this.isEstablished) return
-    this.#reads.request(this.#round + 1, this.state.commitIndex)
-    this.#heartbeat(out)
+    if (this.#reads.isDue && this.isEstablished) this.#heartbeat(out)
   }
 
+  /** The waiting reads join every round, so that on a slow link they do not wait for the pending one to return. */
   #heartbeat(out: LogOutput<M>): void {
+    if (this.#reads.hasWaiting && this.isEstablished)
+      this.#reads.request(this.#round + 1, this.state.commitIndex)
     this.#heartbeatSentMs = this.state.clock.monotonicMs
     this.sendHeartbeats(++this.#round, out)
     this.heartbeatAnswered(this.state.id, this.#round, out)

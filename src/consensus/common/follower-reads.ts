@@ -13,6 +13,9 @@ export interface ReadingState<M extends Message> extends Pick<LogState, 'leader'
   readIndexRequest(request: ReadRequest): M & { readonly claim?: never }
 }
 
+/** Election timeouts within which the leader must answer. That takes two round trips: this one and the leader's. */
+const ANSWER_TIMEOUTS = 2
+
 /** Linearizable reads on a follower, which asks the leader for the read index (Raft thesis §6.4). */
 export class FollowerReads<M extends Message> {
   readonly #state: ReadingState<M>
@@ -44,7 +47,7 @@ export class FollowerReads<M extends Message> {
     if (incarnation !== this.#incarnation || batch !== this.#batches.requestId)
       out.dropped('stale ReadIndex response')
     else {
-      for (const id of this.#batches.takeRequested()) out.answerRead(id, readIndex as LogIndex)
+      for (const id of this.#takeRequested()) out.answerRead(id, readIndex as LogIndex)
       this.#ask(out)
     }
   }
@@ -55,10 +58,10 @@ export class FollowerReads<M extends Message> {
     if (leader === undefined) this.reject(out)
     if (
       this.#batches.requestId === undefined ||
-      clock.awakeMs - this.#requestedMs < options.electionTimeoutMs
+      clock.awakeMs - this.#requestedMs < ANSWER_TIMEOUTS * options.electionTimeoutMs
     )
       return
-    for (const id of this.#batches.takeRequested()) out.readRejected(id, 'the leader did not answer')
+    for (const id of this.#takeRequested()) out.readRejected(id, 'the leader did not answer')
     this.#ask(out)
   }
 
@@ -78,6 +81,10 @@ export class FollowerReads<M extends Message> {
     copy.#batch = this.#batch
     copy.#requestedMs = this.#requestedMs
     return copy
+  }
+
+  #takeRequested(): readonly RequestId[] {
+    return this.#batches.takeUpTo(this.#batch).flatMap(({ reads }) => reads)
   }
 
   #ask(out: LogOutput<M>): void {

@@ -27,6 +27,8 @@ export interface LogFingerprint {
 
 /** A gap between two inputs counts for at most the election timeout divided by this. */
 const LATE_SHARE = 4
+/** Limit of the election backoff. A larger one would tolerate slower disks, and delay recovery after an outage. */
+export const BACKOFF_FACTOR_MAX = 4
 
 /**
  * The state that a node of any protocol keeps in any role: its log, the writes in flight, and the delivery of committed
@@ -49,6 +51,8 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
   #written = 0
   /** First indices of the entries that are being read back. */
   #reading: readonly number[] = []
+  /** Elections that this node has taken part in since it last saw an entry committed. */
+  #elections = 0
 
   /** Restores the state from disk, or copies another. */
   constructor(id: NodeId, options: Options, from: RecoveredState | LogState<Options>) {
@@ -73,6 +77,12 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
     this.#lastWrite = from.#lastWrite
     this.#written = from.#written
     this.#reading = from.#reading
+    this.#elections = from.#elections
+  }
+
+  /** The factor of the timeouts within an election. Each failed election doubles it, and a commit resets it to 1. */
+  get backoffFactor(): number {
+    return Math.min(2 ** Math.max(0, this.#elections - 1), BACKOFF_FACTOR_MAX)
   }
 
   get commitIndex(): number {
@@ -98,6 +108,11 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
     return this.#written as WriteId
   }
 
+  /** Counts an election in which this node is a candidate or supports one. */
+  electionStarted(): void {
+    this.#elections++
+  }
+
   truncateAfter(index: number): void {
     assert(index >= this.#commitIndex, `entry ${index + 1} is committed and cannot be truncated`)
     this.log.truncateAfter(index)
@@ -108,6 +123,7 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
     if (index <= this.#commitIndex) return
     assert(index <= this.log.lastIndex, `entry ${index} is in the log`)
     this.#commitIndex = index
+    this.#elections = 0
   }
 
   /**

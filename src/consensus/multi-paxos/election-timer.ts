@@ -3,7 +3,7 @@ import type { PaxosState } from './paxos-state.ts'
 
 /**
  * The failure detector that selects the distinguished proposer. Randomized timeouts make it unlikely that two proposers
- * keep preempting each other. Safety does not depend on it.
+ * keep preempting each other, and they grow after failed elections. Safety does not depend on it.
  */
 export class ElectionTimer {
   readonly #state: PaxosState
@@ -35,14 +35,20 @@ export class ElectionTimer {
   }
 
   leaderContacted(): void {
-    if (this.#contactMs === Number.NEGATIVE_INFINITY) this.restart()
+    if (this.#contactMs === Number.NEGATIVE_INFINITY) this.#start(this.#fullTimeoutMs())
     this.#contactMs = this.#state.clock.awakeMs
     this.#startMs = this.#contactMs
   }
 
-  /** Waits a full timeout for a new leader. */
+  /** Keeps the timeout from running while this node's part of an election waits for the disk. */
+  tick(): void {
+    const { clock, leader, isHardStateDurable } = this.#state
+    if (leader === undefined && !isHardStateDurable) this.#startMs = clock.awakeMs
+  }
+
+  /** Waits a full timeout for a new leader, with the backoff. */
   restart(): void {
-    this.#start(this.#state.options.electionTimeoutMs + this.#jitterMs())
+    this.#start(this.#state.backoffFactor * this.#fullTimeoutMs())
   }
 
   /** Waits only as long as a live leader needs for its next heartbeat, plus jitter. */
@@ -54,6 +60,10 @@ export class ElectionTimer {
     this.#contactMs = Number.NEGATIVE_INFINITY
     this.#startMs = this.#state.clock.awakeMs
     this.#timeoutMs = timeoutMs
+  }
+
+  #fullTimeoutMs(): number {
+    return this.#state.options.electionTimeoutMs + this.#jitterMs()
   }
 
   /** A random time below the election timeout. */

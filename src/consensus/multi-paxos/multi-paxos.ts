@@ -217,6 +217,7 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
     this.#learner.save(out)
     this.#leader?.tick(out)
     if (this.#leader?.stepDownReason !== undefined) this.#stopProposing(this.#leader.stepDownReason, out)
+    this.#timer.tick()
     if (this.#leader || !this.#timer.hasExpired || state.isInstalling) return
     // A candidate that reaches nobody keeps its ballot, so that a partition does not use up ballots.
     if (this.#candidate?.isAnswered === false && !this.#candidate.isTransfer) this.#timer.restart()
@@ -229,6 +230,7 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
     const ballot = nextBallot(highest, state.id, state.group.ids)
     out.trace(`becomes candidate in ballot ${ballot}`)
     state.tryBallot(ballot)
+    state.electionStarted()
     this.#setLeader(undefined, out)
     this.#candidate = new Candidate(state, ballot, isTransfer)
     this.#timer.restart()
@@ -329,6 +331,7 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
     else if (ballot < (this.#candidate?.ballot ?? 0)) out.dropped('a ballot below its own')
     else {
       if (ballot > state.promised) {
+        state.electionStarted()
         this.#stopProposing(`${from} prepares ballot ${ballot}`, out)
         this.#setLeader(undefined, out)
         this.#timer.restart()
@@ -357,7 +360,7 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
     const proposer = this.#leader ?? this.#candidate
     if (!proposer || ballot <= proposer.ballot) return
     this.#stopProposing(`ballot ${ballot} is promised`, out)
-    this.#timer.backOff()
+    if (this.#state.backoffFactor === 1) this.#timer.backOff()
   }
 
   #snapshotArrived(

@@ -12,14 +12,23 @@ import type { RaftMessageOf } from './wire/messages.ts'
  */
 export type ElectionPhase = 'follower' | 'pre-candidate' | 'candidate'
 
-/** Leader election on a node that is not the leader: the election timer, granting votes and collecting them. */
+/** Election timeouts that a node allows at most for the writes of other voters, after its own. */
+const WRITE_TIMEOUTS_MAX = 4
+
+/**
+ * Leader election on a node that is not the leader: the election timer, granting votes and collecting them.
+ *
+ * An election needs two writes in sequence, which may take longer than any timeout. So a node whose vote is not durable
+ * yet neither times out nor grants a PreVote, and a candidate that has timed out still counts the votes of its term.
+ */
 export class Election {
   readonly #state: NodeState
   readonly #seed: number
   #phase: ElectionPhase = 'follower'
-  /** Nodes that granted their vote or PreVote in the current phase. */
-  #granted: readonly NodeId[] = []
-  /** True once the candidacy is durable and RequestVote has been sent. */
+  /** Nodes that granted their vote in the current term, and their PreVote since the last timeout. */
+  #votes: readonly NodeId[] = []
+  #preVotes: readonly NodeId[] = []
+  /** True once the candidacy of the current term is durable and RequestVote has been sent. */
   #isAnnounced = false
   #isTransfer = false
   /** True if a vote was granted and the reply is waiting for the write. */
@@ -29,6 +38,7 @@ export class Election {
   #timerStartMs = 0
   #timeoutMs: number
   #requestedMs = 0
+  #votedMs = 0
   #leaderContactMs: number
 
   /** On the first start (`isFirstStart`) there is no leader to disrupt, so the first timeout is short. */
@@ -37,9 +47,7 @@ export class Election {
     this.#seed = seed
     const randomTimeoutMs = this.#randomTimeoutMs()
     this.#timeoutMs = isFirstStart ? randomTimeoutMs - state.options.electionTimeoutMs : randomTimeoutMs
-    this.#granted = [state.id]
-    if (this.#hasMajority()) this.#timeoutMs = 0
-    this.#granted = []
+    if (this.#isMajority([state.id])) this.#timeoutMs = 0
     // Leader stickiness also holds across a restart: the node may have been in contact with a leader just before.
     this.#leaderContactMs = isFirstStart ? Number.NEGATIVE_INFINITY : 0
   }
@@ -49,7 +57,7 @@ export class Election {
   }
 
   get isWon(): boolean {
-    return this.#phase === 'candidate' && this.#isAnnounced && this.#hasMajority()
+    return this.#isAnnounced && this.#isMajority(this.#votes)
   }
 
   /**
@@ -58,9 +66,11 @@ export class Election {
    */
   follow(): void {
     this.#phase = 'follower'
-    this.#granted = []
+    this.#votes = []
+    this.#preVotes = []
+    this.#isAnnounced = false
     this.#attempt = 0
-    this.#timeoutMs = this.#randomTimeoutMs()
+    this.#timeoutMs = this.#state.backoffFactor * this.#randomTimeoutMs()
     this.#owesVote = false
   }
 
@@ -77,6 +87,8 @@ export class Election {
 
   leaderContacted(): void {
     if (this.#phase !== 'follower' || this.#leaderContactMs === Number.NEGATIVE_INFINITY) this.follow()
+    // The backoff applies only within an election.
+    if (this.#state.backoffFactor > 1) this.#timeoutMs = this.#randomTimeoutMs()
     this.#leaderContactMs = this.#state.clock.awakeMs
     this.#timerStartMs = this.#leaderContactMs
   }
@@ -98,6 +110,7 @@ export class Election {
   /** Returns true if the node should become a candidate. */
   tick(out: RaftOutput): boolean {
     const { clock, options } = this.#state
+    if (this.#isVotePending && this.#state.leader === undefined) this.#postponeTimer()
     if (clock.awakeMs - this.#timerStartMs >= this.#timeoutMs) return this.#timeOut(out)
     if (this.#phase !== 'follower' && clock.awakeMs - this.#requestedMs >= options.heartbeatMs)
       this.#requestVotes(out)
@@ -114,9 +127,9 @@ export class Election {
   campaign(isTransfer: boolean): void {
     this.#begin('candidate')
     this.#isTransfer = isTransfer
-    this.#isAnnounced = false
+    this.#voted()
     // There is no leader left to disrupt, so a split vote is retried after half the timeout.
-    this.#timeoutMs = this.#randomTimeoutMs() / 2
+    this.#timeoutMs = (this.#state.backoffFactor * this.#randomTimeoutMs()) / 2
   }
 
   /** Abandons the campaign because a snapshot is about to replace the log. */
@@ -128,15 +141,16 @@ export class Election {
    * Handles PreVote (§9.6). Granting one changes no state; it only keeps nodes that cannot win from raising the term.
    */
   preVoteRequested(from: NodeId, request: RaftMessageOf<'PreVote'>, out: RaftOutput): void {
-    if (this.#isUpToDate(request)) out.sendNow(from, { type: 'PreVoteGranted', term: request.term })
+    if (this.#isVotePending) out.dropped('vote is not durable yet')
+    else if (this.#isUpToDate(request)) out.sendNow(from, { type: 'PreVoteGranted', term: request.term })
     else out.dropped('candidate log is behind')
   }
 
   /** Counts a PreVote. Returns true on a majority. */
   preVoteGranted(from: NodeId, out: RaftOutput): boolean {
-    if (this.#phase === 'pre-candidate') this.#count(from)
+    if (this.#phase === 'pre-candidate') this.#preVotes = including(this.#preVotes, from)
     else out.dropped('late pre-vote')
-    return this.#phase === 'pre-candidate' && this.#hasMajority()
+    return this.#phase === 'pre-candidate' && this.#isMajority(this.#preVotes)
   }
 
   /** Handles a RequestVote of the current term. */
@@ -145,14 +159,15 @@ export class Election {
     if (votedFor !== undefined && votedFor !== from) out.dropped('already voted')
     else if (!this.#isUpToDate(request)) out.dropped('candidate log is behind')
     else {
+      if (votedFor === undefined) this.#voted()
       this.#state.voteFor(from)
       this.#owesVote = true
-      this.#timerStartMs = this.#state.clock.awakeMs
+      this.#timerStartMs = Math.max(this.#timerStartMs, this.#state.clock.awakeMs)
     }
   }
 
   voteGranted(from: NodeId, out: RaftOutput): void {
-    if (this.#phase === 'candidate' && this.#isAnnounced) this.#count(from)
+    if (this.#isAnnounced) this.#votes = including(this.#votes, from)
     else out.dropped('late vote')
   }
 
@@ -179,13 +194,14 @@ export class Election {
     }
     if (this.#phase === 'candidate' && !this.#isAnnounced) {
       this.#isAnnounced = true
-      this.#count(state.id)
+      this.#votes = [state.id]
       this.#requestVotes(out)
     }
   }
 
   fingerprint(about: About): string {
-    for (const id of this.#granted) about(id, 'votes')
+    for (const id of this.#votes) about(id, 'votes')
+    for (const id of this.#preVotes) about(id, 'pre-votes')
     const inLease = this.#phase === 'follower' && this.inLease
     const flags = [inLease, this.#isAnnounced, this.#isTransfer, this.#owesVote]
     return `${this.#phase} ${flags}`
@@ -194,7 +210,8 @@ export class Election {
   clone(state: NodeState): Election {
     const copy = new Election(state, this.#seed, false)
     copy.#phase = this.#phase
-    copy.#granted = this.#granted
+    copy.#votes = this.#votes
+    copy.#preVotes = this.#preVotes
     copy.#isAnnounced = this.#isAnnounced
     copy.#isTransfer = this.#isTransfer
     copy.#owesVote = this.#owesVote
@@ -202,8 +219,14 @@ export class Election {
     copy.#timerStartMs = this.#timerStartMs
     copy.#timeoutMs = this.#timeoutMs
     copy.#requestedMs = this.#requestedMs
+    copy.#votedMs = this.#votedMs
     copy.#leaderContactMs = this.#leaderContactMs
     return copy
+  }
+
+  /** True while this node's vote, for itself or another, waits for the disk. */
+  get #isVotePending(): boolean {
+    return this.#owesVote || (this.#phase === 'candidate' && !this.#isAnnounced)
   }
 
   #timeOut(out: RaftOutput): boolean {
@@ -215,8 +238,8 @@ export class Election {
     this.#attempt++
     this.#begin('pre-candidate')
     this.#timeoutMs = this.#randomTimeoutMs()
-    this.#count(state.id)
-    if (this.#hasMajority()) return true
+    this.#preVotes = [state.id]
+    if (this.#isMajority(this.#preVotes)) return true
     out.trace(`starts PreVote in term ${state.term}`)
     this.#requestVotes(out)
     return false
@@ -224,8 +247,25 @@ export class Election {
 
   #begin(phase: ElectionPhase): void {
     this.#phase = phase
-    this.#granted = []
     this.#timerStartMs = this.#state.clock.awakeMs
+  }
+
+  /** Notes this node's vote in a new term, for itself or another. */
+  #voted(): void {
+    const state = this.#state
+    state.electionStarted()
+    this.#votedMs = state.clock.awakeMs
+    if (state.backoffFactor > 1) this.#timeoutMs = state.backoffFactor * this.#randomTimeoutMs()
+  }
+
+  /** Starts the timer only after the other voters can have written too, if their disks are half as fast as this one. */
+  #postponeTimer(): void {
+    const { clock, options } = this.#state
+    const othersMs = Math.min(
+      2 * (clock.awakeMs - this.#votedMs),
+      WRITE_TIMEOUTS_MAX * options.electionTimeoutMs,
+    )
+    this.#timerStartMs = clock.awakeMs + othersMs
   }
 
   /**
@@ -235,11 +275,12 @@ export class Election {
   #requestVotes(out: RaftOutput): void {
     const { id, term, log, written } = this.#state
     const position = { lastLogIndex: log.lastIndex, lastLogTerm: log.lastEpoch }
+    const granted = this.#phase === 'pre-candidate' ? this.#preVotes : this.#votes
     this.#requestedMs = this.#state.clock.awakeMs
     for (const to of new Set(
       votingGroups(this.#state.members).flatMap((group) => group.map((member) => member.id)),
     )) {
-      if (to === id || this.#granted.includes(to)) continue
+      if (to === id || granted.includes(to)) continue
       if (this.#phase === 'pre-candidate') out.sendNow(to, { type: 'PreVote', term, ...position })
       else if (this.#isAnnounced)
         out.sendAfter(written, to, {
@@ -257,19 +298,16 @@ export class Election {
     return this.#state.log.isCoveredBy(lastLogIndex, lastLogTerm)
   }
 
-  #count(from: NodeId): void {
-    if (!this.#granted.includes(from)) this.#granted = [...this.#granted, from]
-  }
-
-  #hasMajority(): boolean {
-    return (
-      reachedByQuorum(votingGroups(this.#state.members), ({ id }) => (this.#granted.includes(id) ? 1 : 0)) >=
-      1
-    )
+  #isMajority(ids: readonly NodeId[]): boolean {
+    return reachedByQuorum(votingGroups(this.#state.members), ({ id }) => (ids.includes(id) ? 1 : 0)) >= 1
   }
 
   #randomTimeoutMs(): number {
     const { id, term, options } = this.#state
     return randomizedTimeoutMs(options.electionTimeoutMs, this.#seed, id, term, this.#attempt)
   }
+}
+
+function including(ids: readonly NodeId[], id: NodeId): readonly NodeId[] {
+  return ids.includes(id) ? ids : [...ids, id]
 }

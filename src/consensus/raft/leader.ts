@@ -62,8 +62,7 @@ export class Leader {
 
   tick(out: RaftOutput): void {
     const { clock, options } = this.#state
-    if (clock.monotonicMs - this.replication.heartbeatSentMs >= options.heartbeatMs)
-      this.replication.heartbeat(out)
+    if (clock.monotonicMs - this.replication.heartbeatSentMs >= options.heartbeatMs) this.#heartbeat(out)
     this.replication.self.lastAckMs = clock.awakeMs
     // Check quorum (§6.2): the majority may have elected another leader that this node cannot reach.
     if (clock.awakeMs - this.replication.reached(lastAckMs) >= options.electionTimeoutMs)
@@ -233,17 +232,22 @@ export class Leader {
   }
 
   #requestReadIndex(out: RaftOutput): void {
-    if (!this.#reads.isDue || !this.#isEstablished) return
+    if (this.#reads.isDue && this.#isEstablished) this.#heartbeat(out)
+  }
+
+  /** The waiting reads join every round, so that on a slow link they do not wait for the pending one to return. */
+  #heartbeat(out: RaftOutput): void {
     this.replication.heartbeat(out)
+    if (!this.#reads.hasWaiting || !this.#isEstablished) return
     this.#reads.request(this.replication.round, this.#state.commitIndex)
     this.#confirm(out)
   }
 
   /** Serves reads once a majority has acknowledged a heartbeat round: no other leader existed when it was sent. */
   #confirm(out: RaftOutput): void {
-    const { requestId: question, readIndex } = this.#reads
-    if (question === undefined || this.replication.reached(round) < question) return
-    for (const read of this.#reads.takeRequested()) this.#answer(read, readIndex, out)
+    if (this.#reads.requestId === undefined) return
+    for (const { reads, readIndex } of this.#reads.takeUpTo(this.replication.reached(round)))
+      for (const read of reads) this.#answer(read, readIndex, out)
     this.#requestReadIndex(out)
   }
 

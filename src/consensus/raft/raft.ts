@@ -243,7 +243,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   }
 
   /**
-   * Adopts a higher term. A pre-candidate repeats its PreVote at once: it has started no election, and may be the only
+   * Adopts a higher term. A pre-candidate repeats its PreVote at once, unless elections have failed: it may be the only
    * node whose log can win. A candidate has lost its election and waits for a randomized timeout. If it retried at
    * once, two candidates could each start a new term while the other's write is pending, without end.
    */
@@ -251,7 +251,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     if (term === this.#state.term) return
     const isPreCandidate = this.#election.phase === 'pre-candidate'
     this.#enterTerm(term, undefined, out)
-    if (isPreCandidate) this.#election.retry()
+    if (isPreCandidate && this.#state.backoffFactor === 1) this.#election.retry()
   }
 
   /** True while this node leads or has a live leader, in which case it grants no votes (§4.2.3, §9.6). */
@@ -311,11 +311,10 @@ export class Raft implements ReplicatedLog<RaftMessage> {
 
   /** Sends the current term to a stale leader or candidate, and drops other messages of earlier terms. */
   #answerStale(from: NodeId, { type }: RaftMessage, out: RaftOutput): void {
+    if (type !== 'AppendEntries' && type !== 'RequestVote' && type !== 'PreVote') out.dropped('stale term')
     // StaleTerm would overtake the RequestVote that waits for this write, and the sender would start a competing term.
-    if (type === 'PreVote' && !this.#state.isHardStateDurable) out.dropped('term is not durable yet')
-    else if (type === 'AppendEntries' || type === 'RequestVote' || type === 'PreVote')
-      out.sendNow(from, { type: 'StaleTerm', term: this.#state.term })
-    else out.dropped('stale term')
+    else if (!this.#state.isHardStateDurable) out.dropped('term is not durable yet')
+    else out.sendNow(from, { type: 'StaleTerm', term: this.#state.term })
   }
 
   #snapshotArrived(from: NodeId, offer: RaftMessage, snapshot: SnapshotPosition, out: RaftOutput): void {

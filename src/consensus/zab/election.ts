@@ -1,3 +1,5 @@
+import { BACKOFF_FACTOR_MAX } from '../common/log-state.ts'
+import { reachedByQuorum } from '../common/quorum.ts'
 import type { NodeId } from '../members.ts'
 import type { ServerState, ZabMessageOf } from './messages.ts'
 import type { ZabOutput, ZabState } from './zab-state.ts'
@@ -8,10 +10,16 @@ interface Vote extends HistorySummary {
   readonly leader: number
 }
 
+/** The lowest vote, which every other one replaces. */
+const ABSTENTION: Vote = { leader: 0, currentEpoch: 0, lastZxid: { epoch: 0, index: 0 } }
+
 /**
  * Fast Leader Election, the leader oracle of ZAB. Each node votes for the most recent history that it knows of, and
  * follows that node once a quorum has the same vote. Nothing is persisted: discovery verifies the result, so a wrong
  * one costs only time.
+ *
+ * Votes are relayed, so a node that few others can reach could win every election and never lead. Such a node abstains:
+ * it still supports other candidates, but does not offer its own history.
  */
 export class Election {
   readonly #state: ZabState
@@ -24,11 +32,16 @@ export class Election {
   /** Times in `awakeMs`: the last broadcast of the vote, and since when it has had a quorum. */
   #sentMs = 0
   #quorumMs: number | undefined
+  /** Time of each member's last notification by rank, and the end of an abstention after a failure to lead. */
+  #notifiedMs: readonly number[]
+  #abstainsUntilMs = 0
 
   constructor(state: ZabState, original?: Election) {
     this.#state = state
     this.#vote = original ? original.#vote : this.#ownVote()
+    this.#notifiedMs = original ? original.#notifiedMs : state.group.ids.map(() => 0)
     if (!original) return
+    this.#abstainsUntilMs = original.#abstainsUntilMs
     this.#serverState = original.#serverState
     this.#round = original.#round
     this.#votes = original.#votes
@@ -56,11 +69,21 @@ export class Election {
     this.flush(out)
   }
 
+  /** Starts a new round after this node could not get a quorum to follow it. Its messages may not be arriving. */
+  failedToLead(out: ZabOutput): void {
+    const { clock, options, backoffFactor } = this.#state
+    if (backoffFactor === BACKOFF_FACTOR_MAX)
+      this.#abstainsUntilMs = clock.awakeMs + options.electionTimeoutMs
+    this.look(out)
+  }
+
   /** Votes once the node's writes have completed. A node whose disk is stuck could otherwise win every election. */
   flush(out: ZabOutput): void {
-    if (this.#serverState !== 'LOOKING' || this.#round === 0 || this.#hasVoted || !this.#state.isDurable)
-      return
-    this.#castVote(this.#ownVote(), out)
+    if (this.#serverState !== 'LOOKING' || this.#round === 0 || !this.#state.isDurable) return
+    const offer = this.#offer()
+    // An offer above the current vote means that an abstention has ended.
+    if (this.#hasVoted && compareVotes(offer, this.#vote) <= 0) return
+    this.#castVote(offer, out)
     this.#count(out)
   }
 
@@ -84,6 +107,7 @@ export class Election {
     const { state, round, leader } = notification
     const { ids } = this.#state.group
     const isLooking = this.#serverState === 'LOOKING'
+    this.#notifiedMs = this.#notifiedMs.with(ids.indexOf(from), this.#state.clock.awakeMs)
     if (leader >= ids.length || (state === 'LEADING' && ids[leader] !== from))
       out.dropped('an impossible vote')
     else if (state === 'LEADING') {
@@ -114,7 +138,7 @@ export class Election {
   #consider(from: NodeId, vote: ZabMessageOf<'NOTIFICATION'>, out: ZabOutput): void {
     if (vote.round > this.#round) {
       this.#enterRound(vote.round, out)
-      const own = this.#ownVote()
+      const own = this.#offer()
       this.#vote = own
       if (!this.#state.isDurable) return
       this.#castVote(compareVotes(vote, own) > 0 ? vote : own, out)
@@ -125,6 +149,9 @@ export class Election {
 
   #enterRound(round: number, out: ZabOutput): void {
     out.trace(`is LOOKING in round ${round}`)
+    // Notifications are sent only during an election, so each member gets a timeout to send its first.
+    if (this.#serverState !== 'LOOKING')
+      this.#notifiedMs = this.#notifiedMs.map(() => this.#state.clock.awakeMs)
     this.#serverState = 'LOOKING'
     this.#round = round
     this.#votes = this.#state.group.ids.map(() => undefined)
@@ -154,6 +181,7 @@ export class Election {
   #decide({ leader, currentEpoch, lastZxid }: Vote, out: ZabOutput): void {
     this.#vote = { leader, currentEpoch, lastZxid }
     this.#votes = []
+    this.#state.electionStarted()
     this.#serverState = this.candidate === this.#state.id ? 'LEADING' : 'FOLLOWING'
     out.trace(this.#serverState === 'LEADING' ? 'is LEADING' : `is FOLLOWING ${this.candidate}`)
     if (this.#serverState === 'LEADING') this.#broadcast(out)
@@ -166,6 +194,14 @@ export class Election {
 
   #notify(to: NodeId, out: ZabOutput): void {
     out.sendNow(to, { type: 'NOTIFICATION', state: this.#serverState, round: this.#round, ...this.#vote })
+  }
+
+  /** The node's vote before it knows a better one: for itself, unless it cannot expect a quorum to follow it. */
+  #offer(): Vote {
+    const { id, group, clock, options } = this.#state
+    const contactsMs = this.#notifiedMs.with(group.ids.indexOf(id), clock.awakeMs)
+    const isCutOff = clock.awakeMs - reachedByQuorum([contactsMs], (ms) => ms) >= options.electionTimeoutMs
+    return isCutOff || clock.awakeMs < this.#abstainsUntilMs ? ABSTENTION : this.#ownVote()
   }
 
   #ownVote(): Vote {

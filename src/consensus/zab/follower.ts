@@ -69,6 +69,11 @@ export class Follower {
     return clock.awakeMs - this.#contactMs >= options.electionTimeoutMs
   }
 
+  /** Handles a PING before NEWEPOCH, which waits for the leader's disk. The leader limits the time of discovery. */
+  leaderContacted(): void {
+    this.#contactMs = this.#state.clock.awakeMs
+  }
+
   /** Sends CEPOCH, unless the leader has answered it. */
   join(out: ZabOutput): void {
     if (this.#epoch === 0)

@@ -11,7 +11,7 @@ import { compareHistories } from './zxid.ts'
 
 export type FollowerMessage = ZabMessageOf<'ACKEPOCH' | 'ACKLD' | 'ACK' | 'PONG' | 'SYNC'>
 
-/** Election timeouts within which discovery must end. */
+/** Election timeouts within which discovery must end, before the backoff. */
 const DISCOVERY_TIMEOUTS = 2
 
 /**
@@ -26,6 +26,8 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
   #highestAccepted: number
   /** Followers that have sent CEPOCH, and wait for NEWEPOCH. */
   #joined: readonly NodeId[] = []
+  /** Followers that have sent CEPOCH at any time, less those with a more recent history. */
+  #eligible: readonly NodeId[] = []
   /** Followers that have accepted the epoch from this leader and from no other. */
   #promised: readonly NodeId[] = []
   /** End of the initial history, which the leader had when it was elected. */
@@ -42,6 +44,7 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
     this.#phase = original.#phase
     this.#epoch = original.#epoch
     this.#joined = original.#joined
+    this.#eligible = original.#eligible
     this.#promised = original.#promised
   }
 
@@ -58,11 +61,11 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
   }
 
   override tick(out: ZabOutput): void {
-    const { clock, options } = this.state
+    const { clock, options, backoffFactor } = this.state
     super.tick(out)
     if (
       this.#phase === 'discovery' &&
-      clock.awakeMs - this.#sinceMs >= DISCOVERY_TIMEOUTS * options.electionTimeoutMs
+      clock.awakeMs - this.#sinceMs >= backoffFactor * DISCOVERY_TIMEOUTS * options.electionTimeoutMs
     )
       this.stepDownReason = 'no quorum accepted the epoch'
   }
@@ -75,6 +78,8 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
       this.stepDownReason = `${from} has accepted a later epoch`
     this.#highestAccepted = Math.max(this.#highestAccepted, acceptedEpoch)
     if (!this.#joined.includes(from)) this.#joined = [...this.#joined, from]
+    if (this.#phase === 'discovery' && !this.#eligible.includes(from))
+      this.#eligible = [...this.#eligible, from]
   }
 
   /** Handles a message of this epoch. */
@@ -122,7 +127,8 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
   }
 
   override fingerprint(): string {
-    const discovery = [this.#highestAccepted, this.#joined.toSorted(), this.#promised.toSorted()].join('/')
+    const followers = [this.#joined, this.#eligible, this.#promised]
+    const discovery = [this.#highestAccepted, ...followers.map((ids) => ids.toSorted())].join('/')
     const handlers = this.handlers.map((handler) => handler.fingerprint()).join('/')
     return `${this.#phase} ${this.#epoch} ${discovery} ${handlers} ${super.fingerprint()}`
   }
@@ -167,13 +173,22 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
     const { isNew, currentEpoch, history } = ack
     if (this.#phase !== 'discovery')
       handler.synchronize(history, Math.max(this.#historyEnd, this.state.commitIndex), out)
-    // The paper's leader would fetch that history. In ZAB 1.0 it gives up, and the election finds its owner.
     else if (compareHistories({ currentEpoch, lastZxid: history.at(-1)! }, this.state) > 0)
-      this.stepDownReason = `${handler.id} has a more recent history`
+      this.#exclude(handler.id)
     else {
       handler.history = history
       if (isNew && !this.#promised.includes(handler.id)) this.#promised = [...this.#promised, handler.id]
     }
+  }
+
+  /**
+   * Leaves a follower with a more recent history out of discovery, as if its ACKEPOCH were late. The paper's leader
+   * would fetch that history. This one gives up if it needs the follower for a quorum, and the election finds it.
+   */
+  #exclude(id: NodeId): void {
+    this.#eligible = this.#eligible.filter((other) => other !== id)
+    if (this.#eligible.length + 1 < this.state.group.quorum)
+      this.stepDownReason = `${id} has a more recent history`
   }
 
   /** Once a quorum rejects earlier epochs and has no more recent history, the leader's holds every committed transaction. */
@@ -181,6 +196,7 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
     const { group, isHardStateDurable } = this.state
     if (!isHardStateDurable || this.#promised.length + 1 < group.quorum) return
     this.#phase = 'synchronization'
+    this.#eligible = []
     this.state.enterAcceptedEpoch()
     for (const handler of this.handlers) {
       if (handler.history) handler.synchronize(handler.history, this.#historyEnd, out)

@@ -182,7 +182,8 @@ export class Zab implements ReplicatedLog<ZabMessage> {
     this.#leader?.flush(out)
     if (this.#leader?.stepDownReason !== undefined) {
       out.trace(`steps down: ${this.#leader.stepDownReason}`)
-      this.#election.look(out)
+      if (this.#leader.isEstablished) this.#election.look(out)
+      else this.#election.failedToLead(out)
       this.#takeRole(out)
     }
     this.#follower?.flush(out)
@@ -256,6 +257,7 @@ export class Zab implements ReplicatedLog<ZabMessage> {
     const follower = this.#follower
     if (from !== follower?.leader) out.dropped('not from the leader')
     else if (message.type === 'NEWEPOCH') follower.newEpoch(message, out)
+    else if (message.type === 'PING' && follower.epoch === 0) follower.leaderContacted()
     else if (message.epoch !== follower.epoch) out.dropped('another epoch')
     else if (message.type === 'SYNCED') this.#reads.answered(message, out)
     else if (message.type === 'SNAP') out.dropped('SNAP without a snapshot')
