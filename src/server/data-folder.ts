@@ -48,11 +48,24 @@ export async function openDataFolder(path: string | undefined, isMember = false)
     lock = await lockFolder(files, folder)
     // The folder may have been created by a server that was killed before the directory entry was durable.
     if (path !== undefined && !isMade) await files.makeFolder('.')
+    if (!isMade) await warnIfOpen(folder)
     return { path: folder, files, ...(await openIdentity(files, folder, isMember)), close: () => close(lock) }
   } catch (error) {
     await close(lock)
     throw error
   }
+}
+
+/** The mode is not changed, because an operator may have chosen it. */
+async function warnIfOpen(folder: string): Promise<void> {
+  const mode = (await stat(folder)).mode & 0o777
+  // Windows has access lists instead of modes.
+  if ((mode & 0o077) === 0 || process.platform === 'win32') return
+  const { warn } = await import('../telemetry/index.ts')
+  warn(
+    `other users have access to the data directory ${folder} (mode ${mode.toString(8)}); restrict it with chmod 700`,
+    { type: 'FenbuServer' },
+  )
 }
 
 async function madeTemporary(): Promise<string> {
@@ -64,10 +77,10 @@ async function madeTemporary(): Promise<string> {
   }
 }
 
-/** Creates the folder durably. Returns false if it already existed. */
+/** Creates the folder durably, for its owner only. Returns false if it already existed. */
 export async function makeDataFolder(folder: string): Promise<boolean> {
   try {
-    return await makeFolders(folder)
+    return await makeFolders(folder, 0o700)
   } catch (cause) {
     throw unusable(folder, cause)
   }
@@ -81,9 +94,9 @@ function unusable(folder: string, cause: unknown): FenbuError {
 /**
  * Replaces `mkdir` with `recursive`, which never returns on a file system that cannot create folders, such as /proc.
  */
-async function makeFolders(folder: string): Promise<boolean> {
+async function makeFolders(folder: string, mode?: number): Promise<boolean> {
   try {
-    await mkdir(folder)
+    await mkdir(folder, mode)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     const there = await stat(folder).catch(() => undefined)
@@ -91,7 +104,7 @@ async function makeFolders(folder: string): Promise<boolean> {
     const parent = dirname(folder)
     if (code !== 'ENOENT' || (await stat(parent).catch(() => undefined)) !== undefined) throw error
     await makeFolders(parent)
-    return await makeFolders(folder)
+    return await makeFolders(folder, mode)
   }
   await syncNames(dirname(folder))
   return true

@@ -1,7 +1,7 @@
 # Put the package from `npm pack` beside this file, then: docker build -t fenbu .
 FROM node:22-slim
 COPY fenbu-*.tgz /tmp/
-RUN npm install --global --ignore-scripts /tmp/fenbu-*.tgz && install -d -o node -g node /var/lib/fenbu
+RUN npm install --global --ignore-scripts /tmp/fenbu-*.tgz && install -d -m 700 -o node -g node /var/lib/fenbu
 USER node
 
 # Variables override a --config file, so only the settings that the image depends on are here.

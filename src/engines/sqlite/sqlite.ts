@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { chmodSync, existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { normalizeUrl, shown, withoutCredentials } from '../../base/index.ts'
 import { loadLibsql } from '../driver.ts'
@@ -58,7 +58,9 @@ export class SqliteConnection {
   /** With `synchronous = normal`, a commit is visible at once and durable when the `-wal` file is synced. */
   constructor(Driver: SqliteDriver, path: string) {
     this.path = path
+    const isNew = !existsSync(path)
     this.#connection = new Driver(path)
+    if (isNew) restrictToOwner(path)
     // The first process to open a new file, or one after a crash, briefly holds an exclusive lock.
     this.exec(`pragma busy_timeout = ${OPEN_MS_MAX}; pragma synchronous = normal; pragma foreign_keys = on`)
     this.exec('pragma busy_timeout = 0')
@@ -146,6 +148,18 @@ function givesRows(statement: Statement): boolean {
 /** String literals, quoted identifiers and comments. */
 const QUOTED = /'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g
 const QUOTED_OR_PARAMETER = new RegExp(`${QUOTED.source}|[$?](\\d+)|(\\?)`, 'g')
+
+/**
+ * SQLite gives its `-wal` and `-shm` files the same mode. The file is not created beforehand, because closing a
+ * descriptor of it would drop the locks of this process.
+ */
+function restrictToOwner(path: string): void {
+  try {
+    chmodSync(path, 0o600)
+  } catch {
+    // The file system has no modes, or another user's process has just created the file.
+  }
+}
 
 /** Rewrites all parameters as `$n`. As in SQLite, a plain `?` is numbered one above the highest so far. */
 function numbered(text: string): string {

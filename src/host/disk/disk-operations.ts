@@ -93,7 +93,7 @@ export function unsyncedOperations(locks: HeldLocks): DiskOperations {
     ...synced,
     datasync: () => undefined,
     writeDurably: synced.write,
-    makeFolder: (folder) => void mkdirSync(folder, { recursive: true }),
+    makeFolder: (folder) => void mkdirSync(folder, NEW_FOLDERS),
     syncFolder: () => undefined,
   }
 }
@@ -106,7 +106,9 @@ function openRegular(path: string, flags: number): number {
   throw fileError('FILE_FAILED', `${path} is not a regular file; something else put it there`)
 }
 
-const NEW_FILE_MODE = 0o666
+// Only the owner may read users' data.
+const NEW_FILE_MODE = 0o600
+const NEW_FOLDERS = { recursive: true, mode: 0o700 } as const
 
 function readFully(descriptor: number, offset: number, length: number): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(length)
@@ -147,7 +149,7 @@ function listNames(folder: string): readonly string[] {
 
 /** Syncs the names even if the directory exists: a killed process may have created it without syncing them. */
 function makeFolderDurably(folder: string, root: string): void {
-  const first = mkdirSync(folder, { recursive: true })
+  const first = mkdirSync(folder, NEW_FOLDERS)
   const top = first !== undefined && first.length < root.length ? first : root
   for (let made = folder; made.length > top.length; made = dirname(made)) syncNames(dirname(made))
   if (top === first) syncNames(dirname(top))

@@ -149,7 +149,7 @@ export class HeldLocks {
 function createLockFile(path: string, lock: LockFile): void {
   const folder = dirname(path)
   const complete = join(folder, `lock.${randomUUID()}.new`)
-  writeFileSync(complete, contentOf(lock, 0))
+  writeFileSync(complete, contentOf(lock, 0), { mode: 0o600 })
   try {
     linkSync(complete, path)
   } catch (error) {
