@@ -1,3 +1,3 @@
-export type { ManagementResponse } from './call.ts'
-export { answer as answerManagementRequest } from './management-request.ts'
+export { type ManagementResponse, refused as refusedManagementRequest } from './call.ts'
+export { answer as answerManagementRequest, type ManagementRequest } from './management-request.ts'
 export { ManagementServer, type ManagementServerOptions } from './management-server.ts'

@@ -53,10 +53,9 @@ export async function answer(
     if (server === undefined) throw loginRefused(request, 'the broker has no users')
     return await server.whileServing(() => dispatch(server, request))
   } catch (error) {
-    const known = replyError(error)
-    if (known) return refused(...(STATUSES[known.code] ?? [400, 'bad_request']), known.message)
-    server?.warn(`A management request failed: ${error instanceof Error ? error.stack : String(error)}`)
-    return refused(500, 'internal_server_error', "the request failed; see the server's log")
+    if (!replyError(error))
+      server?.warn(`A management request failed: ${error instanceof Error ? error.stack : String(error)}`)
+    return responseTo(error)
   }
 }
 
@@ -87,7 +86,26 @@ async function dispatch(server: ManagedBroker, request: ManagementRequest): Prom
   )
   if (!call.hasRole('management')) logRefusal(request, 'the user has no management tag')
   if (!call.hasRole(role)) throw mqError('MQ_ACCESS_REFUSED', `Not ${role} user`)
-  return await handle(call)
+  if (match.method === 'GET') return await handle(call)
+  const audit = (status: number): void => {
+    // A change that failed with 5xx may have taken effect.
+    if (status < 400 || status >= 500)
+      log('management.changed', { user: name, client: request.client, method: match.method, path, status })
+  }
+  try {
+    const response = await handle(call)
+    audit(response.status)
+    return response
+  } catch (error) {
+    audit(responseTo(error).status)
+    throw error
+  }
+}
+
+function responseTo(error: unknown): ManagementResponse {
+  const known = replyError(error)
+  if (known) return refused(...(STATUSES[known.code] ?? [400, 'bad_request']), known.message)
+  return refused(500, 'internal_server_error', "the request failed; see the server's log")
 }
 
 function loginRefused(request: ManagementRequest, reason: string): Error {

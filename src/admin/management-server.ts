@@ -1,4 +1,4 @@
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import {
   type Address,
   formatAddress,
@@ -13,8 +13,10 @@ import type { ManagementRequest } from './management-request.ts'
 
 /** Limit on a request body. It holds a message of 16 MiB in base64, or about 200 000 entries of definitions. */
 const BODY_BYTES_MAX = 32 * 2 ** 20
-/** Limit on the bodies that are being received, since the broker checks the credentials only afterwards. */
+/** Limit on all bodies that are being received. */
 const RECEIVING_BYTES_MAX = 4 * BODY_BYTES_MAX
+/** The statuses that a client without credentials can get. It must not keep its connection. */
+const CLOSING_STATUSES = [401, 403, 503]
 
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip']
 
@@ -44,17 +46,7 @@ export class ManagementServer {
     const listener = await HttpListener.open(listening, (request, response) => {
       void respond(options, request, receiving)
         .catch((error: Error) => refused(503, 'service_unavailable', error.message))
-        .then(({ status, body, location }) => {
-          response
-            .writeHead(status, {
-              ...(body !== '' && { 'content-type': 'application/json' }),
-              'cache-control': 'no-store',
-              'x-content-type-options': 'nosniff',
-              ...(location !== undefined && { location }),
-              ...(status === 401 && { 'www-authenticate': 'Basic realm="fenbu"' }),
-            })
-            .end(body)
-        })
+        .then((reply) => send(request, response, reply))
     })
     return new ManagementServer(listener)
   }
@@ -84,32 +76,73 @@ async function respond(
     return refused(403, 'forbidden', 'use the host name localhost, or a loopback address')
   if (isCrossOrigin(request))
     return refused(403, 'forbidden', 'a page of another origin may not use the management API')
-  const parts: Buffer[] = []
-  let [bytes, keptBytes] = [0, 0]
-  try {
-    for await (const part of request as AsyncIterable<Buffer>) {
-      bytes += part.length
-      if (bytes > BODY_BYTES_MAX || receiving.bytes > RECEIVING_BYTES_MAX) continue
-      parts.push(part)
-      keptBytes += part.length
-      receiving.bytes += part.length
-    }
-  } finally {
-    receiving.bytes -= keptBytes
-  }
-  if (bytes > BODY_BYTES_MAX)
-    return refused(413, 'payload_too_large', `the body has ${bytes} bytes; the limit is ${BODY_BYTES_MAX}`)
-  if (keptBytes < bytes)
-    return refused(503, 'service_unavailable', 'too many large requests at once; retry later')
-  return await options.answer({
-    method,
-    url,
+  const head = {
     authorization: headers.authorization ?? '',
     client: formatAddress({ host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }),
     // The peer's address is no proof: a sidecar or reverse proxy connects from loopback for remote clients.
     isLoopback: isLoopback(options.host) && !PROXY_HEADERS.some((name) => name in headers),
-    body: Buffer.concat(parts).toString(),
+  }
+  if (head.authorization === '') return refused(401, 'not_authorised', 'Login failed')
+  if (!hasBody(request)) return await options.answer({ ...head, method, url, body: '' })
+  // The credentials are checked before the body is read, by a request that the leader of any version answers.
+  const login = await options.answer({ ...head, method: 'GET', url: '/api/whoami', body: '' })
+  if (login.status !== 200) return login
+  const body = await readBody(request, receiving)
+  return typeof body === 'string' ? await options.answer({ ...head, method, url, body }) : body
+}
+
+function hasBody({ headers }: IncomingMessage): boolean {
+  return 'transfer-encoding' in headers || Number(headers['content-length']) > 0
+}
+
+/** Resolves with the body, or with its refusal as soon as it exceeds a limit. */
+async function readBody(
+  request: IncomingMessage,
+  receiving: { bytes: number },
+): Promise<string | ManagementResponse> {
+  const tooLarge = refused(413, 'payload_too_large', `the body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
+  if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
+  const parts: Buffer[] = []
+  let bytes = 0
+  try {
+    for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      bytes += part.length
+      receiving.bytes += part.length
+      if (bytes > BODY_BYTES_MAX) return tooLarge
+      if (receiving.bytes > RECEIVING_BYTES_MAX)
+        return refused(503, 'service_unavailable', 'too many large requests at once; retry later')
+      if (part.some(isControlCharacter)) return refused(400, 'bad_request', 'the body is not valid JSON')
+      parts.push(part)
+    }
+  } finally {
+    receiving.bytes -= bytes
+  }
+  return Buffer.concat(parts).toString()
+}
+
+/** No JSON text has one, and each would take six bytes on the way to a cluster's leader. */
+function isControlCharacter(byte: number): boolean {
+  return byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d
+}
+
+function send(request: IncomingMessage, response: ServerResponse, reply: ManagementResponse): void {
+  const { status, body, location } = reply
+  response.writeHead(status, {
+    ...(body !== '' && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    ...(location !== undefined && { location }),
+    ...(status === 401 && { 'www-authenticate': 'Basic realm="fenbu"' }),
+    ...(CLOSING_STATUSES.includes(status) && { connection: 'close' }),
   })
+  if (!hasBody(request) || request.readableEnded) {
+    response.end(body)
+    return
+  }
+  // The rest of the request is discarded, within the listener's timeout: closing a socket with unread input resets it,
+  // and the client would lose the response.
+  response.write(body)
+  request.once('end', () => response.end()).resume()
 }
 
 function isCrossOrigin({ headers: { origin, host, 'sec-fetch-site': site } }: IncomingMessage): boolean {

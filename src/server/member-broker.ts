@@ -1,5 +1,11 @@
-import { answerManagementRequest, type ManagementResponse, ManagementServer } from '../admin/index.ts'
-import type { FenbuError, World } from '../base/index.ts'
+import {
+  answerManagementRequest,
+  type ManagementRequest,
+  type ManagementResponse,
+  ManagementServer,
+  refusedManagementRequest,
+} from '../admin/index.ts'
+import { type FenbuError, Semaphore, type World } from '../base/index.ts'
 import type { ClusterNode } from '../cluster/peers/index.ts'
 import { Listener, type ListenerOptions, type Service, type TlsOptions } from '../host/index.ts'
 import { ClusterBroker } from '../mq/server/internal.ts'
@@ -9,6 +15,10 @@ import type { ResolvedServerOptions } from './options.ts'
 
 /** Connections from one address that stay free at the leader for the peer protocol and for tools. */
 const PEER_CONNECTIONS = 32
+/** Management requests in flight. Each takes a connection to the leader, before its credentials are known to be valid. */
+const MANAGEMENT_REQUESTS_MAX = PEER_CONNECTIONS / 2
+/** Longest wait of a further request, in ms. */
+const MANAGEMENT_WAIT_MS = 10_000
 
 export interface MemberBrokerSetup {
   readonly world: World
@@ -21,6 +31,7 @@ export interface MemberBrokerSetup {
 export class MemberBroker {
   readonly broker: ClusterBroker
   readonly #options: ResolvedServerOptions
+  readonly #managementPermits: Semaphore
   #amqp: Listener | undefined
   #management: ManagementServer | undefined
 
@@ -30,6 +41,7 @@ export class MemberBroker {
     const isLocked =
       coordination.requireAuth !== undefined && mq.users === undefined && !tls?.requireClientCertificate
     this.#options = options
+    this.#managementPermits = new Semaphore(setup.world.timers, MANAGEMENT_REQUESTS_MAX)
     this.broker = new ClusterBroker({
       ...setup,
       folder: MQ_FOLDER,
@@ -71,11 +83,22 @@ export class MemberBroker {
         host: managementHost,
         port: managementPort,
         tls,
-        answer: async (request) =>
-          JSON.parse(
-            await this.broker.manage(JSON.stringify(request), request.method === 'GET'),
-          ) as ManagementResponse,
+        answer: (request) => this.#manage(request),
       })
+  }
+
+  async #manage(request: ManagementRequest): Promise<ManagementResponse> {
+    if (!(await this.#managementPermits.acquire(MANAGEMENT_WAIT_MS)))
+      return refusedManagementRequest(
+        503,
+        'service_unavailable',
+        'too many management requests at once; retry later',
+      )
+    try {
+      return JSON.parse(await this.broker.manage(JSON.stringify(request), request.method === 'GET'))
+    } finally {
+      this.#managementPermits.release()
+    }
   }
 
   setManagementTls(tls: TlsOptions): void {

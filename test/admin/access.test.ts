@@ -1,9 +1,9 @@
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { readFileSync } from 'node:fs'
 import * as http from 'node:http'
 import * as https from 'node:https'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { freePort } from '../free-port.ts'
+import { logged } from '../server/logged.ts'
 import { ALL, apiAt, startManaged } from './api.ts'
 
 const pem = (name) => readFileSync(`test/host/certificates/${name}`)
@@ -18,16 +18,8 @@ function whoami(port, auth, options = {}) {
   )
 }
 
-function refusedLogins() {
-  const records = []
-  const add = ({ fields }) => fields.event === 'login.refused' && records.push(fields)
-  subscribe('fenbu:log', add)
-  onTestFinished(() => void unsubscribe('fenbu:log', add))
-  return records
-}
-
 it('logs refused logins without their credentials', async () => {
-  const records = refusedLogins()
+  const records = logged('login.refused')
   const { server, api } = await startManaged()
   await api('PUT users/untagged', { password: 'hunter2' })
   for (const auth of [undefined, 'guest:hunter2', 'untagged:hunter2'])

@@ -1,0 +1,67 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { freePort } from '../free-port.ts'
+import { logged } from '../server/logged.ts'
+import { startManaged } from './api.ts'
+
+const login = (user) => `Authorization: Basic ${btoa(user)}\r\n`
+
+/** Sends a request head, and resolves with the start of the response. */
+async function sendHead(port, headers) {
+  const socket = connect(port, '127.0.0.1').setEncoding('latin1')
+  onTestFinished(() => void socket.destroy())
+  socket.write(`POST /api/definitions HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`)
+  const [response] = await once(socket, 'data')
+  return { socket, response }
+}
+
+describe.each(['standalone server', 'cluster member'])('the management port of a %s', (role) => {
+  async function started() {
+    const port = await freePort()
+    const member = { port, only: ['mq', 'coordination'], cluster: { members: [`127.0.0.1:${port}`] } }
+    const managed = await startManaged(role === 'cluster member' ? member : {})
+    await expect.poll(async () => (await managed.api('GET whoami')).status).toBe(200)
+    return managed
+  }
+
+  it('refuses a request before its body arrives, and closes the connection of a refused login', async () => {
+    const { server, api } = await started()
+    const port = server.managementPort
+    for (const credentials of ['', login('guest:wrong')]) {
+      const { socket, response } = await sendHead(port, `${credentials}Content-Length: 1000000\r\n`)
+      expect(response).toMatch(/^HTTP\/1.1 401 .*connection: close/s)
+      // The upload is not reset.
+      socket.write(Buffer.alloc(1_000_000))
+      expect(await once(socket, 'close')).toEqual([false])
+    }
+    const chunked = await sendHead(port, `${login('guest:wrong')}Transfer-Encoding: chunked\r\n`)
+    expect(chunked.response).toMatch(/^HTTP\/1.1 401 /)
+    const large = await sendHead(port, `${login('guest:guest')}Content-Length: ${2 ** 25 + 1}\r\n`)
+    expect(large.response).toMatch(/^HTTP\/1.1 413 /)
+    const binary = await sendHead(port, `${login('guest:guest')}Content-Length: 1000\r\n\r\n\0`)
+    expect(binary.response).toMatch(/^HTTP\/1.1 400 /)
+    for (const { socket } of [chunked, large, binary]) socket.destroy()
+    expect((await api('PUT vhosts/new', '{\r\n\t}')).status).toBe(201)
+  })
+
+  it('logs every change with its user, and without its body', async () => {
+    const { api } = await started()
+    const records = logged('management.changed')
+    const paths = Array.from({ length: 20 }, (_, i) => `users/user-${i}`)
+    await Promise.all(paths.map((path) => api(`PUT ${path}`, { password: 'hunter2' })))
+    await api('GET users')
+    await api('DELETE users/missing')
+    await api('DELETE users/user-0')
+    expect(records).toHaveLength(21)
+    expect(records.at(-1)).toEqual({
+      event: 'management.changed',
+      user: 'guest',
+      client: expect.stringMatching(/^127.0.0.1:\d+$/),
+      method: 'DELETE',
+      path: '/api/users/user-0',
+      status: 204,
+    })
+    expect(JSON.stringify(records)).not.toContain('hunter2')
+  })
+})
