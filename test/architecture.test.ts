@@ -28,7 +28,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'async-context': [],
   installation: [],
   'host/disk': ['installation'],
-  host: [],
+  host: ['telemetry'],
   telemetry: [],
   config: [],
   storage: ['host', 'host/disk', 'consensus'],

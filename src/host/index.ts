@@ -23,7 +23,7 @@ export type { Service } from './listening/service.ts'
 export type { PeerCertificate } from './peer-certificate.ts'
 export { type PrefacedProtocol, prefacedProtocol } from './prefaced-protocol.ts'
 export type { ConnectionHandler, Protocol } from './protocol.ts'
-export { type Certificates, renewedTls } from './renewed-tls.ts'
+export { type Certificates, renewedTls, validityProblem } from './renewed-tls.ts'
 export { checkClientTls, type TlsOptions } from './tls.ts'
 export {
   type ConnectionWorld,

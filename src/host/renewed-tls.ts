@@ -24,8 +24,10 @@ export function renewedTls(current: TlsOptions | undefined, certificates: Certif
   const { cert = current.cert, key = current.key, ca = current.ca } = certificates
   try {
     if (cert !== undefined || key !== undefined) checkPair(cert ?? '', key ?? '')
-    if (certificates.cert !== undefined) checkValidity('cert', parseAll(certificates.cert).slice(0, 1))
-    if (certificates.ca !== undefined) checkValidity('ca', parseAll(certificates.ca))
+    const problem =
+      (certificates.cert === undefined ? undefined : validityProblem(certificates.cert)) ??
+      (certificates.ca === undefined ? undefined : problemOf('ca', parseAll(certificates.ca)))
+    if (problem !== undefined) throw new Error(problem)
   } catch (cause) {
     throw hostError('HOST_TLS_INVALID', `${WHERE}: cert, key or ca cannot be used: ${String(cause)}`, {
       cause,
@@ -34,24 +36,27 @@ export function renewedTls(current: TlsOptions | undefined, certificates: Certif
   return { ...current, ...(cert && key && { cert, key }), ...(ca && { ca }) }
 }
 
+/** Describes why peers will refuse this certificate chain now. Undefined if it is within its validity period. */
+export function validityProblem(cert: string | Uint8Array): string | undefined {
+  return problemOf('cert', parseAll(cert).slice(0, 1))
+}
+
 function checkPair(cert: string | Uint8Array, key: string | Uint8Array): void {
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(Buffer.from(key))))
     throw new Error('the key does not belong to the certificate')
   createSecureContext({ cert: Buffer.from(cert), key: Buffer.from(key) })
 }
 
-/** Throws unless one of the certificates is valid now. */
-function checkValidity(name: string, certificates: readonly X509Certificate[]): void {
+/** Undefined if one of the certificates is valid now. */
+function problemOf(name: string, certificates: readonly X509Certificate[]): string | undefined {
   const nowMs = Date.now()
   const isValid = ({ validFrom, validTo }: X509Certificate): boolean =>
     Date.parse(validFrom) <= nowMs + CLOCK_SKEW_MS && nowMs < Date.parse(validTo)
-  if (certificates.some(isValid)) return
+  if (certificates.some(isValid)) return undefined
   const [first] = certificates
-  throw new Error(
-    first
-      ? `${name} is valid only from ${first.validFrom} to ${first.validTo}`
-      : `${name} has no PEM certificate`,
-  )
+  return first
+    ? `${name} is valid only from ${first.validFrom} to ${first.validTo}`
+    : `${name} has no PEM certificate`
 }
 
 function parseAll(pem: string | Uint8Array): readonly X509Certificate[] {

@@ -1,11 +1,13 @@
 import { assert, type ByteStream, type FenbuError, isFenbuError, shownError } from '../../base/index.ts'
 import type { ByteWriter } from '../../bytes/index.ts'
+import { formatAddress } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
 import { type HostErrorCode, hostError } from '../errors.ts'
 import type { PeerCertificate } from '../peer-certificate.ts'
 import type { ConnectionHandler, Protocol } from '../protocol.ts'
 import { type ConnectionWorld, nodeDialWorld } from '../world.ts'
 import { linger } from './linger.ts'
+import { unauthenticatedBudget } from './memory-budget.ts'
 import {
   type ConnectionOptions,
   type ResolvedConnectionOptions,
@@ -25,8 +27,10 @@ import { describeExpiry, type Vitals, Watchdog } from './watchdog.ts'
 export class Connection {
   readonly statistics: ConnectionStatistics
   readonly remoteHost: string
-  /** `host:port` for messages. */
+  /** `host:port` or `[ipv6]:port`, for messages. */
   readonly remoteAddress: string
+  /** `host:port` without brackets, as applications get it in `peer` and `address`. */
+  readonly plainAddress: string
   readonly #socket: ByteStream
   readonly #world: ConnectionWorld
   readonly #protocol: Protocol
@@ -57,7 +61,8 @@ export class Connection {
     this.#protocol = protocol
     this.#options = resolveConnectionOptions(options)
     this.remoteHost = socket.remoteAddress ?? 'unknown'
-    this.remoteAddress = `${this.remoteHost}:${socket.remotePort ?? 0}`
+    this.remoteAddress = formatAddress({ host: this.remoteHost, port: socket.remotePort ?? 0 })
+    this.plainAddress = `${this.remoteHost}:${socket.remotePort ?? 0}`
     this.statistics = {
       bytesReceived: 0,
       bytesSent: 0,
@@ -104,8 +109,20 @@ export class Connection {
     else this.#receiver.start(handler, firstBytes)
   }
 
+  /** Counts incomplete frames in the small budget of unauthenticated peers, until `authenticated` or `established`. */
+  awaitAuthentication(): void {
+    const evict = (): void => this.#overBudget('unauthenticated peers', unauthenticatedBudget.maxBytes)
+    this.#receiver.setExtraShare(unauthenticatedBudget.share(evict))
+  }
+
+  /** For a protocol that authenticates, or needs no authentication, at another point than the end of its handshake. */
+  authenticated(): void {
+    this.#receiver.setExtraShare(undefined)
+  }
+
   /** Ends the handshake timeout, and optionally sets a new idle timeout. */
-  established(idleTimeoutMs?: number): void {
+  established(idleTimeoutMs?: number, isAuthenticated = true): void {
+    if (isAuthenticated) this.authenticated()
     if (this.#state === 'open') this.#watchdog.established(idleTimeoutMs)
   }
 

@@ -88,5 +88,11 @@ export class BudgetShare {
 /** Unfinished frames of all connections of the process. */
 export const processReceiveBudget: MemoryBudget = new MemoryBudget(256 * 1024 * 1024)
 
+/**
+ * Unfinished frames of the accepted connections that have not authenticated. They count in their `receiveBudget` too,
+ * so this is the most of it that they can take from authenticated peers.
+ */
+export const unauthenticatedBudget: MemoryBudget = new MemoryBudget(16 * 1024 * 1024)
+
 /** Unsent bytes of all connections of the process. */
 export const processSendBudget: MemoryBudget = new MemoryBudget(512 * 1024 * 1024)

@@ -55,6 +55,7 @@ export class Receiver {
   readonly #share: BudgetShare
   readonly #replies: Backpressure
   readonly #failed: (error: unknown) => void
+  #extraShare: BudgetShare | undefined
   #handler: ConnectionHandler | undefined
   #open = true
   #delivering = false
@@ -111,6 +112,12 @@ export class Receiver {
     if (firstBytes !== undefined && firstBytes.length > 0) this.#receive(firstBytes)
   }
 
+  /** Counts the pending bytes in a second budget as well, or no longer. */
+  setExtraShare(share: BudgetShare | undefined): void {
+    this.#extraShare?.release()
+    this.#extraShare = share
+  }
+
   /** Pauses or resumes delivery on behalf of the handler. */
   hold(held: boolean): void {
     this.#held = held
@@ -149,6 +156,7 @@ export class Receiver {
     this.#unschedule()
     this.#reader.close()
     this.#share.release()
+    this.#extraShare?.release()
   }
 
   readonly #receive = (chunk: Uint8Array): void => {
@@ -178,6 +186,7 @@ export class Receiver {
     recordInput(this, this.#framesThisSlice, nowMs)
     if (!this.#open) return
     if (this.#framesThisSlice > 0) this.#share.release()
+    this.#extraShare?.hold(this.#reader.pendingBytes)
     this.#share.hold(this.#reader.pendingBytes)
     this.settle()
     if (!this.#reader.stopped) this.#onLastFrame?.()

@@ -10,6 +10,7 @@ import { Admission } from './admission.ts'
 import type { ResolvedListenerOptions } from './listener-options.ts'
 import { PendingConnection } from './pending-connection.ts'
 import { recogniseService } from './recognise.ts'
+import { refuseTlsClient } from './refused-certificate.ts'
 import type { Service } from './service.ts'
 
 export interface ListenerStatistics {
@@ -118,7 +119,7 @@ export class Acceptor {
       if (pending) this.#recognise(socket, pending)
       else socket.destroy()
     })
-    server.on('tlsClientError', (_error, socket) => socket.destroy())
+    server.on('tlsClientError', refuseTlsClient)
     return server
   }
 
@@ -136,6 +137,7 @@ export class Acceptor {
 
   #connect(socket: ByteStream, service: Service, firstBytes: Uint8Array | undefined): void {
     const connection = new Connection(socket, service.protocol, this.#options.connection)
+    connection.awaitAuthentication()
     this.connections.add(connection)
     socket.once('close', () => {
       this.connections.delete(connection)

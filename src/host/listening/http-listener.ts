@@ -6,10 +6,12 @@ import type { Address } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
 import type { PeerCertificate } from '../peer-certificate.ts'
 import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
-import { nodeTimers } from '../world.ts'
+import { nodeTimers, nodeUnrefTimers } from '../world.ts'
 import { Admission, peerShareOf } from './admission.ts'
+import { HttpPipeline } from './http-pipeline.ts'
 import { type ListenerCloseOptions, listen } from './listener.ts'
 import { checkExposure, LISTENER_DEFAULTS } from './listener-options.ts'
+import { refuseTlsClient } from './refused-certificate.ts'
 
 export interface HttpListenerOptions {
   /** Default 127.0.0.1. Anything wider needs client certificates, `authenticated`, or `insecure`. */
@@ -38,6 +40,8 @@ const HTTP_LIMITS = {
   headersMs: 10_000,
   /** To the last byte of its body; then 408. */
   requestMs: 30_000,
+  /** For the client to read a complete response; then the socket is closed. */
+  responseMs: 60_000,
   /** Between two requests of a connection. */
   keepAliveMs: 5_000,
   /** Interval at which Node checks these timeouts. */
@@ -53,7 +57,8 @@ export type HttpRequestHandler = (
 
 /**
  * An HTTP/1.1 listener on Node's parser, with the same protections as `Listener`: socket limits in total and for each
- * peer, timeouts for each part of a request, and no exposure without authentication.
+ * peer, timeouts for each part of a request and for the response, one request of a connection at a time, and no
+ * exposure without authentication.
  */
 export class HttpListener {
   readonly address: Address
@@ -84,11 +89,19 @@ export class HttpListener {
       1,
     )
     const admission = new Admission(maxConnections, peerShareOf(maxConnections))
-    const server = makeServer(options, (request, response) => {
+    const serve: RequestListener = (request, response) => {
+      response.once('prefinish', () => limitUnread(request.socket, response))
       // Node silently drops headers above its limit, and one of them may be a precondition.
       if (request.rawHeaders.length > 2 * HTTP_LIMITS.headers)
         response.writeHead(431, { connection: 'close' }).end()
       else handle(request, response, peerCertificate(request.socket))
+    }
+    const pipelines = new WeakMap<Socket, HttpPipeline>()
+    const server = makeServer(options, (request, response) => {
+      const { socket } = request
+      const pipeline = pipelines.get(socket) ?? new HttpPipeline(socket)
+      pipelines.set(socket, pipeline)
+      if (!pipeline.add(response, () => serve(request, response))) socket.destroy()
     })
     server.on('connection', (socket: Socket) => {
       if (!admission.admit(socket)) socket.destroy()
@@ -145,6 +158,13 @@ export class HttpListener {
   }
 }
 
+/** Node has no timeout for a client that does not read its response. */
+function limitUnread(socket: Socket, response: ServerResponse): void {
+  if (response.writableFinished || socket.destroyed) return
+  const cut = nodeUnrefTimers.after(HTTP_LIMITS.responseMs, () => socket.destroy())
+  response.once('close', () => cut.cancel())
+}
+
 function makeServer(
   { tls, keepAliveMs = HTTP_LIMITS.keepAliveMs }: HttpListenerOptions,
   handle: RequestListener,
@@ -179,6 +199,6 @@ function makeTlsServer(
     },
     handle,
   )
-  server.on('tlsClientError', (_error, socket) => socket.destroy())
+  server.on('tlsClientError', refuseTlsClient)
   return server
 }

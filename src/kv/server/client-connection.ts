@@ -16,19 +16,17 @@ import type { ReplicatedMap } from './replicated-map.ts'
 const REQUESTS_MAX = 4096
 /** Unsent bytes above which the connection is flushed before the next response, to detect backpressure. */
 const FLUSH_BYTES = 64 * 1024
+const NOT_JOINED = 'this server has not joined its cluster yet'
 
 /**
  * The map's protocol for a listener, which may serve other protocols on the same port. While `map` returns undefined,
- * requests fail with `unavailableReason`.
+ * requests fail. With `refusal`, a connection's first requests fail for that reason, and it is closed.
  */
-export function mapService(
-  map: () => ReplicatedMap | undefined,
-  unavailableReason = 'this server has not joined its cluster yet',
-): Service {
+export function mapService(map: () => ReplicatedMap | undefined, refusal?: string): Service {
   return {
     protocol: mapProtocol,
     recognises: mapProtocol.recognises,
-    accept: (connection) => new ClientConnection(connection, map, unavailableReason),
+    accept: (connection) => new ClientConnection(connection, map, refusal),
   }
 }
 
@@ -36,15 +34,15 @@ export function mapService(
 class ClientConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #map: () => ReplicatedMap | undefined
-  readonly #unavailableReason: string
+  readonly #refusal: string | undefined
   #isGreeted = false
   #waiting = 0
   #isDraining = false
   /** Read responses that are held back by backpressure. */
   readonly #held: MapFrameOf<'value'>[] = []
 
-  constructor(connection: Connection, map: () => ReplicatedMap | undefined, unavailableReason: string) {
-    this.#unavailableReason = unavailableReason
+  constructor(connection: Connection, map: () => ReplicatedMap | undefined, refusal: string | undefined) {
+    this.#refusal = refusal
     this.#connection = connection
     this.#map = map
   }
@@ -57,16 +55,22 @@ class ClientConnection implements ConnectionHandler {
           'a connection to the map must begin with the preface FNBKVMP, version 1',
         )
       this.#isGreeted = true
+      if (this.#refusal === undefined) this.#connection.authenticated()
       return
     }
     const frame = readMapFrame(bytes, start, end)
-    this.#connection.established()
+    if (this.#refusal === undefined) this.#connection.established()
     const map = this.#map()
     if (++this.#waiting === REQUESTS_MAX) this.#connection.pause()
-    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#unavailableReason))
+    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#refusal ?? NOT_JOINED))
     else if (frame.type === 'get') void this.#get(map, frame)
     else if (frame.type === 'put' || frame.type === 'delete') this.#change(map, frame)
     else throw kvError('KV_PROTOCOL_VIOLATION', `a client must not send a "${frame.type}" frame`)
+  }
+
+  batchEnd(): void {
+    // The first frame is the preface.
+    if (this.#refusal !== undefined && this.#connection.statistics.framesReceived > 1) this.#connection.end()
   }
 
   /** Closes the connection once the pending requests are answered. */

@@ -8,7 +8,6 @@ import { allowOrigin, answerPreflight, checkSameOrigin } from './cors.ts'
 import { Exchange, type ExchangeLimits } from './exchange.ts'
 import { checkHost, credentialsOf } from './identity.ts'
 import { type HttpOptions, type ResolvedHttpOptions, resolveHttpOptions } from './options.ts'
-import { Pipeline } from './pipeline.ts'
 import { requestInvalid } from './request-invalid.ts'
 import { answer, answerJson, answerRefusal } from './response.ts'
 import type { ResponseLimits } from './response-limits.ts'
@@ -25,7 +24,6 @@ export class HttpEndpoint {
   readonly #backend: Backend
   readonly #limits: ExchangeLimits
   readonly #bodies: BodyBudget
-  readonly #pipelines = new WeakMap<object, Pipeline>()
   #listener: HttpListener | undefined
 
   private constructor(options: ResolvedHttpOptions, backend: Backend, shared: SharedLimits) {
@@ -85,13 +83,6 @@ export class HttpEndpoint {
     // The `close` event ends the exchange, so errors need no handling here.
     request.on('error', ignore)
     response.on('error', ignore)
-    const { socket } = request
-    const pipeline = this.#pipelines.get(socket) ?? new Pipeline(socket)
-    this.#pipelines.set(socket, pipeline)
-    if (!pipeline.add(response, () => this.#serve(request, response, certificate))) socket.destroy()
-  }
-
-  #serve(request: IncomingMessage, response: ServerResponse, certificate: PeerCertificate | undefined): void {
     if (this.#backend.draining) response.setHeader('connection', 'close')
     this.#route(request, response, certificate).catch((error: unknown) =>
       answerRefusal(response, error, this.#limits.responseLimits),

@@ -193,6 +193,7 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   #hello(bytes: Uint8Array, start: number, end: number): void {
     this.#state = 'joining'
+    if (this.#authentication.isAdmitted) this.#connection.authenticated?.()
     this.#handshake.begin(bytes, start, end)
     if (this.isJoining) this.#pause()
   }
@@ -243,6 +244,7 @@ export class ClientConnection implements Proposing, SessionOwner {
       this.#refuse(xid, ZXID_ZERO, ERROR_CODE.AUTH_FAILED, 'credentials')
       return
     }
+    this.#connection.authenticated?.()
     this.#isIdentified = false
     this.#replies.reply(xid, ZXID_ZERO, ERROR_CODE.OK)
   }

@@ -14,7 +14,9 @@ export interface ClientLink {
   /** True during backpressure: write nothing more until `writable`. */
   readonly choked: boolean
   /** Marks the end of the handshake and sets the idle timeout. 0 disables it. */
-  established(idleTimeoutMs?: number): void
+  established(idleTimeoutMs?: number, isAuthenticated?: boolean): void
+  /** Lifts the memory limit of unauthenticated clients. */
+  authenticated?(): void
   /** No frame is delivered until `resume`. */
   pause(): void
   resume(): void

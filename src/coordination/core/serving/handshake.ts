@@ -55,7 +55,8 @@ export class Handshake {
 
   grant({ timeoutMs, id, password }: Session): void {
     // A partitioned server cannot expire sessions, so it uses an idle timeout instead.
-    this.#connection.established(this.isReadOnly ? timeoutMs : 0)
+    // The password follows the handshake.
+    this.#connection.established(this.isReadOnly ? timeoutMs : 0, false)
     this.#answer(timeoutMs, id, password)
   }
 

@@ -176,7 +176,7 @@ export class Authenticator {
   }
 
   async #verify(credential: Credential): Promise<void> {
-    const { remoteAddress: address, peerCertificate: certificate } = this.#connection
+    const { plainAddress: address, peerCertificate: certificate } = this.#connection
     let principal: string | undefined
     try {
       principal = asPrincipal(

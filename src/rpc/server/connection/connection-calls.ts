@@ -337,7 +337,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       this.#connection.statistics.lastReceivedMs,
       // Clients round the timeout up, so only a faulty one sends 0.
       Math.max(1, view.fragment ? Math.min(view.timeoutMs, ARRIVAL_MS_MAX) : view.timeoutMs),
-      this.#connection.remoteAddress,
+      this.#connection.plainAddress,
       this.#principal,
       this,
     )

@@ -9,10 +9,12 @@ const REQUESTS_MAX = 32
  * make the server buffer all responses. When the socket closes, Node closes only the first pending response; this class
  * closes the others.
  */
-export class Pipeline {
+export class HttpPipeline {
+  readonly #socket: Socket
   readonly #waiting = new Map<ServerResponse, () => void>()
 
   constructor(socket: Socket) {
+    this.#socket = socket
     socket.once('close', () => {
       const responses = [...this.#waiting.keys()]
       this.#waiting.clear()
@@ -28,9 +30,9 @@ export class Pipeline {
     if (this.#waiting.size >= REQUESTS_MAX) return false
     this.#waiting.set(response, serve)
     response.once('close', () => {
-      if (this.#waiting.delete(response)) this.#serveNext()
+      if (this.#waiting.delete(response) && this.#socket.writable) this.#serveNext()
     })
-    if (this.#waiting.size === 1) serve()
+    if (this.#waiting.size === 1 && this.#socket.writable) serve()
     return true
   }
 
