@@ -2,6 +2,7 @@ import { checkFunction, checkKnownOptions } from '../base/index.ts'
 import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../engines/index.ts'
 import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
+import { formatAddress } from '../host/index.ts'
 import { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks, LocksTarget } from '../lock/index.ts'
@@ -224,8 +225,8 @@ export class ConnectedApp implements App {
       registry,
       mq,
       provider: server && {
-        address: `${server.address.host}:${server.address.port}`,
-        http: server.httpAddress && `${server.httpAddress.host}:${server.httpAddress.port}`,
+        address: formatAddress(server.address),
+        http: server.httpAddress && formatAddress(server.httpAddress),
         inFlight: server.inFlight,
       },
       governance: {

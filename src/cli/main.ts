@@ -1,8 +1,16 @@
 #!/usr/bin/env node
+import { constants } from 'node:os'
 import { escapeControls } from './escape.ts'
 import { EXIT } from './exit.ts'
 import { outputError, printMessage } from './output.ts'
 import { run } from './run.ts'
+
+// The kernel applies no default action to process 1 of a container, so a command without a handler would not end.
+if (process.pid === 1)
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal])
+    })
 
 // EPIPE means that the reader has exited, as in `fenbu services | head -1`. It is not an error.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

@@ -34,7 +34,8 @@ export function readTls(flags: TlsFlags): TlsOptions | undefined {
   }
 }
 
-function readPem(flag: string, file: string | undefined): string | undefined {
+/** Throws `CLI_ARGUMENT_INVALID`. */
+export function readPem(flag: string, file: string | undefined): string | undefined {
   if (file === undefined) return undefined
   try {
     return readFileSync(withHome(file), 'utf8')

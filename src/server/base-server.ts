@@ -1,8 +1,9 @@
 import { callListener } from '../async-context/index.ts'
-import type { FenbuError } from '../base/index.ts'
+import { abortable, type FenbuError } from '../base/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
 import {
   type Certificates,
+  checkClientTls,
   formatAddress,
   type HttpListener,
   Listener,
@@ -11,11 +12,13 @@ import {
   renewedTls,
   type Service,
   type TlsOptions,
+  validityProblem,
 } from '../host/index.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
-import { isLogging, log } from '../telemetry/index.ts'
+import { isLogging, log, warn } from '../telemetry/index.ts'
 import { type BackupSource, backupService } from './backup/service.ts'
 import type { DataFolder } from './data-folder.ts'
+import { serverError } from './errors.ts'
 import type { FenbuServer } from './fenbu-server.ts'
 import type { ServerIdentity } from './identity.ts'
 import { LOG_FOLDER } from './open-log.ts'
@@ -84,11 +87,12 @@ export abstract class BaseServer implements FenbuServer {
     return this.folder.identity
   }
 
-  /** Opens all components. On failure it closes those that were opened. */
-  async open(): Promise<this> {
-    this.#opening = this.#open()
+  /** Opens all components. On failure or abort it closes those that were opened. */
+  async open(signal?: AbortSignal): Promise<this> {
     try {
-      await this.#opening
+      signal?.throwIfAborted()
+      this.#opening = this.#open()
+      await abortable(this.#opening, signal)
       return this
     } catch (error) {
       await this.close()
@@ -141,6 +145,8 @@ export abstract class BaseServer implements FenbuServer {
       }
     this.#watch = new ServerWatch(nodeTaskWorld, this.#state, measure)
     await this.#watch.start()
+    // `abortOpening` has already run, and would miss what opens from here on.
+    if (this.isClosing) throw serverError('SERVER_START_FAILED', 'the server was closed while it started')
   }
 
   protected readonly diskSpace = (): DiskSpace | undefined => this.#watch?.disk
@@ -205,14 +211,25 @@ export abstract class BaseServer implements FenbuServer {
 
   async #open(): Promise<void> {
     const { monitoringHost: host, monitoringPort: port } = this.options
+    this.#warnOfCertificate()
     // First, so that probes are answered during recovery and while a member waits for its cluster.
     if (port !== undefined) {
       const { openMonitoringPort } = await import('./monitoring-port.ts')
       this.#monitoring = await openMonitoringPort({ host, port }, this.#state)
     }
     await this.openComponents()
+    if (this.isClosing && !this.#death) return
     this.#isOpen = true
     log('server.ready', { url: this.url, monitoringPort: this.monitoringPort })
+  }
+
+  /** The server starts all the same, so that a reload can replace the certificate. */
+  #warnOfCertificate(): void {
+    if (this.#tls?.cert === undefined) return
+    // Fails with a typed error for a certificate that cannot be parsed.
+    checkClientTls(this.#tls)
+    const problem = validityProblem(this.#tls.cert)
+    if (problem) warn(`clients will refuse this server: its ${problem}`, { type: 'FenbuServer' })
   }
 
   get #openListeners(): readonly Listener[] {

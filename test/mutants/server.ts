@@ -2,6 +2,15 @@ import type { Mutant } from './mutant.ts'
 
 export const SERVER_MUTANTS: readonly Mutant[] = [
   {
+    id: 'server creates files that every user can read',
+    file: 'src/host/disk/disk-operations.ts',
+    find: 'NEW_FILE_MODE = 0o600',
+    replace: 'NEW_FILE_MODE = 0o666',
+    why: 'In an existing directory with a wide mode, other users could read the log.',
+    tests: ['test/server/guards.test.ts'],
+    title: 'for their owner only',
+  },
+  {
     id: 'server begins anew where its log is gone',
     file: 'src/server/open-log.ts',
     find: 'if (hasData && ',

@@ -1,7 +1,9 @@
+import { once } from 'node:events'
 import { Command, Option } from 'commander'
 import { FenbuError, isFenbuError } from '../../base/index.ts'
 import type { CoordinationServerOptions } from '../../coordination/server/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
+import { nodeUnrefTimers } from '../../host/internal.ts'
 import { mainModule } from '../../installation/index.ts'
 import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
 import type { ClusterOptions, ConsensusName, FenbuServer } from '../../server/index.ts'
@@ -15,13 +17,14 @@ import { duration, size } from '../quantities.ts'
 import { readSecret } from '../secret.ts'
 import { LOG_FORMATS, LOG_LEVELS, type LogFlags, startServerLog } from '../server-log.ts'
 import { mergedOptions, withSettings } from '../settings.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+import { readPem, readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
 interface ServerFlags extends TlsFlags, LogFlags {
   readonly port: number
   readonly host: string
   readonly data: string
   readonly insecure?: true
+  readonly tlsOptionalCa?: string
   readonly maxConnections: number
   readonly maxConnectionsPerAddress?: number
   readonly tickMs: number
@@ -171,7 +174,11 @@ export function serverCommand(): Command {
       wholeNumber(0, 65_535),
     )
     .option('--management-host <address>', 'address of the management port (default: 127.0.0.1)')
-  return withSettings(withTlsFlags(verb, 'requires clients to present a certificate signed by it'))
+  withTlsFlags(verb, 'requires clients to present a certificate signed by it').option(
+    '--tls-optional-ca <file>',
+    'like --tls-ca, but clients need no certificate; for a cluster with a private CA whose clients use passwords',
+  )
+  return withSettings(verb)
     .addHelpText('after', EXAMPLES)
     .action(async (_: object, command: Command) => {
       const flags = await mergedOptions<ServerFlags>(command)
@@ -182,6 +189,9 @@ export function serverCommand(): Command {
 
 async function serve(flags: ServerFlags): Promise<void> {
   const startedMs = performance.now()
+  const stopping = stopSignal()
+  const exitSoon = (): void => void nodeUnrefTimers.after(ABORT_START_MS, () => process.exit(EXIT.OK))
+  stopping.addEventListener('abort', exitSoon)
   const { startServer } = (await import(
     mainModule('server/index').href
   )) as typeof import('../../server/index.ts')
@@ -190,52 +200,59 @@ async function serve(flags: ServerFlags): Promise<void> {
   const tls = serverTls(flags)
   const cluster = clusterOptions(flags)
   const mq = await mqOptions(flags)
-  const starting = startServer({
-    port,
-    host,
-    data,
-    insecure,
-    maxConnections,
-    ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),
-    coordination: coordinationOptions(flags),
-    monitoringHost: flags.monitoringHost,
-    ...(flags.monitoring !== undefined && { monitoringPort: flags.monitoring }),
-    ...(flags.minFreeBytes !== undefined && { minFreeBytes: flags.minFreeBytes }),
-    ...(tls && { tls }),
-    ...(cluster && { cluster }),
-    ...(zookeeper !== undefined && { zookeeperPort: zookeeper }),
-    ...(amqp !== undefined && { amqpPort: amqp }),
-    ...(management !== undefined && { managementPort: management }),
-    ...(flags.managementHost !== undefined && { managementHost: flags.managementHost }),
-    ...(mq && { mq }),
-    ...(flags.adminSecretFile !== undefined && {
-      adminSecret: readSecret('--admin-secret-file', flags.adminSecretFile),
-    }),
-    ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
-  })
+  const starting = startServer(
+    {
+      port,
+      host,
+      data,
+      insecure,
+      maxConnections,
+      ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),
+      coordination: coordinationOptions(flags),
+      monitoringHost: flags.monitoringHost,
+      ...(flags.monitoring !== undefined && { monitoringPort: flags.monitoring }),
+      ...(flags.minFreeBytes !== undefined && { minFreeBytes: flags.minFreeBytes }),
+      ...(tls && { tls }),
+      ...(cluster && { cluster }),
+      ...(zookeeper !== undefined && { zookeeperPort: zookeeper }),
+      ...(amqp !== undefined && { amqpPort: amqp }),
+      ...(management !== undefined && { managementPort: management }),
+      ...(flags.managementHost !== undefined && { managementHost: flags.managementHost }),
+      ...(mq && { mq }),
+      ...(flags.adminSecretFile !== undefined && {
+        adminSecret: readSecret('--admin-secret-file', flags.adminSecretFile),
+      }),
+      ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
+    },
+    { signal: stopping },
+  )
   if (tls) process.on('SIGHUP', () => void reloadCertificates(starting, flags))
   const server = await starting.catch((error: unknown) => {
+    if (stopping.aborted && error === stopping.reason) return undefined
     throw withUsersFile(error, flags.amqpUsers)
   })
+  stopping.removeEventListener('abort', exitSoon)
+  if (server === undefined) return
   const died = new Promise<never>((_, reject) => server.onDeath(reject))
-  // Install the signal handlers first: a supervisor may send a signal as soon as it reads the ready line.
-  const stop = stopRequested()
   const tookMs = Math.round(performance.now() - startedMs)
+  // The host of `url` has the brackets of an IPv6 address.
+  const urlAt = (scheme: string, at: number): string =>
+    server.url.replace(/^fenbu(.*):\d+$/, `${scheme}$1:${at}`)
   const also = [
-    ...(zookeeper === undefined ? [] : [` and zookeeper://${server.host}:${server.zookeeperPort}`]),
-    ...(amqp === undefined ? [] : [` and amqp://${server.host}:${server.amqpPort}`]),
+    ...(zookeeper === undefined ? [] : [` and ${urlAt('zookeeper', server.zookeeperPort)}`]),
+    ...(amqp === undefined ? [] : [` and ${urlAt('amqp', server.amqpPort)}`]),
   ].join('')
   print(`fenbu server ready at ${server.url}${also} (data in ${server.data}, ${tookMs} ms)`)
   // Only after start-up: changing a V8 flag invalidates Node's code cache for its built-in modules.
   tuneHeapGrowth()
-  await Promise.race([stop, died])
+  await Promise.race([stopping.aborted || once(stopping, 'abort'), died])
   await server.close()
 }
 
 /** A signal that arrives during start-up takes effect once the server is ready. */
-async function reloadCertificates(starting: Promise<FenbuServer>, flags: TlsFlags): Promise<void> {
+async function reloadCertificates(starting: Promise<FenbuServer>, flags: ServerFlags): Promise<void> {
   try {
-    await (await starting).reloadTls(readTls(flags)!)
+    await (await starting).reloadTls(readCertificates(flags)!)
   } catch (error) {
     log('tls.rejected', { error })
   }
@@ -310,28 +327,41 @@ function withUsersFile(error: unknown, file: string | undefined): unknown {
   return new FenbuError(error.code, error.outcome, `--amqp-users ${file}: ${error.message}`)
 }
 
-/** Reads the TLS files. `--tls-ca` also makes client certificates mandatory. */
-function serverTls(flags: ServerFlags): TlsOptions | undefined {
-  const tls = readTls(flags)
-  if (tls === undefined) return undefined
-  if (tls.cert === undefined)
-    throw cliError('CLI_ARGUMENT_INVALID', 'a server with --tls-ca needs --tls-cert and --tls-key as well')
-  return { ...tls, requireClientCertificate: tls.ca !== undefined }
+function readCertificates(flags: ServerFlags): TlsOptions | undefined {
+  if (flags.tlsOptionalCa === undefined) return readTls(flags)
+  if (flags.tlsCa !== undefined)
+    throw cliError('CLI_ARGUMENT_INVALID', 'give either --tls-ca or --tls-optional-ca, not both')
+  return { ...readTls(flags), ca: readPem('--tls-optional-ca', flags.tlsOptionalCa)! }
 }
 
-/** Resolves on the first SIGINT or SIGTERM. A second signal exits immediately. */
-function stopRequested(): Promise<void> {
-  return new Promise((resolve) => {
-    let askedMs: number | undefined
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-      process.on(signal, () => {
-        askedMs ??= performance.now()
-        resolve()
-        if (performance.now() - askedMs > SAME_REQUEST_MS) process.exit(EXIT.FORCED)
-      })
-    }
-  })
+/** Reads the TLS files. `--tls-ca` also makes client certificates mandatory. */
+function serverTls(flags: ServerFlags): TlsOptions | undefined {
+  const tls = readCertificates(flags)
+  if (tls === undefined) return undefined
+  if (tls.cert === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `a server with ${flags.tlsCa === undefined ? '--tls-optional-ca' : '--tls-ca'} needs --tls-cert and --tls-key as well`,
+    )
+  return { ...tls, requireClientCertificate: flags.tlsCa !== undefined }
 }
+
+/** Aborts on the first SIGINT or SIGTERM. A second signal exits immediately. */
+function stopSignal(): AbortSignal {
+  const controller = new AbortController()
+  let askedMs: number | undefined
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(signal, () => {
+      askedMs ??= performance.now()
+      controller.abort()
+      if (performance.now() - askedMs > SAME_REQUEST_MS) process.exit(EXIT.FORCED)
+    })
+  }
+  return controller.signal
+}
+
+/** Longest wait for an aborted start, in ms. The recovery of a log cannot be cancelled, but is safe to interrupt. */
+const ABORT_START_MS = 5_000
 
 /** Signals within this many ms count as one: a Ctrl-C can arrive both from the terminal and from npx. */
 const SAME_REQUEST_MS = 300

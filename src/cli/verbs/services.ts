@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { formatAddress } from '../../host/index.ts'
 import type { Instance, InstanceList, Registry } from '../../registry/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -98,5 +99,15 @@ async function listOf(registry: Registry, service: string, timeoutMs: number): P
 function row(instance: Instance): readonly string[] {
   const { service, host, port, version, group, weight, zone, state, registeredMs, id } = instance
   const since = registeredMs === 0 ? '-' : new Date(registeredMs).toISOString()
-  return [service, `${host}:${port}`, version, group, String(weight), zone || '-', state, since, id]
+  return [
+    service,
+    formatAddress({ host, port }),
+    version,
+    group,
+    String(weight),
+    zone || '-',
+    state,
+    since,
+    id,
+  ]
 }

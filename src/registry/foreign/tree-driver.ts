@@ -70,7 +70,7 @@ export class TreeDriver extends ZooKeeperDriver {
       return updating
     }
     return {
-      name: `${first.service} at ${first.host}:${first.port}`,
+      name: `${first.service} at ${first.host.includes(':') ? `[${first.host}]` : first.host}:${first.port}`,
       repair: async (wanted, signal) => {
         const { session } = this
         await update(wanted, signal)
