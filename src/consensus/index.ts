@@ -1,6 +1,6 @@
 export { firstMismatch } from './common/entry-log.ts'
 export type { FixedGroupSetup } from './common/fixed-group-state.ts'
-export type { LogOptions } from './common/log-options.ts'
+export { HEARTBEATS_MIN, LOG_DEFAULTS, type LogOptions } from './common/log-options.ts'
 export type { LogFingerprint } from './common/log-state.ts'
 export { reachedByQuorum } from './common/quorum.ts'
 export { CONSENSUS_ERRORS, type ConsensusErrorCode, consensusError } from './errors.ts'

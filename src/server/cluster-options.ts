@@ -1,5 +1,12 @@
 import { runDetached } from '../async-context/index.ts'
-import { booleanOption, checkKnownOptions, invalidOption, stringOption } from '../base/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  invalidOption,
+  stringOption,
+  wholeNumberOption,
+} from '../base/index.ts'
+import { HEARTBEATS_MIN, LOG_DEFAULTS } from '../consensus/index.ts'
 import { type Address, formatAddress, parseAddress } from '../host/index.ts'
 
 const CONSENSUS_NAMES = ['raft', 'zab', 'paxos'] as const
@@ -39,6 +46,17 @@ export interface ClusterOptions {
    * waits in either case. Default true.
    */
   readonly waitForMajority?: boolean
+  /**
+   * Time without contact from the leader before a member starts an election, in ms; Raft and Multi-Paxos add a random
+   * time up to as much again. Default 500; at least four times `heartbeatMs`. If it is less than twice the round trip
+   * between members, leaders are deposed. If it is too large, fail-over is slow when the leader hangs.
+   */
+  readonly electionTimeoutMs?: number
+  /**
+   * Interval of the leader's heartbeats, in ms. Default 50; at least 25, the tick of a replica. A larger one saves
+   * traffic, and delays the fail-over after a crash by as much.
+   */
+  readonly heartbeatMs?: number
 }
 
 export interface ResolvedClusterOptions {
@@ -49,6 +67,7 @@ export interface ResolvedClusterOptions {
   readonly certificateName: string | undefined
   readonly onProblem: (problem: string) => void
   readonly waitForMajority: boolean
+  readonly timing: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }
 }
 
 const WHERE = 'startServer'
@@ -60,6 +79,8 @@ const NAMES: readonly (keyof ClusterOptions)[] = [
   'certificateName',
   'onProblem',
   'waitForMajority',
+  'electionTimeoutMs',
+  'heartbeatMs',
 ]
 
 export function resolveClusterOptions(
@@ -93,7 +114,23 @@ export function resolveClusterOptions(
       `a list that contains this server's address, ${address}; set cluster.address if that address is wrong`,
     )
   const waitForMajority = booleanOption(WHERE, 'cluster.waitForMajority', options.waitForMajority, true)
-  return { members, consensus, address, secret, certificateName, onProblem, waitForMajority }
+  const timing = resolveTiming(options)
+  return { members, consensus, address, secret, certificateName, onProblem, waitForMajority, timing }
+}
+
+function resolveTiming(options: ClusterOptions): ResolvedClusterOptions['timing'] {
+  const whole = (name: 'electionTimeoutMs' | 'heartbeatMs', min: number, max: number): number =>
+    wholeNumberOption(WHERE, `cluster.${name}`, options[name], LOG_DEFAULTS[name], min, max)
+  const heartbeatMs = whole('heartbeatMs', 25, 15_000)
+  const electionTimeoutMs = whole('electionTimeoutMs', 100, 60_000)
+  if (electionTimeoutMs < HEARTBEATS_MIN * heartbeatMs)
+    throw invalidOption(
+      WHERE,
+      'cluster.electionTimeoutMs',
+      electionTimeoutMs,
+      `an election timeout (--election-timeout) of at least ${HEARTBEATS_MIN} heartbeats (--heartbeat), ${HEARTBEATS_MIN * heartbeatMs} ms`,
+    )
+  return { electionTimeoutMs, heartbeatMs }
 }
 
 function warn(problem: string): void {

@@ -1,6 +1,6 @@
 import type { FenbuError, World } from '../base/index.ts'
 import { ClusterNode, membersOf } from '../cluster/peers/index.ts'
-import type { Members, NodeId } from '../consensus/index.ts'
+import type { LogOptions, Members, NodeId } from '../consensus/index.ts'
 import { CoordinationServer, type EnsembleMember } from '../coordination/server/index.ts'
 import {
   Listener,
@@ -139,7 +139,8 @@ export class ClusterServer extends BaseServer {
         await this.folder.confirm(membership)
         this.#identity = { ...identity, ...membership }
       })
-    const agreementOf = (firstMembers: Members | undefined) => groupConsensus(node, firstMembers)
+    const agreementOf = (firstMembers: Members | undefined, options?: LogOptions) =>
+      groupConsensus(node, firstMembers, { ...this.#cluster.timing, ...options })
     const agreement = agreementOf(node.firstMembers)
     const common = { world, wal: log, onFailure }
     this.#coordination = await CoordinationServer.open({
@@ -152,7 +153,7 @@ export class ClusterServer extends BaseServer {
     this.#map = await ReplicatedMap.open({ ...common, ...agreement })
     node.addGroup('coordination', this.#coordination.replica)
     node.addGroup('kv', this.#map.replica)
-    this.#mq?.broker.start((firstMembers, options) => groupConsensus(node, firstMembers, options))
+    this.#mq?.broker.start(agreementOf)
     const members = (): Members => this.#coordination!.replica.status().members
     await this.#dataSets?.join({ node, agreementOf, members, onProblem: this.#cluster.onProblem })
     this.#hasJoined = true

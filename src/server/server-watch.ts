@@ -1,11 +1,15 @@
 import { abortable, BackgroundTask, type TaskWorld } from '../base/index.ts'
 import type { GroupReport, NodeReport } from '../cluster/peers/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
+import type { SyncStatistics } from '../storage/index.ts'
 import { log, TaskLog } from '../telemetry/index.ts'
 import type { ServerState } from './server-state.ts'
 
 const POLL_MS = 500
 const POLL_TIMEOUT_MS = 10_000
+/** Slow syncs in a row that cause a warning. Fewer may be due to a pause of this process. */
+const SLOW_SYNCS_MIN = 5
+const SLOW_DISK_WARNING_GAP_MS = 60_000
 
 /** The resources of a server, each with true if it is exhausted. */
 export function alarmsOf({ disk, coordination, dataSets }: ServerState): Readonly<Record<string, boolean>> {
@@ -23,6 +27,7 @@ export function alarmsOf({ disk, coordination, dataSets }: ServerState): Readonl
 export class ServerWatch {
   /** The last measurement. */
   disk: DiskSpace | undefined
+  readonly #clock: TaskWorld['clock']
   readonly #state: () => ServerState
   readonly #measure: () => Promise<DiskSpace>
   /** The last logged value of each subject. */
@@ -30,8 +35,11 @@ export class ServerWatch {
   readonly #task: BackgroundTask
   #measuring: Promise<void> | undefined
   #isClosed = false
+  /** The time of the last warning of a slow disk, and the number of slow syncs until then. */
+  #slowDisk = { warnedMs: Number.NEGATIVE_INFINITY, slow: 0 }
 
   constructor(world: TaskWorld, state: () => ServerState, measure: () => Promise<DiskSpace>) {
+    this.#clock = world.clock
     this.#state = state
     this.#measure = measure
     this.#task = new BackgroundTask(world, {
@@ -82,7 +90,17 @@ export class ServerWatch {
     for (const [resource, isRaised] of Object.entries(alarmsOf(state)))
       if (this.#changed(`alarm ${resource}`, isRaised, false))
         log(isRaised ? 'alarm.raised' : 'alarm.cleared', { resource, ...(resource === 'disk' && state.disk) })
+    if (state.log) this.#logSlowDisk(state.log.status().syncs)
     if (state.cluster) this.#logCluster(state.cluster)
+  }
+
+  #logSlowDisk({ slow, slowInARow, lastMs }: SyncStatistics): void {
+    const nowMs = this.#clock.monotonicMs()
+    const slowSyncs = slow - this.#slowDisk.slow
+    const isDue = nowMs - this.#slowDisk.warnedMs >= SLOW_DISK_WARNING_GAP_MS
+    if (!isDue || slowInARow < SLOW_SYNCS_MIN || slowSyncs === 0) return
+    this.#slowDisk = { warnedMs: nowMs, slow }
+    log('disk.slow', { syncMs: Math.round(lastMs), slowSyncs })
   }
 
   #logCluster({ groups, peers }: NodeReport): void {

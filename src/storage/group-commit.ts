@@ -1,4 +1,4 @@
-import { assert, type FenbuError, type Timer, type Timers } from '../base/index.ts'
+import { assert, type Clock, type FenbuError, type Timer, type Timers } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
 import { BatchBuilder } from './batch-builder.ts'
 import { type BatchPosition, beginBatch, finishBatch } from './batch-codec.ts'
@@ -10,6 +10,7 @@ import { encodeSyncMarker } from './recovery.ts'
 import { batchRoomOf } from './segment.ts'
 import type { SegmentSet } from './segment-set.ts'
 import type { BatchLocation } from './stream-state.ts'
+import { SyncTimes } from './sync-times.ts'
 
 /** Initial size of the buffer in which batches are built. It grows to the largest batch. */
 const WRITER_BYTES = 1 << 20
@@ -39,6 +40,7 @@ export interface GroupCommitEvents {
  * the kernel may drop the dirty pages after a failed fsync and report the next one as a success.
  */
 export class GroupCommit {
+  readonly syncTimes: SyncTimes
   readonly #segments: SegmentSet
   readonly #timers: Timers
   readonly #options: ResolvedWriteAheadLogOptions
@@ -60,7 +62,7 @@ export class GroupCommit {
 
   constructor(
     segments: SegmentSet,
-    timers: Timers,
+    { timers, clock }: { readonly timers: Timers; readonly clock?: Clock },
     options: ResolvedWriteAheadLogOptions,
     seed: number,
     sequence: number,
@@ -68,6 +70,7 @@ export class GroupCommit {
   ) {
     this.#segments = segments
     this.#timers = timers
+    this.syncTimes = new SyncTimes(clock)
     this.#options = options
     this.#seed = seed
     this.#sequence = sequence
@@ -218,7 +221,9 @@ export class GroupCommit {
     const at = segment.end
     try {
       assert(segment.hasRoomFor(batch.bytes.length), `${segment.path} has room for the batch`)
+      this.syncTimes.started()
       await segment.file.writeDurably(at, batch.bytes)
+      this.syncTimes.ended()
     } catch (cause) {
       this.#failBatch(batch, cause)
       return
@@ -299,7 +304,9 @@ export class GroupCommit {
     this.#markerDue = false
     const { active } = this.#segments
     const position = this.#nextPosition('mark')
+    this.syncTimes.started()
     await active.file.writeDurably(active.end, encodeSyncMarker(position, this.#seed))
+    this.syncTimes.ended()
     this.#marked = position.firstSegment === this.#segments.firstSegment
     this.#events.announced(position.firstSegment)
   }

@@ -7,4 +7,5 @@ export { WRITE_AHEAD_LOG_DEFAULTS, type WriteAheadLogOptions } from './options.t
 export type { SnapshotArrival } from './snapshot-arrival.ts'
 export type { SnapshotInfo } from './snapshot-codec.ts'
 export { SNAPSHOT_STORE_DEFAULTS, SnapshotStore, type SnapshotStoreOptions } from './snapshot-store.ts'
+export type { SyncStatistics } from './sync-times.ts'
 export { type StorageWorld, WriteAheadLog, type WriteAheadLogStatus } from './write-ahead-log.ts'

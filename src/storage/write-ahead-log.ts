@@ -21,9 +21,10 @@ import { createSegment, segmentIdOf } from './segment.ts'
 import { LOG_ID_BYTES } from './segment-codec.ts'
 import { SegmentSet } from './segment-set.ts'
 import { type BatchLocation, StreamState } from './stream-state.ts'
+import type { SyncStatistics } from './sync-times.ts'
 
-/** The environment that a log needs: files, timers and randomness. */
-export type StorageWorld = Pick<World, 'files' | 'timers' | 'random'>
+/** The environment that a log needs: files, timers and randomness. With a clock, it measures its syncs. */
+export type StorageWorld = Pick<World, 'files' | 'timers' | 'random'> & Partial<Pick<World, 'clock'>>
 
 export interface WriteAheadLogStatus {
   readonly segments: number
@@ -35,6 +36,7 @@ export interface WriteAheadLogStatus {
   readonly copiedRecords: number
   /** Number of batches committed since the log was created. */
   readonly batches: number
+  readonly syncs: SyncStatistics
 }
 
 /**
@@ -73,7 +75,7 @@ export class WriteAheadLog implements AsyncClosable {
       failed: (error) => this.#commit.fail(error),
     })
     this.reserveBytes = options.minFreeBytes + this.#segments.segmentBytes
-    this.#commit = new GroupCommit(this.#segments, world.timers, options, this.#seed, recovered.sequence, {
+    this.#commit = new GroupCommit(this.#segments, world, options, this.#seed, recovered.sequence, {
       durable: (records, location) => this.#apply(records, location),
       announced: (firstSegment) => this.#remove(firstSegment),
       refused: () => {
@@ -153,6 +155,7 @@ export class WriteAheadLog implements AsyncClosable {
       waitingBytes: this.#commit.waitingBytes,
       copiedRecords: this.#copyForward.copiedRecords,
       batches: this.#commit.durableUpTo,
+      syncs: this.#commit.syncTimes.statistics,
     }
   }
 

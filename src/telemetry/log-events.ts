@@ -38,6 +38,7 @@ export const LOG_EVENTS = {
   'cluster.problem': { level: 'warn', message: 'the cluster reports a problem' },
   'login.refused': { level: 'warn', message: 'a login was refused' },
   'management.changed': { level: 'info', message: 'a user made a change through the management API' },
+  'disk.slow': { level: 'warn', message: 'syncs of the log are slow, which delays writes and elections' },
   'alarm.raised': { level: 'error', message: 'a resource is exhausted; writes are refused or blocked' },
   'alarm.cleared': { level: 'info', message: 'a resource alarm has ended' },
   'tls.reloaded': { level: 'info', message: 'the certificates were reloaded' },

@@ -140,6 +140,12 @@ describe('a server takes its options', () => {
     [{ insecure: 'perhaps' }, 'expected true or false'],
     [{ address: '10.0.0.4:7430', host: '0.0.0.0' }, 'require --cluster'],
     [{ consensus: 'zab' }, 'require --cluster'],
+    [{ heartbeat: '100ms' }, 'require --cluster'],
+    [{ cluster: '127.0.0.1:7430', heartbeat: '200ms' }, 'at least 4 heartbeats (--heartbeat), 800 ms'],
+    [
+      { cluster: '127.0.0.1:7430', 'election-timeout': '150ms' },
+      'at least 4 heartbeats (--heartbeat), 200 ms',
+    ],
     [{ consensus: 'vr' }, 'raft, zab, paxos'],
   ])('and refuses the file %j with what is wrong', async (settings, text) => {
     const { file } = await settingsFile(settings)

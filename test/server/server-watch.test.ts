@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
+import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import { ServerWatch } from '../../src/server/server-watch.ts'
+import { WriteAheadLog } from '../../src/storage/index.ts'
 import { useLogger } from '../../src/telemetry/index.ts'
 
 const FREE = { freeBytes: 2, reserveBytes: 1 }
@@ -38,6 +39,50 @@ it.each([
   answer(last)
   await runUntil('task.recovered')
   expect(events).toEqual(['task.failed', 'alarm.raised', 'task.recovered'])
+  await watch.close()
+})
+
+it('a disk whose syncs stay slow is logged once a minute, and one slow sync is not', async () => {
+  const records = []
+  const record = (_message, fields) => records.push(fields)
+  onTestFinished(useLogger({ info: record, warn: record, error: record }))
+  const time = new VirtualTime()
+  const latencyMs = [1, 1]
+  const disk = new VirtualDisk(time, seededRandom('disk'), { latencyMs })
+  const { world } = new VirtualProcess(time, disk, seededRandom('watch'))
+  const until = async (work) => {
+    let isDone = false
+    const done = work.finally(() => {
+      isDone = true
+    })
+    await time.run(
+      () => new Promise(setImmediate),
+      10_000,
+      () => isDone,
+    )
+    return done
+  }
+  const limits = { segmentBytes: 256 * 1024, maxBatchBytes: 1024, minFreeBytes: 0 }
+  const log = await until(WriteAheadLog.open(world, 'log', limits))
+  const stream = log.stream('s', 'consensus')
+  const writeFor = async (ms, syncMs) => {
+    latencyMs.fill(syncMs)
+    for (const endMs = time.nowMs + ms; time.nowMs < endMs; ) await until(stream.append([new Uint8Array(1)]))
+  }
+  const watch = new ServerWatch(
+    world,
+    () => ({ log }),
+    async () => FREE,
+  )
+  await watch.start()
+  await writeFor(1, 2_000)
+  await writeFor(1_000, 30)
+  expect([records, log.status().syncs.slow]).toEqual([[], 1])
+  await writeFor(50_000, 1_000)
+  expect(records).toMatchObject([{ event: 'disk.slow', syncMs: expect.toSatisfy((ms) => ms >= 1_000) }])
+  await writeFor(30_000, 1_000)
+  expect(records).toHaveLength(2)
+  expect(log.status().syncs.totalMs).toBeGreaterThanOrEqual(80_000)
   await watch.close()
 })
 

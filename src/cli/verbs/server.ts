@@ -33,6 +33,8 @@ interface ServerFlags extends TlsFlags, LogFlags {
   readonly minFreeBytes?: number
   readonly cluster?: string
   readonly consensus?: ConsensusName
+  readonly electionTimeout?: number
+  readonly heartbeat?: number
   readonly address?: string
   readonly clusterSecretFile?: string
   readonly clusterCertificateName?: string
@@ -113,6 +115,16 @@ export function serverCommand(): Command {
         '--consensus <protocol>',
         'consensus protocol of the cluster; only raft can change its members (default: raft)',
       ).choices(['raft', 'zab', 'paxos']),
+    )
+    .option(
+      '--election-timeout <duration>',
+      'time without contact from the leader before a member starts an election (default: 500ms)',
+      duration(100, 60_000),
+    )
+    .option(
+      '--heartbeat <duration>',
+      "interval of the leader's heartbeats, at most a quarter of the election timeout (default: 50ms)",
+      duration(25, 15_000),
     )
     .option(
       '--address <host:port>',
@@ -283,15 +295,18 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
     cluster,
     consensus,
     address,
+    electionTimeout: electionTimeoutMs,
+    heartbeat: heartbeatMs,
     clusterSecretFile: file,
     clusterCertificateName: certificateName,
   } = flags
   if (cluster === undefined) {
     // Without `--cluster` the server would initialise a standalone data directory, which no cluster can add later.
-    if ((consensus ?? address ?? file ?? certificateName) === undefined) return undefined
+    if ((consensus ?? address ?? electionTimeoutMs ?? heartbeatMs ?? file ?? certificateName) === undefined)
+      return undefined
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--consensus, --address and the --cluster-… options require --cluster',
+      '--consensus, --address, --election-timeout, --heartbeat and the --cluster-… options require --cluster',
     )
   }
   return {
@@ -300,6 +315,8 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
     onProblem: (problem) => log('cluster.problem', { problem }),
     ...(consensus !== undefined && { consensus }),
     ...(address !== undefined && { address }),
+    ...(electionTimeoutMs !== undefined && { electionTimeoutMs }),
+    ...(heartbeatMs !== undefined && { heartbeatMs }),
     ...(file !== undefined && { secret: readSecret('--cluster-secret-file', file) }),
     ...(certificateName !== undefined && { certificateName }),
   }

@@ -27,7 +27,7 @@ export interface LogOptions {
   readonly maxWaitingReads?: number
 }
 
-const LOG_DEFAULTS: Required<LogOptions> = {
+export const LOG_DEFAULTS: Required<LogOptions> = {
   electionTimeoutMs: 500,
   heartbeatMs: 50,
   maxMessageBytes: 64 * 2 ** 10,
@@ -39,7 +39,7 @@ const LOG_DEFAULTS: Required<LogOptions> = {
 }
 
 /** Tolerates one lost heartbeat followed by a late one. */
-const HEARTBEATS_MIN = 4
+export const HEARTBEATS_MIN = 4
 
 /** Checks the common options of the protocol `where`, which has the further options `ownNames`. */
 export function resolveLogOptions(
