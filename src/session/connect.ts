@@ -25,7 +25,7 @@ export async function connect<Data extends object = SessionData>(
   let legacy: LegacyStore | undefined
   try {
     legacy = resolved.takeOver && (await LegacyStore.open(resolved.takeOver, target, resolved.timeoutMs))
-    await legacy?.read(PROBE)
+    await legacy?.probe(PROBE)
     await backend.read(PROBE).catch((cause) => {
       throw isFenbuError(cause, 'ENGINE_TABLE_MISSING')
         ? cause

@@ -1,8 +1,9 @@
 import { EventEmitter } from 'node:events'
 import { checkRecord, invalidOption } from '../base/index.ts'
-import { parseBody, serializeFields } from './core/index.ts'
+import { isLibraryRecord, type OnLoss, parseBody, serializeFields } from './core/index.ts'
 import { restoreCookie, withCookie } from './framework-cookie.ts'
-import { type Checkout, seenBy } from './repository.ts'
+import type { Problems } from './problems.ts'
+import { type Checkout, type Repository, seenBy } from './repository.ts'
 import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
 
 /** The reserved property. It is enumerable, because @fastify/session copies only such keys into its session object. */
@@ -44,6 +45,13 @@ class Loaded {
  */
 export class SessionStore extends Emitter {
   readonly #run: WithRepository
+  readonly #problems: Problems
+  readonly #onLoss: OnLoss = (error) => this.#problems.report('value', error)
+  /**
+   * The ids of the library records from which `get` returned these field values. express-openid-connect saves a session as a new
+   * object around the loaded `data`, and that save must not undo a logout either.
+   */
+  readonly #loadedValues = new WeakMap<object, string>()
   /**
    * Key of a hidden property with the state of a session object that was saved, so that a second save sends only what
    * changed since the first. A `WeakMap` would make every garbage collection slower.
@@ -55,9 +63,10 @@ export class SessionStore extends Emitter {
     | undefined
 
   /** @internal */
-  constructor(run: WithRepository) {
+  constructor(run: WithRepository, problems: Problems) {
     super()
     this.#run = run
+    this.#problems = problems
   }
 
   /** Loads a session; null if the id is unknown, or the session was destroyed or has expired. */
@@ -69,6 +78,9 @@ export class SessionStore extends Emitter {
       if (checkout === undefined) return null
       const data = parseBody(checkout.stored.record.body)
       restoreCookie(data, checkout.stored.record.cookieExpiresAtMs)
+      if (isLibraryRecord(checkout.stored.record))
+        for (const value of Object.values(data))
+          if (typeof value === 'object' && value !== null) this.#loadedValues.set(value, id)
       data[LOADED] = new Loaded(checkout)
       return data
     })
@@ -77,19 +89,20 @@ export class SessionStore extends Emitter {
 
   /**
    * Saves the changes to a session that came from `get`. Any other object creates the session or replaces its fields. The
-   * save of a session that has ended is discarded without an error.
+   * save of a session that has ended is discarded without an error; a library's own record can be set again.
    */
   set(id: string, session: Foreign, callback: Callback | undefined): void
   set(id: string, session: Foreign): Promise<void>
   set(id: string, session: Foreign, callback?: Callback): Promise<void> | undefined {
     const saving = this.#run(async (repository) => {
       checkArguments('set', id, session)
-      const checkout = this.#checkoutOf(id, session) ?? repository.checkout(id)
+      const checkout = this.#checkoutToSave(repository, id, session)
       Reflect.defineProperty(session, this.#saved, { value: checkout, configurable: true })
-      const fields = serializeFields(session, NOT_FIELDS)
+      // Middleware relies on `JSON.stringify`, as other stores use it: connect-flash, for one, is given errors.
+      const fields = serializeFields(session, NOT_FIELDS, session.cookie ? this.#onLoss : undefined)
       await repository.save(checkout, withCookie(fields, session.cookie, seenBy(checkout)))
     })
-    return settle(saving, callback)
+    return this.#settleWrite('save', saving, callback)
   }
 
   /** Extends a session to the date of its cookie, and saves no other field. */
@@ -102,24 +115,24 @@ export class SessionStore extends Emitter {
       const seen = checkout && seenBy(checkout)
       if (seen) await repository.save(checkout, withCookie(new Map(seen.fields), session.cookie, seen))
     })
-    return settle(touching, callback)
+    return this.#settleWrite('touch', touching, callback)
   }
 
   destroy(id: string, callback: Callback | undefined): void
   destroy(id: string): Promise<void>
   destroy(id: string, callback?: Callback): Promise<void> | undefined {
     const destroying = this.#run(async (repository) => {
-      if (isSessionId(id)) await repository.destroy(id)
+      if (isSessionId(id)) await repository.destroyEntry(id)
     })
-    return settle(destroying, callback)
+    return this.#settleWrite('destroy', destroying, callback)
   }
 
   /** For express-session: destroys the request's session and starts a new one. */
-  regenerate(request: Foreign, callback: Callback): void {
+  regenerate(request: Foreign, callback?: Callback): void {
     this.destroy(request.sessionID, (error) => {
       // Also after a failure: a login that ignores the error must not go on under the old id.
       this.#generate(request)
-      callback(error)
+      callback?.(error)
     })
   }
 
@@ -165,6 +178,35 @@ export class SessionStore extends Emitter {
       )
     generate.call(this, request)
     return request
+  }
+
+  /**
+   * Like `settle`, and also warns of a failure. express-session passes no callback, or one that ignores the error, if the
+   * application gives it none; the promise then must not end the process as an unhandled rejection.
+   */
+  #settleWrite(
+    problem: 'save' | 'touch' | 'destroy',
+    writing: Promise<void>,
+    callback: Callback | undefined,
+  ): Promise<void> | undefined {
+    const onFailure = (error: unknown): void => {
+      this.#problems.report(problem, error)
+      callback?.(error)
+    }
+    writing.then(() => callback?.(null), onFailure)
+    return callback === undefined ? writing : undefined
+  }
+
+  #checkoutToSave(repository: Repository, id: string, session: Foreign): Checkout {
+    const known = this.#checkoutOf(id, session)
+    // A library may set the same object again after it has destroyed the record.
+    if (
+      known &&
+      (LOADED in session || known.isDerived || !known.stored || !isLibraryRecord(known.stored.record))
+    )
+      return known
+    const isDerived = Object.values(session).some((value) => this.#loadedValues.get(value as object) === id)
+    return { ...repository.checkout(id), isDerived }
   }
 
   #checkoutOf(id: string, session: Foreign): Checkout | undefined {

@@ -6,7 +6,7 @@ import {
   wholeNumberOption,
 } from '../base/index.ts'
 import { LIFETIME_MS_MAX } from './options.ts'
-import type { Session } from './session.ts'
+import type { OwnCookie, Session } from './session.ts'
 
 /** Attributes of the session cookie. It is always `HttpOnly`. */
 export interface SessionCookieOptions {
@@ -20,7 +20,7 @@ export interface SessionCookieOptions {
   readonly sameSite?: 'strict' | 'lax' | 'none'
   /** Default `auto`: on if the request's URL or its `X-Forwarded-Proto` header says HTTPS. */
   readonly secure?: boolean | 'auto'
-  /** Lifetime of the cookie from its creation or regeneration, in ms. Default: until the browser closes. */
+  /** Lifetime of the cookie and its session, from creation or regeneration, in ms. Default: until the browser closes. */
   readonly maxAgeMs?: number
 }
 
@@ -40,12 +40,13 @@ const ATTRIBUTE_VALUE = /^[\x21-\x3a\x3c-\x7e]+$/
 
 /** Middleware that provides `c.get('session')`, saves it after the handler, and keeps the cookie up to date. */
 export function honoMiddleware(
-  open: (id: string | undefined) => Promise<Session<object>>,
+  open: (id: string | undefined, cookie: OwnCookie) => Promise<Session<object>>,
   options: SessionCookieOptions,
 ): HonoMiddleware {
   const { name, attributes, secure, maxAge } = resolveCookie(options)
+  const cookie = { maxAgeMs: options.maxAgeMs }
   return async (context, next) => {
-    const session = await open(cookieValue(context.req.header('cookie'), name))
+    const session = await open(cookieValue(context.req.header('cookie'), name), cookie)
     const loadedId = session.isStored ? session.id : undefined
     context.set('session', session)
     await next()

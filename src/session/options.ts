@@ -42,8 +42,8 @@ export interface SessionsOptions<Data extends object = SessionData> {
    */
   readonly touchIntervalMs?: number
   /**
-   * Returns the user of a session from its data, as read back from JSON. Default: the first of `userId`, `passport.user`
-   * and `user` that is an id, or an object with an `id` or `_id`.
+   * Returns the user of a session from its data, as read back from JSON. Default: the first of `userId`, `passport.user`,
+   * `user` and `passport` that is an id, or an object with an `id` or `_id`.
    */
   readonly userOf?: (data: Partial<Data>) => UserId | null | undefined
   /** A login beyond this number destroys the user's oldest sessions. Default: no limit. */
@@ -77,7 +77,9 @@ export const SESSIONS_DEFAULTS: ResolvedSessionsOptions = {
   idleTimeoutMs: undefined,
   absoluteTimeoutMs: undefined,
   touchIntervalMs: 60_000,
-  userOf: (data) => idOf(data['userId']) ?? idOf(data['passport']?.user) ?? idOf(data['user']),
+  // Passport keeps the user in `passport.user`, and @fastify/passport in `passport` itself.
+  userOf: (data) =>
+    idOf(data['userId']) ?? idOf(data['passport']?.user) ?? idOf(data['user']) ?? idOf(data['passport']),
   maxSessionsPerUser: undefined,
   maxBytes: 512 * 1024,
   namespace: 'default',
@@ -133,6 +135,11 @@ export function affectsUser(patch: Patch, { userOf }: ResolvedSessionsOptions): 
     patch.has('"passport"') ||
     patch.has('"user"')
   )
+}
+
+/** True if a record without an owner may name a user all the same: release cb9c403 did not know @fastify/passport. */
+export function mayLackOwner(body: string, { userOf }: ResolvedSessionsOptions): boolean {
+  return userOf === SESSIONS_DEFAULTS.userOf && body.includes('"passport":')
 }
 
 export function isUserId(value: unknown): value is UserId {

@@ -1,9 +1,22 @@
 import { backoffMs, isFenbuError, type Outcome, shownError, sleep } from '../base/index.ts'
 import { nodeTimers } from '../engines/index.ts'
-import type { Backend, Version } from './backends/backend.ts'
-import { decodeRecord, encodeRecord, type SessionRecord, sessionError } from './core/index.ts'
+import type { Backend, Version, Write } from './backends/backend.ts'
+import {
+  decodeRecord,
+  type Ending,
+  encodeRecord,
+  endingOf,
+  isTombstone,
+  type SessionRecord,
+  sessionError,
+  tombstone,
+} from './core/index.ts'
 
 const CONFLICT_BACKOFF_MS_MAX = 32
+/** Lifetime of a tombstone. Only a save that does not know the loaded version depends on it. */
+export const TOMBSTONE_MS = 3_600_000
+/** Stands in for a record that cannot be decoded. */
+export const UNREADABLE: SessionRecord = tombstone(0)
 
 /** A record with the version under which it was read or written. */
 export interface Versioned {
@@ -17,10 +30,23 @@ type Transition = (
   nowMs: number,
 ) => SessionRecord | undefined | Promise<SessionRecord | undefined>
 
+export interface EndOptions {
+  /** Keeps the tombstone for this long, and stores it even in a full store. Default: `TOMBSTONE_MS`. */
+  readonly retainMs?: number | undefined
+  /** The record as just read. */
+  readonly expected?: Versioned
+  /** Runs before each attempt. By default, a tombstone keeps its successor and origin. */
+  readonly ending?:
+    | ((current: SessionRecord | undefined, nowMs: number) => Ending | Promise<Ending>)
+    | undefined
+}
+
 /** Typed access to a back end: decodes its rows, runs the compare-and-set loop, and gives its failures one error code. */
 export class Records {
   readonly backend: Backend
   readonly #timeoutMs: number
+  /** The last queued write of each key. Writes of one process run in order instead of defeating each other's attempts. */
+  readonly #queues = new Map<string, Promise<unknown>>()
   conflicts = 0
   writes = 0
 
@@ -49,13 +75,14 @@ export class Records {
     key: string,
     expected: Versioned | undefined,
     transition: Transition,
+    whenFull?: Write['whenFull'],
   ): Promise<Versioned | undefined> {
     const deadlineMs = performance.now() + this.#timeoutMs
     for (let current = expected, attempt = 0; ; attempt++) {
       const nowMs = Date.now()
       const record = await transition(current?.record, nowMs)
       if (record === undefined || record === current?.record) return current
-      const version = await this.#write(key, current, record, nowMs)
+      const version = await this.#write(key, current, record, nowMs, whenFull)
       if (version !== undefined) return { version, record }
       this.conflicts++
       if (attempt > 0 && performance.now() >= deadlineMs)
@@ -63,6 +90,37 @@ export class Records {
       if (attempt > 0) await sleep(nodeTimers, backoffMs(1, CONFLICT_BACKOFF_MS_MAX, attempt, Math.random()))
       current = await this.read(key)
     }
+  }
+
+  /** Replaces the record of a key by a tombstone, and returns the record that it replaced. */
+  end(key: string, { retainMs, expected, ending }: EndOptions = {}): Promise<SessionRecord | undefined> {
+    return this.inOrder(key, async () => {
+      let last: SessionRecord | undefined
+      const transition: Transition = async (current, nowMs) => {
+        last = current
+        const { isReusable: _, ...kept } = endingOf(current)
+        const retainUntilMs = Math.max(current?.retainUntilMs ?? 0, nowMs + (retainMs ?? TOMBSTONE_MS))
+        return tombstone(retainUntilMs, { ...kept, ...(await ending?.(current, nowMs)) })
+      }
+      const stored = expected ?? (await this.read(key, UNREADABLE))
+      await this.update(key, stored, transition, retainMs === undefined ? undefined : 'force')
+      return last
+    })
+  }
+
+  /** Runs `work` after the earlier writes of this process to the key. */
+  inOrder<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
+    const previous = this.#queues.get(key)
+    // While the store hangs, the writes behind a failed one fail with it instead of each waiting for its own timeout.
+    const afterFailure = (error: unknown): Promise<Result> =>
+      isFenbuError(error, 'SESSION_STORE_UNAVAILABLE') && !isFenbuError(error.cause, 'ENGINE_REFUSED')
+        ? this.fail(error.cause, 'not-executed')
+        : work()
+    const result = previous ? previous.then(work, afterFailure) : work()
+    const dequeue = (): void => void (this.#queues.get(key) === result && this.#queues.delete(key))
+    this.#queues.set(key, result)
+    result.then(dequeue, dequeue)
+    return result
   }
 
   keysOf(user: string): Promise<readonly string[]> {
@@ -78,6 +136,7 @@ export class Records {
     current: Versioned | undefined,
     record: SessionRecord,
     nowMs: number,
+    whenFull: Write['whenFull'] = whenFullOf(current?.record, record),
   ): Promise<Version | undefined> {
     const [before, owner] = [current?.record.owner, record.owner]
     const write = {
@@ -87,13 +146,22 @@ export class Records {
       indexTtlMs:
         owner === undefined || owner === before ? undefined : Math.max(1, owner.indexedUntilMs - nowMs),
       formerUser: before?.key === owner?.key ? undefined : before?.key,
-      isFinal: record.expiresAtMs === 0,
+      isFinal: isTombstone(record),
+      whenFull,
     }
     this.writes++
     return this.backend
       .write(key, current?.version, write)
       .catch((cause) => this.fail(cause, isFenbuError(cause) ? cause.outcome : 'unknown'))
   }
+}
+
+/** A full store must still end sessions and keep them alive. The tombstone of an id without a record ends nothing. */
+function whenFullOf(current: SessionRecord | undefined, next: SessionRecord): Write['whenFull'] {
+  if (isTombstone(next)) return current ? 'force' : 'skip'
+  if (current === undefined) return 'refuse'
+  const isLogout = current.owner !== undefined && next.owner === undefined
+  return isLogout || next.body.length <= current.body.length ? 'force' : 'refuse'
 }
 
 /**

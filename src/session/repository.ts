@@ -1,14 +1,16 @@
-import { hash } from 'node:crypto'
-import { invalidOption } from '../base/index.ts'
+import { isFenbuError } from '../base/index.ts'
 import {
   applyPatch,
   diffFields,
   EMPTY_BODY,
+  type Ending,
+  endingOf,
+  isLibraryRecord,
   isLive,
   newRecord,
+  originOf,
   ownerOf,
   type Patch,
-  parseBody,
   type SessionRecord,
   type Snapshot,
   sessionError,
@@ -17,16 +19,12 @@ import {
   tombstone,
   updateRecord,
 } from './core/index.ts'
-import { affectsUser, isUserId, type ResolvedSessionsOptions, type UserId } from './options.ts'
-import type { Records, Versioned } from './records.ts'
-import { LEGACY_LIFETIME_MS_MAX, type LegacyStore } from './take-over.ts'
-
-/** Lifetime of a tombstone. Only a save that does not know the loaded version depends on it. */
-const TOMBSTONE_MS = 3_600_000
-/** Characters of base64url, which is 192 bits of SHA-256. */
-const KEY_LENGTH = 32
-/** Calls in flight at once when all sessions of a user are read or destroyed. */
-const BATCH = 16
+import { storeKey } from './keys.ts'
+import { affectsUser, mayLackOwner, type ResolvedSessionsOptions, type UserId } from './options.ts'
+import type { Problems } from './problems.ts'
+import { type EndOptions, type Records, TOMBSTONE_MS, type Versioned } from './records.ts'
+import type { LegacyStore } from './take-over.ts'
+import { Users } from './users.ts'
 
 /** The state of one request's copy of a session. Each save advances it. */
 export interface Checkout {
@@ -36,31 +34,35 @@ export interface Checkout {
   stored: Versioned | undefined
   /** The fields that the request loaded or last saved. They lack what other requests have merged into `stored` since. */
   seen: Snapshot | undefined
+  /** True for a copy without a version that is known to be based on a stored record. */
+  readonly isDerived?: boolean
 }
 
-/** A live session of a user. */
-export interface Listed extends Versioned {
-  readonly key: string
-}
-
-/** The life cycle of sessions, the same on every back end: load, save as a patch, regenerate, destroy, and list by user. */
+/** The life cycle of sessions, the same on every back end: load, save as a patch, regenerate and destroy. */
 export class Repository {
+  readonly users: Users
   readonly #records: Records
   readonly #legacy: LegacyStore | undefined
   readonly #options: ResolvedSessionsOptions
-  /** The last queued write of each key. Writes of one process take turns instead of defeating each other's attempts. */
-  readonly #queues = new Map<string, Promise<unknown>>()
+  readonly #problems: Problems
   discardedSaves = 0
   takenOver = 0
 
-  constructor(records: Records, legacy: LegacyStore | undefined, options: ResolvedSessionsOptions) {
+  constructor(
+    records: Records,
+    legacy: LegacyStore | undefined,
+    options: ResolvedSessionsOptions,
+    problems: Problems,
+  ) {
+    this.users = new Users(records, options)
     this.#records = records
     this.#legacy = legacy
     this.#options = options
+    this.#problems = problems
   }
 
   keyOf(id: string): string {
-    return this.#hash('session', id)
+    return storeKey(this.#options.namespace, 'session', id)
   }
 
   /** Starts a copy that is not based on a stored session. */
@@ -75,21 +77,27 @@ export class Repository {
     if (stored === undefined && this.#legacy) stored = await this.#takeOver(this.#legacy, id, key)
     const nowMs = Date.now()
     if (stored === undefined || !isLive(stored.record, nowMs)) return undefined
-    if (updateRecord(stored.record, undefined, nowMs, this.#options) !== stored.record)
-      stored = await this.#records.update(key, stored, (current, atMs) =>
-        current && isLive(current, atMs)
-          ? this.#finish(current, updateRecord(current, undefined, atMs, this.#options), atMs)
-          : current,
-      )
+    if (stored.record.owner === undefined && mayLackOwner(stored.record.body, this.#options))
+      stored = await this.#adopt(key, stored)
+    if (stored && updateRecord(stored.record, undefined, nowMs, this.#options) !== stored.record) {
+      const loaded = stored
+      stored = await this.#records
+        .update(key, loaded, (current, atMs) =>
+          current && isLive(current, atMs)
+            ? this.#finish(current, updateRecord(current, undefined, atMs, this.#options), atMs)
+            : current,
+        )
+        .catch((error) => this.#withoutTouch(loaded, error))
+    }
     return stored && isLive(stored.record, Date.now()) ? { id, key, stored, seen: undefined } : undefined
   }
 
   /** Saves a copy. Returns false if the session has ended, which no save can undo. */
   async save(checkout: Checkout, after: Snapshot): Promise<boolean> {
     let isLogin = false
-    const isSaved = await this.#inOrder(checkout.key, async () => {
+    const isSaved = await this.#records.inOrder(checkout.key, async () => {
       const before = checkout.stored?.record.owner?.key
-      const stored = await (checkout.stored ? this.#patch(checkout, after) : this.#put(checkout.key, after))
+      const stored = await (checkout.stored ? this.#patch(checkout, after) : this.#put(checkout, after))
       if (stored === undefined) return false
       isLogin = stored.record.owner !== undefined && stored.record.owner.key !== before
       checkout.stored = stored
@@ -97,65 +105,81 @@ export class Repository {
       return true
     })
     if (!isSaved) this.discardedSaves++
-    if (isLogin) await this.#enforceLimit(checkout.stored!.record)
+    if (isLogin) await this.users.enforceLimit(checkout.stored!.record)
     return isSaved
   }
 
   /**
-   * Destroys the session of a copy, and returns what a successor should hold: the latest fields with the copy's changes, or
-   * only the changes if the session had already ended.
+   * Moves the latest fields of a session, with the copy's changes, to the new id, in the steps that `Users` describes. Returns
+   * undefined if the session has ended. After a failure it can be called again with the same id.
    */
-  async retire(checkout: Checkout, after: Snapshot): Promise<Snapshot> {
-    let body = EMPTY_BODY
-    await this.#destroyId(checkout.id, (current) => {
-      const patch = diffFields(seenBy(checkout)?.fields ?? new Map(), after.fields)
-      body = applyPatch(current?.body ?? EMPTY_BODY, patch)
-      // A successor that cannot be saved must not cost the user this session.
-      this.#checkSize(body, EMPTY_BODY)
-      this.#userKeyOf(body)
-    })
-    return { fields: splitFields(body), cookieExpiresAtMs: after.cookieExpiresAtMs }
+  async regenerate(old: Checkout, id: string, after: Snapshot): Promise<Checkout | undefined> {
+    const key = this.keyOf(id)
+    const patch = diffFields(seenBy(old)!.fields, after.fields)
+    let stored: Versioned | undefined
+    let hasMoved = false
+    const storeSuccessor = async (current: SessionRecord | undefined, nowMs: number): Promise<Ending> => {
+      // An earlier attempt may have written the tombstone and lost the reply.
+      const isRepeated = endingOf(current).successor === key
+      if (isRepeated) stored = await this.#records.read(key)
+      hasMoved = false
+      if (!isRepeated && !isSameSession(current, old.stored!.record, nowMs)) return {}
+      stored = await this.#records.update(key, stored, async (existing, atMs) => {
+        const source = isRepeated ? existing : current
+        if (source === undefined || (existing && !isLive(existing, atMs))) return existing
+        const fields = splitFields(applyPatch(source.body, patch))
+        const snapshot = { fields, cookieExpiresAtMs: after.cookieExpiresAtMs }
+        const next = await this.#finish(undefined, newRecord(snapshot, atMs, this.#options), atMs)
+        if (next.owner === undefined || next.owner.key !== source.owner?.key) return next
+        const origin = isRepeated ? source.owner.origin : originOf(old.key, source)
+        return { ...next, owner: { ...next.owner, origin } }
+      })
+      hasMoved = stored !== undefined && isLive(stored.record, nowMs)
+      const origin = stored?.record.owner?.origin
+      return hasMoved ? { successor: key, ...(origin && { origin }) } : {}
+    }
+    await this.#end(old.id, storeSuccessor)
+    if (stored === undefined) return undefined
+    const { owner } = stored.record
+    if (!hasMoved || (owner?.origin !== undefined && (await this.users.isFenced(owner.key, owner.origin))))
+      return void (await this.#records.end(key))
+    await this.users.enforceLimit(stored.record)
+    return { id, key, stored, seen: undefined }
+  }
+
+  /**
+   * Returns the fields for the successor of a session that has ended: those that the copy changed. None if they name the same
+   * user, because a change inside `user` must not renew a revoked login.
+   */
+  changesOf(old: Checkout, after: Snapshot): Snapshot {
+    const body = applyPatch(EMPTY_BODY, diffFields(seenBy(old)!.fields, after.fields))
+    const userKey = old.stored!.record.owner?.key
+    const isRenewal = userKey !== undefined && this.users.keyIn(body) === userKey
+    return { fields: splitFields(isRenewal ? EMPTY_BODY : body), cookieExpiresAtMs: after.cookieExpiresAtMs }
   }
 
   /** Returns true if the session was live. */
-  destroy(id: string): Promise<boolean> {
-    return this.#destroyId(id)
+  async destroy(id: string): Promise<boolean> {
+    const last = await this.#end(id)
+    return last !== undefined && isLive(last, Date.now())
   }
 
-  destroyKey(
-    key: string,
-    retainMs: number = TOMBSTONE_MS,
-    inspect?: (live: SessionRecord | undefined) => void,
-  ): Promise<boolean> {
-    return this.#inOrder(key, async () => {
-      let wasLive = false
-      await this.#records.update(key, await this.#records.read(key, tombstone(0)), (current, nowMs) => {
-        wasLive = current !== undefined && isLive(current, nowMs)
-        inspect?.(wasLive ? current : undefined)
-        return tombstone(Math.max(current?.retainUntilMs ?? 0, nowMs + retainMs))
-      })
-      return wasLive
-    })
+  /** Destroys the session of a copy, also if another request of the same user has regenerated it since the load. */
+  async destroyCopy({ id, key, stored }: Checkout): Promise<void> {
+    const last = await this.#end(id)
+    const owner = stored?.record.owner
+    if (owner && endingOf(last).origin !== undefined) await this.users.revokeDevice(owner.key, key)
   }
 
-  /** Returns the user's live sessions, the latest login first. */
-  listOf(user: UserId): Promise<Listed[]> {
-    return this.#list(this.#hash('user', `${user}`))
+  /** Like `destroy`, but a library can use the id of its own record again. */
+  async destroyEntry(id: string): Promise<void> {
+    await this.#end(id, (current) => (!current || isLibraryRecord(current) ? { isReusable: true } : {}))
   }
 
   async destroyAllOf(user: UserId, exceptId: string | undefined): Promise<number> {
-    const userKey = this.#hash('user', `${user}`)
-    // connect-redis has no index, so the user's sessions there are refused when they are presented.
-    if (this.#legacy) {
-      if (exceptId !== undefined) await this.load(exceptId)
-      await this.destroyKey(this.#hash('revoked', userKey), LEGACY_LIFETIME_MS_MAX)
-    }
-    const kept = exceptId === undefined ? undefined : this.keyOf(exceptId)
-    // A record that this version cannot read may be live for a later one.
-    const keys: string[] = []
-    const listed = await this.#list(userKey, (unreadable) => keys.push(unreadable))
-    const doomed = [...keys, ...listed.map(({ key }) => key)].filter((key) => key !== kept)
-    return (await inBatches(doomed, (key) => this.destroyKey(key))).filter(Boolean).length
+    // A session that is in no index yet would be refused after the revocation.
+    if (exceptId !== undefined) await this.load(exceptId)
+    return this.users.revokeAll(this.users.keyOf(user), exceptId && this.keyOf(exceptId))
   }
 
   /** Applies the copy's changes to the session that it was loaded from, if that is still live. */
@@ -165,28 +189,49 @@ export class Repository {
     // Another request may have extended a session that looks expired from here.
     const expected = isLive(loaded.record, Date.now()) ? loaded : await this.#records.read(checkout.key)
     let hasEnded = false
-    const stored = await this.#records.update(checkout.key, expected, (current, nowMs) => {
-      hasEnded = !current || !isLive(current, nowMs) || current.createdAtMs !== loaded.record.createdAtMs
-      if (hasEnded) return current
-      const next = updateRecord(current!, change, nowMs, this.#options)
-      return next === current ? current : this.#finish(current, next, nowMs, change.patch)
-    })
+    let isTouch = false
+    let stored: Versioned | undefined
+    try {
+      stored = await this.#records.update(checkout.key, expected, (current, nowMs) => {
+        hasEnded = !isSameSession(current, loaded.record, nowMs)
+        if (hasEnded) return current
+        const next = updateRecord(current!, change, nowMs, this.#options)
+        isTouch = change.patch.size === 0 && next.expiresAtMs >= current!.expiresAtMs
+        return next === current ? current : this.#finish(current, next, nowMs, change.patch)
+      })
+    } catch (error) {
+      if (!isTouch) throw error
+      return this.#withoutTouch(loaded, error)
+    }
     return hasEnded ? undefined : stored
   }
 
   /** Creates a session, or replaces all fields of a live one. */
-  async #put(key: string, after: Snapshot): Promise<Versioned | undefined> {
+  async #put({ key, isDerived }: Checkout, after: Snapshot): Promise<Versioned | undefined> {
     let hasEnded = false
-    const stored = await this.#records.update(key, undefined, (current, nowMs) => {
+    const stored = await this.#records.update(key, undefined, async (current, nowMs) => {
+      hasEnded = false
       if (current && isLive(current, nowMs)) {
         const before = snapshotOf(current)
         const change = { before, after, patch: diffFields(before.fields, after.fields) }
         return this.#finish(current, updateRecord(current, change, nowMs, this.#options), nowMs)
       }
-      hasEnded = current !== undefined && current.retainUntilMs > nowMs
-      return hasEnded ? current : this.#finish(undefined, newRecord(after, nowMs, this.#options), nowMs)
+      const retainUntilMs = current && current.retainUntilMs > nowMs ? current.retainUntilMs : 0
+      hasEnded = retainUntilMs > 0 && (isDerived === true || !isLibraryRecord(current!))
+      if (hasEnded) return current
+      const record = { ...newRecord(after, nowMs, this.#options), retainUntilMs }
+      const next = await this.#finish(undefined, record, nowMs)
+      hasEnded = retainUntilMs > 0 && !isLibraryRecord(next)
+      return hasEnded ? current : next
     })
     return hasEnded ? undefined : stored
+  }
+
+  /** A store that refuses writes still serves the requests that change nothing. */
+  #withoutTouch(loaded: Versioned, error: unknown): Versioned {
+    if (!isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) throw error
+    this.#problems.report('touch', error)
+    return loaded
   }
 
   /** Checks the size of the next record and sets its owner. A record that has expired becomes a tombstone. */
@@ -197,11 +242,18 @@ export class Repository {
     patch?: Patch,
   ): SessionRecord | Promise<SessionRecord> {
     if (next === current) return next
-    if (!isLive(next, nowMs)) return tombstone(Math.max(next.retainUntilMs, nowMs + TOMBSTONE_MS))
+    if (!isLive(next, nowMs)) {
+      const retainUntilMs = Math.max(next.retainUntilMs, nowMs + TOMBSTONE_MS)
+      // A cookie date of 0 would make the record itself look like a tombstone.
+      return tombstone(
+        retainUntilMs,
+        isLibraryRecord({ ...next, expiresAtMs: 1 }) ? { isReusable: true } : {},
+      )
+    }
     const isChanged = next.body !== current?.body
     if (isChanged) this.#checkSize(next.body, current?.body ?? EMPTY_BODY)
     const mayChangeUser = isChanged && (patch === undefined || affectsUser(patch, this.#options))
-    const owner = ownerOf(next, mayChangeUser ? this.#userKeyOf(next.body) : next.owner?.key, nowMs)
+    const owner = ownerOf(next, mayChangeUser ? this.users.keyIn(next.body) : next.owner?.key, nowMs)
     if (owner === next.owner) return next
     if (
       owner === undefined ||
@@ -210,40 +262,19 @@ export class Repository {
     )
       return { ...next, owner }
     // A new login must count as the latest, even if the clock of another machine is ahead.
-    return this.#list(owner.key).then(([latest]) => {
+    return this.users.list(owner.key).then(([latest]) => {
       const sinceMs = Math.max(nowMs, (latest?.record.owner?.sinceMs ?? 0) + 1)
       return { ...next, owner: { ...owner, sinceMs } }
     })
   }
 
-  /** Runs after the login is stored. Concurrent logins sort the same records the same way, so they keep the same ones. */
-  async #enforceLimit({ owner }: SessionRecord): Promise<void> {
-    const limit = this.#options.maxSessionsPerUser
-    if (limit === undefined || owner === undefined) return
-    await inBatches((await this.#list(owner.key)).slice(limit), ({ key }) => this.destroyKey(key))
-  }
-
-  /** Leaves out records that cannot be decoded, so that one of them does not lock the user out. */
-  async #list(userKey: string, onUnreadable?: (key: string) => void): Promise<Listed[]> {
-    const unreadable = tombstone(0)
-    const read = async (key: string): Promise<Listed[]> => {
-      const stored = await this.#records.read(key, unreadable)
-      if (stored?.record === unreadable) onUnreadable?.(key)
-      const isListed = stored?.record.owner?.key === userKey && isLive(stored.record, Date.now())
-      return isListed ? [{ key, ...stored }] : []
-    }
-    const listed = (await inBatches(await this.#records.keysOf(userKey), read)).flat()
-    return listed.sort(
-      (a, b) => b.record.owner!.sinceMs - a.record.owner!.sinceMs || (a.key < b.key ? -1 : 1),
-    )
-  }
-
-  async #destroyId(id: string, inspect?: (live: SessionRecord | undefined) => void): Promise<boolean> {
+  /** Returns the record that the tombstone replaced. */
+  async #end(id: string, ending?: EndOptions['ending']): Promise<SessionRecord | undefined> {
     // The tombstone outlasts the key of connect-redis, which a slow request of an old instance may write again.
     const legacy = await this.#legacy?.read(id)
-    const wasLive = await this.destroyKey(this.keyOf(id), legacy?.retainMs, inspect)
+    const last = await this.#records.end(this.keyOf(id), { retainMs: legacy?.retainMs, ending })
     if (legacy) await this.#legacy!.delete(id)
-    return wasLive
+    return last
   }
 
   /** Copies a session of connect-redis. The record outlasts the original, even as a tombstone, so it is copied only once. */
@@ -251,24 +282,48 @@ export class Repository {
     const legacy = await store.read(id)
     if (legacy === undefined) return undefined
     const snapshot = await legacy.parse()
-    const isRevoked = async (userKey: string | undefined): Promise<boolean> =>
-      userKey !== undefined && (await this.#records.read(this.#hash('revoked', userKey))) !== undefined
     let isCopied = false
     const stored = await this.#records.update(key, undefined, async (current, nowMs) => {
       isCopied = false
       if (current) return current
       const record = { ...newRecord(snapshot, nowMs, this.#options), retainUntilMs: nowMs + legacy.retainMs }
-      const userKey = this.#userKeyOf(record.body)
-      if (!isLive(record, nowMs) || (await isRevoked(userKey))) return tombstone(record.retainUntilMs)
+      const userKey = this.users.keyIn(record.body)
+      if (!isLive(record, nowMs) || (await this.users.isRevoked(userKey, 0)))
+        return tombstone(record.retainUntilMs)
       isCopied = true
       return { ...record, owner: ownerOf(record, userKey, nowMs) }
     })
     if (!isCopied) return stored
     // A concurrent `destroyAllOf` may have listed the user's sessions before this one was written.
-    if (await isRevoked(stored!.record.owner?.key)) return void (await this.destroyKey(key))
+    if (await this.users.isRevoked(stored!.record.owner?.key, 0))
+      return this.#refuse(key, stored!.record.owner!.key)
     this.takenOver++
-    await this.#enforceLimit(stored!.record)
+    await this.users.enforceLimit(stored!.record)
     return stored
+  }
+
+  /** Adds a session that names a user, and has no owner, to that user's index, unless the user was logged out everywhere. */
+  async #adopt(key: string, loaded: Versioned): Promise<Versioned | undefined> {
+    const { body, createdAtMs } = loaded.record
+    const userKey = this.users.keyIn(body)
+    if (userKey === undefined) return loaded
+    if (await this.users.isRevoked(userKey, createdAtMs)) return this.#refuse(key, userKey)
+    const stored = await this.#records
+      .update(key, loaded, (current, nowMs) => {
+        if (!current || !isLive(current, nowMs) || current.owner) return current
+        const owner = ownerOf(current, this.users.keyIn(current.body), nowMs)
+        return owner ? { ...current, owner: { ...owner, sinceMs: createdAtMs } } : current
+      })
+      .catch((error) => this.#withoutTouch(loaded, error))
+    if (await this.users.isRevoked(userKey, createdAtMs)) return this.#refuse(key, userKey)
+    return stored && isLive(stored.record, Date.now()) ? stored : undefined
+  }
+
+  /** Ends a session that a revocation could not find in the index. Another request may be regenerating it. */
+  async #refuse(key: string, userKey: string): Promise<undefined> {
+    if (endingOf(await this.#records.end(key)).origin !== undefined)
+      await this.users.revokeDevice(userKey, key)
+    return undefined
   }
 
   /** A session that is over the limit already may still shrink. */
@@ -283,35 +338,6 @@ export class Repository {
         `the session would have ${bytes} bytes, and maxBytes is ${maxBytes}; keep large data outside the session`,
       )
   }
-
-  #userKeyOf(body: string): string | undefined {
-    const user = this.#options.userOf(parseBody(body))
-    if (user === undefined || user === null) return undefined
-    if (!isUserId(user))
-      throw invalidOption(
-        'sessions',
-        'the result of userOf',
-        user,
-        'a non-empty string, a number or undefined',
-      )
-    return this.#hash('user', `${user}`)
-  }
-
-  #hash(kind: 'session' | 'user' | 'revoked', value: string): string {
-    return hash('sha256', `${kind}\0${this.#options.namespace}\0${value}`, 'base64url').slice(0, KEY_LENGTH)
-  }
-
-  #inOrder<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
-    const previous = this.#queues.get(key)
-    // While the store hangs, the writes behind a failed one fail with it instead of each waiting for its own timeout.
-    const afterFailure = (error: { readonly code?: unknown; readonly cause?: unknown }): Promise<Result> =>
-      error?.code === 'SESSION_STORE_UNAVAILABLE' ? this.#records.fail(error.cause, 'not-executed') : work()
-    const result = previous ? previous.then(work, afterFailure) : work()
-    const dequeue = (): void => void (this.#queues.get(key) === result && this.#queues.delete(key))
-    this.#queues.set(key, result)
-    result.then(dequeue, dequeue)
-    return result
-  }
 }
 
 /** The fields on which a copy's next patch is based. They are split on first use. */
@@ -320,12 +346,7 @@ export function seenBy(checkout: Checkout): Snapshot | undefined {
   return checkout.seen
 }
 
-async function inBatches<Item, Result>(
-  items: readonly Item[],
-  work: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = []
-  for (let at = 0; at < items.length; at += BATCH)
-    results.push(...(await Promise.all(items.slice(at, at + BATCH).map(work))))
-  return results
+/** True if `current` is live, and not another session that was created under the same id since `loaded` was read. */
+function isSameSession(current: SessionRecord | undefined, loaded: SessionRecord, nowMs: number): boolean {
+  return current !== undefined && isLive(current, nowMs) && current.createdAtMs === loaded.createdAtMs
 }

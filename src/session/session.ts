@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { checkRecord } from '../base/index.ts'
+import { checkRecord, isFenbuError } from '../base/index.ts'
 import { joinFields, parseBody, type Snapshot, serializeFields } from './core/index.ts'
 import type { SessionData } from './options.ts'
 import type { Checkout, Repository } from './repository.ts'
@@ -9,17 +9,27 @@ const ID_BYTES = 32
 /** Runs an operation of an open session client. */
 export type WithRepository = <Result>(work: (repository: Repository) => Promise<Result>) => Promise<Result>
 
+/** The cookie that fenbu's own middleware sets. */
+export interface OwnCookie {
+  /** Lifetime from the session's creation or regeneration. Undefined until the browser closes. */
+  readonly maxAgeMs: number | undefined
+}
+
 /** One request's copy of a session. */
 export class Session<Data extends object = SessionData> {
   /** The fields. Change them in place, or assign a new object, and then call `save`. */
   data: Partial<Data>
   readonly #run: WithRepository
+  readonly #cookie: OwnCookie | undefined
   #checkout: Checkout
   #hasEnded = false
+  /** The new id of a regeneration that the store failed. */
+  #pendingId: string | undefined
 
   /** @internal */
-  constructor(run: WithRepository, checkout: Checkout) {
+  constructor(run: WithRepository, checkout: Checkout, cookie?: OwnCookie) {
     this.#run = run
+    this.#cookie = cookie
     this.#checkout = checkout
     this.data = (checkout.stored ? parseBody(checkout.stored.record.body) : {}) as Partial<Data>
   }
@@ -44,10 +54,12 @@ export class Session<Data extends object = SessionData> {
 
   /**
    * Writes the fields that changed since the load or the last save, and keeps what other requests changed. Resolves with
-   * false, and writes nothing, if it finds that the session was destroyed or has expired.
+   * false, and writes nothing, if it finds that the session was destroyed or has expired. After a `regenerate` that failed
+   * with `SESSION_STORE_UNAVAILABLE` it repeats that call, so that a login is never stored under the old id.
    */
   async save(): Promise<boolean> {
     if (this.#hasEnded) return false
+    if (this.#pendingId !== undefined) return this.regenerate().then(() => true)
     const [checkout, snapshot] = [this.#checkout, this.#snapshot()]
     const isSaved = await this.#run((repository) => repository.save(checkout, snapshot))
     if (!isSaved && checkout === this.#checkout) this.#hasEnded = true
@@ -56,35 +68,56 @@ export class Session<Data extends object = SessionData> {
 
   /**
    * Saves the session under a new id and destroys the old one. Call it at login, so that an id known before the login is
-   * worthless after it. If the session has ended, the new one has only the fields that this request changed.
+   * worthless after it. If the session has ended, the new one has only the fields that this request changed, and never the
+   * same user.
    */
   async regenerate(): Promise<void> {
-    const [old, snapshot] = [this.#checkout, this.#snapshot()]
+    const [old, snapshot] = [this.#checkout, this.#snapshot(true)]
+    const id = this.#pendingId ?? newSessionId()
+    this.#pendingId = undefined
     await this.#run(async (repository) => {
-      const successor = old.stored ? await repository.retire(old, snapshot) : snapshot
+      let moved: Checkout | undefined
+      try {
+        moved = old.stored && (await repository.regenerate(old, id, snapshot))
+      } catch (error) {
+        if (isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) this.#pendingId = id
+        throw error
+      }
+      if (moved) return this.#switchTo(moved, moved.stored!.record.body)
+      const first = old.stored ? repository.changesOf(old, snapshot) : snapshot
       // If the save below fails, `save` can repeat it.
-      this.#checkout = repository.checkout(newSessionId())
-      this.#hasEnded = false
-      this.data = parseBody(joinFields(successor.fields)) as Partial<Data>
-      await repository.save(this.#checkout, successor)
+      this.#switchTo(repository.checkout(newSessionId()), joinFields(first.fields))
+      await repository.save(this.#checkout, first)
     })
   }
 
   /** Ends the session for every request, and empties `data`. To store new fields afterwards, call `regenerate`. */
   async destroy(): Promise<void> {
-    await this.#run((repository) => repository.destroy(this.id))
+    await this.#run((repository) => repository.destroyCopy(this.#checkout))
     this.#checkout = { ...this.#checkout, stored: undefined, seen: undefined }
     this.#hasEnded = true
+    this.#pendingId = undefined
     this.data = {}
   }
 
-  #snapshot(): Snapshot {
+  #switchTo(checkout: Checkout, body: string): void {
+    this.#checkout = checkout
+    this.#hasEnded = false
+    this.data = parseBody(body) as Partial<Data>
+  }
+
+  #snapshot(isRegenerated = false): Snapshot {
     checkRecord('session', 'data', this.data, 'an object')
+    return { fields: serializeFields(this.data), cookieExpiresAtMs: this.#cookieExpiry(isRegenerated) }
+  }
+
+  #cookieExpiry(isRegenerated: boolean): number | undefined {
     const { seen, stored } = this.#checkout
-    return {
-      fields: serializeFields(this.data),
-      cookieExpiresAtMs: (seen ?? stored?.record)?.cookieExpiresAtMs,
-    }
+    const storedMs = (seen ?? stored?.record)?.cookieExpiresAtMs
+    if (this.#cookie === undefined || (storedMs !== undefined && !isRegenerated)) return storedMs
+    const { maxAgeMs } = this.#cookie
+    const setAtMs = stored && !isRegenerated ? stored.record.createdAtMs : Date.now()
+    return maxAgeMs && setAtMs + maxAgeMs
   }
 }
 

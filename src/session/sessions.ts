@@ -13,9 +13,17 @@ import { parseBody, sessionError } from './core/index.ts'
 import { SessionStore } from './framework-store.ts'
 import { type HonoMiddleware, honoMiddleware, type SessionCookieOptions } from './hono.ts'
 import { isUserId, type ResolvedSessionsOptions, type SessionData, type UserId } from './options.ts'
+import { Problems } from './problems.ts'
 import { Records } from './records.ts'
 import { Repository } from './repository.ts'
-import { isSessionId, newSessionId, SESSION_ID_FORM, Session, type WithRepository } from './session.ts'
+import {
+  isSessionId,
+  newSessionId,
+  type OwnCookie,
+  SESSION_ID_FORM,
+  Session,
+  type WithRepository,
+} from './session.ts'
 import type { LegacyStore } from './take-over.ts'
 
 /** A live session of a user. Its id is not stored, so it cannot be listed. */
@@ -54,6 +62,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   readonly #repository: Repository
   readonly #legacy: LegacyStore | undefined
   readonly #sweeper: BackgroundTask
+  readonly #problems = new Problems()
   #inFlight = 0
   #onDrained: (() => void) | undefined
   #closing: Promise<void> | undefined
@@ -61,7 +70,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   /** @internal */
   constructor(backend: Backend, legacy: LegacyStore | undefined, options: ResolvedSessionsOptions) {
     this.#records = new Records(backend, options.timeoutMs)
-    this.#repository = new Repository(this.#records, legacy, options)
+    this.#repository = new Repository(this.#records, legacy, options, this.#problems)
     this.#legacy = legacy
     const intervalMs = options.sweepIntervalMs
     this.#sweeper = new BackgroundTask(nodeTaskWorld, {
@@ -76,12 +85,12 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
 
   /** Returns a new `store` for express-session or @fastify/session. */
   store(): SessionStore {
-    return new SessionStore(this.#run)
+    return new SessionStore(this.#run, this.#problems)
   }
 
   /** Returns Hono middleware that provides `c.get('session')` and saves it after the handler. */
   hono(cookie: SessionCookieOptions = {}): HonoMiddleware {
-    return honoMiddleware((id) => this.open(id), cookie)
+    return honoMiddleware((id, own) => this.#openWith(own, id), cookie)
   }
 
   /** Stores a new session under a random id. */
@@ -113,9 +122,9 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
 
   /** Lists the live sessions of a user, the latest login first. */
   listOf(user: UserId): Promise<SessionInfo<Data>[]> {
-    return this.#run(async (repository) => {
+    return this.#run(async ({ users }) => {
       checkUser('listOf', user)
-      return (await repository.listOf(user)).map(({ key, record }) => ({
+      return (await users.list(users.keyOf(user))).map(({ key, record }) => ({
         handle: key,
         createdAt: new Date(record.createdAtMs),
         lastSeenAt: new Date(record.lastSeenAtMs),
@@ -141,12 +150,16 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     return this.#repository.keyOf(id)
   }
 
-  /** Ends one session from `listOf(user)`. Resolves with false if the user has no live session with this handle. */
+  /**
+   * Ends one session from `listOf(user)`, also if `regenerate` has changed its id since. Resolves with false if the user has no
+   * such live session.
+   */
   destroyByHandle(user: UserId, handle: string): Promise<boolean> {
-    return this.#run(async (repository) => {
+    return this.#run(async ({ users }) => {
       checkUser('destroyByHandle', user)
-      const isOwn = HANDLE.test(handle) && (await repository.listOf(user)).some(({ key }) => key === handle)
-      return isOwn && repository.destroyKey(handle)
+      return (
+        typeof handle === 'string' && HANDLE.test(handle) && users.revokeDevice(users.keyOf(user), handle)
+      )
     })
   }
 
@@ -193,6 +206,18 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     } finally {
       if (--this.#inFlight === 0) this.#onDrained?.()
     }
+  }
+
+  #openWith(cookie: OwnCookie, id: string | undefined): Promise<Session<Data>> {
+    return this.#run(async (repository) => {
+      let checkout = isSessionId(id) ? await repository.load(id) : undefined
+      const record = checkout?.stored.record
+      // A record of release cb9c403 lacks the cookie's date.
+      const isUndated = record !== undefined && record.cookieExpiresAtMs === undefined
+      if (isUndated && record.createdAtMs + (cookie.maxAgeMs ?? Infinity) <= Date.now())
+        checkout = void (await repository.destroy(id!))
+      return new Session<Data>(this.#run, checkout ?? repository.checkout(newSessionId()), cookie)
+    })
   }
 
   async #sweepBatch(): Promise<number> {

@@ -34,3 +34,11 @@ export function plain(session) {
 export function cookie(maxAgeMs) {
   return { originalMaxAge: maxAgeMs, expires: new Date(Date.now() + maxAgeMs), httpOnly: true, path: '/' }
 }
+
+/** Collects the messages of the process warnings that the test causes. */
+export function warnings() {
+  const messages = []
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((message) => void messages.push(message))
+  onTestFinished(() => spy.mockRestore())
+  return messages
+}

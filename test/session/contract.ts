@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { clientsOf, cookie, DAY, HOUR, MINUTE, plain, stopClock } from './clients.ts'
+import { describeRevocation } from './revocation.ts'
 
 /** The behaviour that every store must have. */
 export function describeContract(target) {
@@ -151,7 +152,7 @@ export function describeContract(target) {
         { userId: 7 },
         { passport: { user: '7' } },
         { user: { id: 7 } },
-        { userId: 7 },
+        { passport: 7 },
         { userId: 8 },
       ]) {
         made.push(await one.create(data))
@@ -202,6 +203,8 @@ export function describeContract(target) {
       expect(await clients[0].listOf(7)).toHaveLength(3)
     })
   })
+
+  describeRevocation(target)
 
   describe('bad input', () => {
     test('a forged id finds nothing, and is never adopted', async () => {

@@ -4,10 +4,12 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { sharedMariaDb, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 import { clientsOf, HOUR } from './clients.ts'
 import { describeEngine, describeMysql, expectConcurrentStart } from './engine-suites.ts'
+import { describeRedis } from './redis-contract.ts'
 import { describeSql } from './sql-contract.ts'
 
 describe('on Redis', () => {
   describeEngine(sharedRedis)
+  describeRedis()
 
   test("keys have a TTL and no session id, and the application's client stays open", async () => {
     const redis = new Redis((await sharedRedis()).url, { stringNumbers: true })

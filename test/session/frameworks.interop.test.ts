@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import { sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { clientsOf, DAY, HOUR, MINUTE, stopClock } from './clients.ts'
+import { clientsOf, DAY, HOUR, MINUTE, stopClock, warnings } from './clients.ts'
 import { behindProxy } from './outage.ts'
 import { browser, startExpress, startFastify } from './web-apps.ts'
 
@@ -138,9 +138,18 @@ test('express-session gets its own classes from store.load, also for a session o
   expect([session.id, session.a, session.cookie.secure]).toEqual([id, 1, true])
 })
 
+test('an error among the flash messages is stored as JSON writes it, with the login and a warning', async () => {
+  const warned = warnings()
+  const web = await startExpress((await clientsOf(url)()).store())
+  const user = browser()
+  await user.get(web, '/flash')
+  expect(await user.get(web)).toMatchObject({ user: 'ada', flash: { error: [{}] } })
+  expect(warned).toEqual([expect.stringMatching(/without the content.*"flash"/)])
+})
+
 describe('Hono', () => {
-  async function startHono(cookie) {
-    const sessions = await clientsOf(url)()
+  async function startHono(cookie, connect = clientsOf(url)) {
+    const sessions = await connect()
     const web = new (await thirdPartyPackage('hono')).Hono().use(sessions.hono(cookie))
     const reply = (c) => c.json(c.get('session').data)
     web.get('/', (c) => reply(c, Object.assign(c.get('session').data, c.req.query())))
@@ -205,6 +214,32 @@ describe('Hono', () => {
     const get = await startHono()
     const { cookie } = await get('/goodbye', (await get('/login')).cookie)
     expect((await get('/', cookie)).data).toEqual({ message: '再见' })
+  })
+
+  test.each([15 * MINUTE, 30 * DAY])('a session lasts as long as its cookie of %d ms', async (maxAgeMs) => {
+    const advance = stopClock()
+    const get = await startHono({ maxAgeMs })
+    const first = await get('/?cart=pen')
+    advance(maxAgeMs - 1)
+    const { cookie } = await get('/login', first.cookie)
+    advance(maxAgeMs - 1)
+    expect((await get('/?a=1', cookie)).data).toEqual({ cart: 'pen', userId: 'ada', a: '1' })
+    advance(1)
+    expect((await get('/', cookie)).data).toEqual({})
+  })
+
+  test('a session that was stored without the date of its cookie gets it', async () => {
+    const advance = stopClock()
+    const connect = clientsOf(url)
+    const sessions = await connect()
+    const [short, long] = [await sessions.create({ a: 1 }), await sessions.create({ a: 2 })]
+    const getShort = await startHono({ maxAgeMs: HOUR }, connect)
+    const getLong = await startHono({ maxAgeMs: 30 * DAY }, connect)
+    advance(HOUR)
+    expect((await getShort('/', `sid=${short.id}`)).data).toEqual({})
+    await getLong('/', `sid=${long.id}`)
+    advance(29 * DAY)
+    expect((await getLong('/', `sid=${long.id}`)).data).toEqual({ a: 2 })
   })
 
   test('takes cookie attributes, and refuses those that would break the header', async () => {

@@ -10,7 +10,8 @@ const AT_ONCE = 16
 
 /** Runs two requests, with and without a logout, in every order of their individual reads and writes of the store. */
 export function describeInterleavings(target) {
-  const request = (change) => async (store, id) => {
+  const request = (change) => async (sessions, id) => {
+    const store = sessions.store()
     const session = await store.get(id)
     if (session === null) return
     change(session)
@@ -29,7 +30,7 @@ export function describeInterleavings(target) {
   })
 
   test('no interleaving of two requests and a logout leaves the session alive', async () => {
-    const logout = (store, id) => store.destroy(id)
+    const logout = (sessions, id) => sessions.store().destroy(id)
     const schedules = await explore(target(), [...requests, logout], async (sessions, id, written) => {
       expect([await sessions.load(id), await sessions.listOf(id)]).toEqual([undefined, []])
       // Up to the tombstone, which is last, every write keeps the changes of those before it.
@@ -41,10 +42,13 @@ export function describeInterleavings(target) {
   })
 }
 
-/** Visits the tree of schedules and counts its leaves. A schedule lists which actor makes each call. */
-async function explore(target, actors, check) {
+/**
+ * Visits the tree of schedules and counts its leaves. A schedule lists which actor makes each call. `target` may be a function
+ * that returns a back end.
+ */
+export async function explore(target, actors, check) {
   const options = resolveSessionsOptions({ sweepIntervalMs: 0, timeoutMs: 60_000 })
-  const backend = await openBackend(target, options)
+  const backend = typeof target === 'function' ? target() : await openBackend(target, options)
   onTestFinished(() => backend.close())
   const observer = new Sessions(backend, undefined, options)
   const unvisited = [[]]
@@ -66,18 +70,25 @@ async function explore(target, actors, check) {
           process.resume = () => resolve(start())
           process.stop()
         })
+      // Concurrent calls of one actor run one after the other.
+      let previous = Promise.resolve()
+      const inTurn = (call) => {
+        previous = previous.then(turn).then(call)
+        return previous
+      }
       const gated = {
         ...backend,
-        read: (key) => turn().then(() => backend.read(key)),
-        async write(key, ifVersion, write) {
-          await turn()
-          const version = await backend.write(key, ifVersion, write)
-          if (version !== undefined) written.push(write.text)
-          return version
-        },
+        read: (key) => inTurn(() => backend.read(key)),
+        keysOf: (user) => inTurn(() => backend.keysOf(user)),
+        write: (key, ifVersion, write) =>
+          inTurn(async () => {
+            const version = await backend.write(key, ifVersion, write)
+            if (version !== undefined) written.push(write.text)
+            return version
+          }),
       }
       start()
-      const done = actor(new Sessions(gated, undefined, options).store(), id).finally(() => process.stop())
+      const done = actor(new Sessions(gated, undefined, options), id).finally(() => process.stop())
       return Object.assign(process, { done })
     })
     const schedule = []

@@ -27,6 +27,15 @@ test('after a refused batch, every call runs alone', async () => {
   expect(sent).toEqual(['1,2', '1', '2', '3', '4'])
 })
 
+test('a batch that a full store refuses runs alone, and later calls are batched again', async () => {
+  const { sent, readAll } = readerOn((keys) => {
+    if (sent.length === 1) throw engineError('ENGINE_REFUSED', 'OOM command not allowed')
+    return keys
+  })
+  expect([await readAll(1, 2), await readAll(3, 4)].flat()).toEqual([1, 2, 3, 4])
+  expect(sent).toEqual(['1,2', '1', '2', '3,4'])
+})
+
 test('a batch without an answer fails its calls, and is not repeated', async () => {
   const { sent, readAll } = readerOn(() => Promise.reject(engineError('ENGINE_UNREACHABLE', 'no answer')))
   await expect(readAll(1, 2)).rejects.toMatchObject({ code: 'ENGINE_UNREACHABLE' })

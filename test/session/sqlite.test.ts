@@ -1,10 +1,11 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { sqliteOf } from '../../src/engines/index.ts'
 import { connect } from '../../src/session/index.ts'
-import { clientsOf, cookie, DAY, HOUR, MINUTE, plain, stopClock } from './clients.ts'
+import { clientsOf, cookie, DAY, HOUR, MINUTE, plain, stopClock, warnings } from './clients.ts'
 import { describeContract } from './contract.ts'
 import { describeInterleavings } from './interleavings.ts'
 import { describeSql } from './sql-contract.ts'
@@ -47,6 +48,46 @@ describe('on SQLite', () => {
     expect(plain(await sessions.store().get('live'))).toEqual(cart)
     await sessions.store().set('destroyed', cart)
     expect(await sessions.load('destroyed')).toBeUndefined()
+  })
+
+  test('format 1 opens with the origin of a regenerated session', async () => {
+    const to = `sqlite:${folder}/format-1-regenerated.db`
+    ;(await connection(to)).exec(
+      readFileSync(`${import.meta.dirname}/fixtures/format-1-regenerated.sql`, 'utf8'),
+    )
+    await using sessions = await connect(to)
+    expect(await sessions.destroyByHandle(7, sessions.handleOf('destroyed'))).toBe(true)
+    expect(await sessions.load('live')).toBeUndefined()
+  })
+
+  test('a session of @fastify/passport that was stored without a user is indexed when it is used, unless revoked', async () => {
+    const connectClient = clientsOf(url)
+    const [earlier, sessions] = [await connectClient({ userOf: () => undefined }), await connectClient()]
+    const [used, unused] = [await earlier.create({ passport: 7 }), await earlier.create({ passport: 7 })]
+    await sessions.load(used.id)
+    expect(await sessions.listOf(7)).toMatchObject([{ handle: sessions.handleOf(used.id) }])
+    await sessions.destroyAllOf(7)
+    for (const id of [used.id, unused.id])
+      expect([await sessions.load(id), await earlier.load(id)]).toEqual([undefined, undefined])
+  })
+
+  test('a store that refuses writes still serves requests that change nothing, and warns once', async () => {
+    const [advance, warned] = [stopClock(), warnings()]
+    const to = `sqlite:${folder}/read-only.db`
+    const store = (await clientsOf(to)({ idleTimeoutMs: HOUR })).store()
+    await store.set('id', { cookie: cookie(HOUR), userId: 7 })
+    await store.set('browser', { userId: 7 })
+    ;(await connection(to)).exec(
+      "create trigger refuse before update on fenbu_session begin select raise(abort, 'read-only'); end",
+    )
+    advance(10 * MINUTE)
+    expect(await store.get('browser')).toMatchObject({ userId: 7 })
+    const session = Object.assign(await store.get('id'), { cookie: cookie(HOUR) })
+    await store.touch('id', session)
+    expect(warned).toEqual([expect.stringMatching(/could not be extended.*read-only/)])
+    await expect(store.set('id', { ...session, a: 1 })).rejects.toMatchObject({
+      code: 'SESSION_STORE_UNAVAILABLE',
+    })
   })
 
   test.each([
@@ -148,6 +189,50 @@ describe('the store of a framework', () => {
     await store.destroy('old')
     await store.set('new', { ...old })
     expect(plain(await store.get('new'))).toEqual({ cart: 1 })
+  })
+
+  test('a library can set its own record again after destroying it', async () => {
+    const store = (await open()).store()
+    const marker = { cookie: { expires: Date.now() + HOUR, maxAge: HOUR } }
+    for (let round = 0; round < 3; round++) {
+      await store.destroy('issuer|ada')
+      expect(await store.get('issuer|ada')).toBeNull()
+      await store.set('issuer|ada', marker)
+      expect(await store.get('issuer|ada')).not.toBeNull()
+    }
+  })
+
+  test.each([
+    ['a session with a user', { userId: 7 }, () => ({ cart: 1 })],
+    ['the session of a framework', { cookie: cookie(DAY) }, () => ({ cart: 1 })],
+    ['a record, as a session with a user', { a: 1 }, () => ({ userId: 7 })],
+    ['a record, as the session of a framework', { a: 1 }, () => ({ cookie: cookie(DAY) })],
+    ['a record, as it was loaded', { a: 1 }, (loaded) => ({ ...loaded, a: 2 })],
+    ['a record, around its loaded data', { data: { token: 1 } }, ({ data }) => ({ data, header: 2 })],
+  ])('a late save does not bring back %s', async (_, first, late) => {
+    const store = (await open()).store()
+    await store.set('id', { ...first })
+    const loaded = await store.get('id')
+    await store.destroy('id')
+    await store.set('id', late(loaded))
+    expect(await store.get('id')).toBeNull()
+  })
+
+  test('a call without a callback that fails is a warning, and no unhandled rejection', async () => {
+    const warned = warnings()
+    const sessions = await open()
+    const store = Object.assign(sessions.store(), { generate: vi.fn() })
+    await sessions.close()
+    store.destroy('id', undefined)
+    store.set('id', {}, undefined)
+    store.regenerate({ sessionID: 'id' }, undefined)
+    // Node reports unhandled rejections, which fail the run, before the next iteration of the event loop.
+    await setImmediate()
+    expect(store.generate).toHaveBeenCalledOnce()
+    expect(warned).toEqual([
+      expect.stringContaining('not be destroyed'),
+      expect.stringContaining('not be saved'),
+    ])
   })
 
   test("a session ends with its cookie's date, or after a day without one", async () => {

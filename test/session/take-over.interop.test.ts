@@ -82,3 +82,46 @@ test('the prefix and the serializer of connect-redis are options, and an unreada
   const sessions = await connect({ takeOver: { prefix: 'shop:', parse: serializer.parse } })
   expect((await sessions.load('id')).data).toEqual({ userId: 7 })
 })
+
+test.each([
+  ['express-session has touched', {}, {}, true],
+  ['has no TTL', { disableTTL: true }, {}, true],
+  ['@fastify/session would refuse', { disableTTL: true }, { domain: null }, false],
+])('a session with a past date that %s', async (_, options, attributes, isLive) => {
+  const advance = stopClock()
+  const { url, old } = await legacyStore(options)
+  await old.set('id', { cookie: { ...cookie(HOUR), ...attributes }, userId: 7 })
+  advance(5 * HOUR)
+  await old.touch('id', { cookie: cookie(HOUR) })
+  const store = (await clientsOf(url)({ takeOver: {} })).store()
+  expect((await store.get('id')) !== null).toBe(isLive)
+  advance(HOUR)
+  expect(await store.get('id')).toBeNull()
+})
+
+test.each([
+  ['?namespace=shop', 'sess:'],
+  ['?namespace=shop', 'shop:sess:'],
+  ['?keyPrefix=shop:&family=4', 'sess:'],
+  ['?keyPrefix=shop:&family=4', 'shop:sess:'],
+])(
+  'with %s in the URL, keys with the prefix %s are taken over, and deleted at the logout',
+  async (query, prefix) => {
+    const { url, client, old } = await legacyStore({ prefix })
+    for (const takeOver of [{}, { from: url + query }]) {
+      await old.set('id', { userId: 7 })
+      const sessions = await clientsOf(url + query)({ takeOver })
+      expect((await sessions.load('id'))?.data).toEqual({ userId: 7 })
+      await sessions.destroy('id')
+      expect(await client.keys('*sess:id')).toEqual([])
+    }
+  },
+)
+
+test('a client without takeOver also revokes the sessions that have not been taken over', async () => {
+  const { url, old } = await legacyStore()
+  await old.set('id', { userId: 7 })
+  const connect = clientsOf(url)
+  await (await connect()).destroyAllOf(7)
+  expect(await (await connect({ takeOver: {} })).load('id')).toBeUndefined()
+})

@@ -7,8 +7,12 @@ import { clientsOf } from './clients.ts'
 import { describeContract } from './contract.ts'
 import { describeEngine, describeMysql } from './engine-suites.ts'
 import { describeInterleavings } from './interleavings.ts'
+import { describeRedis } from './redis-contract.ts'
 
-describe('on Valkey', () => void describeEngine(() => sharedRedis('conda')))
+describe('on Valkey', () => {
+  describeEngine(() => sharedRedis('conda'))
+  describeRedis('conda')
+})
 describe('on MySQL', () => describeMysql(() => sharedMariaDb('conda')))
 
 describe('on a cluster of fenbu servers', () => {

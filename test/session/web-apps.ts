@@ -48,6 +48,10 @@ export async function startExpress(store, options = {}) {
   route('/', ({ session, query }, done) => done(applyQuery(session, query)))
   route('/login', (request, done) => request.login({ id: 'ada' }, { keepSessionInfo: true }, done))
   route('/logout', (request, done) => request.logout(done))
+  route('/flash', ({ session }, done) => {
+    Object.assign(session, { passport: { user: 'ada' }, flash: { error: [new Error('wrong code')] } })
+    done()
+  })
   route('/remember', ({ session, query }, done) => {
     session.cookie.maxAge = Number(query.ms)
     done()

@@ -1,5 +1,8 @@
 import type { TlsOptions } from '../../engines/index.ts'
 
+/** `keysOf` reads up to this many keys at one instant. */
+export const SNAPSHOT_KEYS_MAX = 1_000
+
 export interface BackendOptions {
   readonly timeoutMs: number
   readonly createTables: boolean
@@ -26,6 +29,11 @@ export interface Write {
   readonly formerUser: string | undefined
   /** True for a tombstone: no write will follow. */
   readonly isFinal: boolean
+  /**
+   * For a store at its memory limit that can still be made to write. `force` is for logouts and for writes that need no more
+   * room, and `skip` for a write that may be reported as done without being stored.
+   */
+  readonly whenFull: 'refuse' | 'force' | 'skip'
 }
 
 /**

@@ -1,6 +1,6 @@
 import { withoutCredentials } from '../../base/index.ts'
 import { connectDataSets } from '../../kv/internal.ts'
-import type { Backend, BackendOptions } from './backend.ts'
+import { type Backend, type BackendOptions, SNAPSHOT_KEYS_MAX } from './backend.ts'
 
 const DATA_SET = 'fenbu.sessions'
 /** Ten years, the longest TTL of a data set. */
@@ -45,7 +45,11 @@ export function openFenbuBackend(url: string, { timeoutMs, tls }: BackendOptions
       const keys: string[] = []
       let after: string | undefined
       do {
-        const page = await entries.list({ prefix, ...(after !== undefined && { after }) })
+        const page = await entries.list({
+          prefix,
+          limit: SNAPSHOT_KEYS_MAX,
+          ...(after !== undefined && { after }),
+        })
         keys.push(...page.entries.map(({ key }) => key.slice(prefix.length)))
         after = page.next
       } while (after !== undefined)

@@ -12,7 +12,8 @@ interface Call<Input, Result> {
  * Joins the calls of one event-loop iteration into one script with many keys, which costs far less than a script for each.
  *
  * A batch is only a shortcut. A sharding proxy may run it on the shard of its first key, so a call that finds nothing there
- * (undefined) is repeated alone. After a refusal, such as the CROSSSLOT of a Cluster, all calls run alone.
+ * (undefined) is repeated alone. After a refusal, such as the CROSSSLOT of a Cluster, all calls run alone; after
+ * one for lack of memory, only those of that batch.
  */
 export function batched<Input, Result>(
   runMany: (inputs: readonly Input[]) => Promise<readonly (Result | undefined)[]>,
@@ -26,9 +27,9 @@ export function batched<Input, Result>(
       const results = await runMany(calls.map(({ input }) => input))
       for (const [at, { input, resolve }] of calls.entries()) resolve(results[at] ?? runAlone(input))
     } catch (error) {
-      isRefused ||= isFenbuError(error, 'ENGINE_REFUSED')
+      isRefused ||= isFenbuError(error, 'ENGINE_REFUSED') && !isFull(error)
       for (const { input, resolve, reject } of calls)
-        if (isRefused) resolve(runAlone(input))
+        if (isRefused || isFull(error)) resolve(runAlone(input))
         else reject(error)
     }
   }
@@ -43,4 +44,9 @@ export function batched<Input, Result>(
       : new Promise((resolve, reject) => {
           if (queued.push({ input, resolve, reject }) === 1) setImmediate(flush)
         })
+}
+
+/** True if Redis refused a command because it has reached `maxmemory`. */
+export function isFull(error: unknown): boolean {
+  return isFenbuError(error, 'ENGINE_REFUSED') && error.message.includes('OOM command not allowed')
 }

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { openRedis, type RedisClient, redisScript } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
-import { batched } from './redis-batch.ts'
+import { batched, isFull } from './redis-batch.ts'
 
 const SESSION_PREFIX = 'fenbu:session:1:'
 const USER_PREFIX = 'fenbu:session:1:user:'
@@ -21,19 +21,43 @@ for i, key in ipairs(KEYS) do
   if done[i] == 1 then redis.call('set', key, ARGV[3 * i - 1], 'px', ARGV[3 * i]) end
 end
 return done`)
-/** The index is a sorted set whose scores are expiry times. An entry is only ever extended. */
+/**
+ * At `maxmemory`, Redis and Valkey refuse a command that may add data only if it is the first write of its script. This script
+ * and `FORCE_INDEX` therefore begin with a write that adds none. The flag `allow-oom` would need Redis 7.
+ */
+const FORCE_WRITE =
+  redisScript(`if redis.call('getrange', KEYS[1], 0, ${VERSION_LENGTH - 1}) ~= ARGV[1] then return 0 end
+redis.call('pexpire', KEYS[1], ARGV[3])
+redis.call('set', KEYS[1], ARGV[2], 'px', ARGV[3])
+return 1`)
+/** The index is a sorted set whose scores are expiry times, in whole ms. An entry is only ever extended. */
 const INDEX = redisScript(`local time = redis.call('time')
 local now, ttl = time[1] * 1000 + math.floor(time[2] / 1000), tonumber(ARGV[2])
 local score = math.max(now + ttl, tonumber(redis.call('zscore', KEYS[1], ARGV[1]) or 0))
 redis.call('zadd', KEYS[1], string.format('%.0f', score), ARGV[1])
 redis.call('zremrangebyscore', KEYS[1], 0, string.format('(%.0f', now))
 if redis.call('pttl', KEYS[1]) < ttl then redis.call('pexpire', KEYS[1], ARGV[2]) end`)
-const UNINDEX = redisScript(`redis.call('zrem', KEYS[1], ARGV[1])`)
+const EMPTY_WRITE = `redis.call('zremrangebyscore', KEYS[1], 0, 0)`
+const FORCE_INDEX = redisScript(`${EMPTY_WRITE}\n${INDEX.text}`)
+/** Gives an entry a higher score with a fraction, and returns it. `INDEX` and another `MARK` both change that score. */
+const MARK = redisScript(`local score = redis.call('zscore', KEYS[1], ARGV[1])
+if not score then return false end
+score = string.format('%.1f', math.floor(tonumber(score)) + 1.5)
+${EMPTY_WRITE}
+redis.call('zadd', KEYS[1], score, ARGV[1])
+return score`)
+/** Removes an entry; with a second argument, only if that is still its score. */
+const UNINDEX =
+  redisScript(`if not ARGV[2] or tonumber(redis.call('zscore', KEYS[1], ARGV[1]) or 0) == tonumber(ARGV[2]) then
+  redis.call('zrem', KEYS[1], ARGV[1])
+end`)
 const LIST = redisScript(`return redis.call('zrange', KEYS[1], 0, -1)`)
 
 /**
  * Sessions on Redis or Valkey. No script changes both a session and its user's index, because they are in different slots of
- * a Cluster. An index entry is therefore added before the session is written, and removed only after its tombstone.
+ * a Cluster. An index entry is therefore added before the session is written, and removed afterwards. A session that
+ * loses its user and lives on can get the same user again at once, so its entry is marked before the write, and removed only
+ * if no login has renewed it since.
  */
 export async function openRedisBackend(
   to: string | RedisClient,
@@ -64,16 +88,31 @@ export async function openRedisBackend(
       if (value === undefined) return undefined
       return { version: value.slice(0, VERSION_LENGTH), text: value.slice(VERSION_LENGTH) }
     },
-    async write(key, ifVersion, { text, ttlMs, user, indexTtlMs, formerUser, isFinal }) {
-      if (indexTtlMs !== undefined)
-        await redis.run(INDEX, [USER_PREFIX + user], [key, `${indexTtlMs}`], options)
+    async write(key, ifVersion, { text, ttlMs, user, indexTtlMs, formerUser, isFinal, whenFull }) {
+      if (indexTtlMs !== undefined) {
+        const script = whenFull === 'force' ? FORCE_INDEX : INDEX
+        await redis.run(script, [USER_PREFIX + user], [key, `${indexTtlMs}`], options)
+      }
+      const mark =
+        formerUser === undefined || isFinal
+          ? undefined
+          : await redis.run(MARK, [USER_PREFIX + formerUser], [key], options)
       const version = randomUUID()
       const swap: Swap = [SESSION_PREFIX + key, `${ifVersion ?? ''}`, version + text, `${ttlMs}`]
       // A creation is never batched, because it would also succeed on the wrong shard.
       const isAlone = ifVersion === undefined || text.length > BATCHED_LENGTH_MAX
-      if (!(isAlone ? (await swapMany([swap]))[0] : await swapOne(swap))) return undefined
-      if (isFinal && formerUser !== undefined)
-        await redis.run(UNINDEX, [USER_PREFIX + formerUser], [key], options)
+      try {
+        if (!(isAlone ? (await swapMany([swap]))[0] : await swapOne(swap))) return undefined
+      } catch (error) {
+        if (whenFull === 'refuse' || !isFull(error)) throw error
+        if (whenFull === 'skip') return version
+        if (Number(await redis.run(FORCE_WRITE, [swap[0]], swap.slice(1), options)) !== 1) return undefined
+      }
+      if (formerUser !== undefined && (isFinal || typeof mark === 'string')) {
+        const values = isFinal ? [key] : [key, `${mark}`]
+        // The write is done. An entry that stays costs a read per listing until it expires.
+        await redis.run(UNINDEX, [USER_PREFIX + formerUser], values, options).catch(() => {})
+      }
       return version
     },
     keysOf: async (user) => (await redis.run(LIST, [USER_PREFIX + user], [], options)) as string[],

@@ -15,31 +15,46 @@ export const EMPTY_BODY = '{}'
 /** JSON text has no raw line breaks, so a body splits into fields without being parsed. */
 const SEPARATOR = ',\n'
 
+/** Receives the error for a value whose content JSON drops, such as a `Map`. The value is then written as JSON writes it. */
+export type OnLoss = (error: Error) => void
+
 /** Serializes each field of `data`, except those in `skipped`. Throws `SESSION_VALUE_INVALID`. */
-export function serializeFields(data: object, skipped: readonly string[] = []): Map<string, string> {
+export function serializeFields(
+  data: object,
+  skipped: readonly string[] = [],
+  onLoss?: OnLoss,
+): Map<string, string> {
   const fields = new Map<string, string>()
   for (const name of Object.keys(data)) {
     if (skipped.includes(name)) continue
     const value = (data as Record<string, unknown>)[name]
     // Middleware wraps methods such as `session.destroy` by assignment, which makes them enumerable.
     if (typeof value === 'function' && name in (Object.getPrototypeOf(data) ?? {})) continue
-    const json = serializeField(name, value)
+    const json = serializeField(name, value, onLoss)
     if (json !== undefined) fields.set(JSON.stringify(name), json)
   }
   return fields
 }
 
 /** Returns undefined for a value that JSON omits. Throws `SESSION_VALUE_INVALID`. */
-export function serializeField(name: string, value: unknown): string | undefined {
+export function serializeField(name: string, value: unknown, onLoss?: OnLoss): string | undefined {
+  // Frameworks copy fields by assignment, which would replace the session's prototype.
+  if (name === '__proto__') throw invalidValue(name, new TypeError('the name is reserved'))
   try {
-    // Frameworks copy fields by assignment, which would replace the session's prototype.
-    if (name === '__proto__') throw new TypeError('the name is reserved')
     if (typeof value === 'function' || typeof value === 'symbol')
       throw new TypeError(`JSON cannot hold a ${typeof value}`)
     return typeof value === 'object' ? stringifyJson(value) : JSON.stringify(value)
   } catch (cause) {
-    const message = `the session field ${shown(name)} cannot be saved (${shownError(cause)}); store plain data`
-    throw sessionError('SESSION_VALUE_INVALID', message, { cause })
+    const error = invalidValue(name, cause)
+    if (onLoss === undefined) throw error
+    let json: string | undefined
+    try {
+      json = JSON.stringify(value)
+    } catch {
+      throw error
+    }
+    onLoss(error)
+    return json
   }
 }
 
@@ -90,6 +105,11 @@ export function applyPatch(body: string, patch: Patch): string {
     if (json === undefined) fields.delete(name)
     else fields.set(name, json)
   return joinFields(fields)
+}
+
+function invalidValue(name: string, cause: unknown): Error {
+  const message = `the session field ${shown(name)} cannot be saved (${shownError(cause)}); store plain data`
+  return sessionError('SESSION_VALUE_INVALID', message, { cause })
 }
 
 function damaged(): Error {

@@ -1,3 +1,4 @@
+export { type Ending, endingOf, isLibraryRecord, isTombstone, originOf, tombstone } from './ending.ts'
 export { SESSION_ERRORS, type SessionErrorCode, sessionError } from './errors.ts'
 export {
   applyPatch,
@@ -5,11 +6,12 @@ export {
   diffFields,
   EMPTY_BODY,
   joinFields,
+  type OnLoss,
   type Patch,
   parseBody,
   serializeField,
   serializeFields,
   splitFields,
 } from './fields.ts'
-export { decodeRecord, encodeRecord, isLive, type SessionRecord, tombstone } from './record.ts'
+export { decodeRecord, encodeRecord, isLive, type SessionRecord } from './record.ts'
 export { newRecord, ownerOf, type Snapshot, snapshotOf, type Timeouts, updateRecord } from './update.ts'

@@ -1,5 +1,4 @@
 import { sessionError } from './errors.ts'
-import { EMPTY_BODY } from './fields.ts'
 
 const FORMAT_VERSION = 1
 
@@ -11,6 +10,8 @@ export interface Owner {
   readonly sinceMs: number
   /** The user's index lists the session at least until this time. */
   readonly indexedUntilMs: number
+  /** Key of the user's first session on this device, if this one was regenerated from it. */
+  readonly origin?: string | undefined
 }
 
 /** A stored session, or the tombstone of one. Times are in ms since 1970. */
@@ -23,20 +24,8 @@ export interface SessionRecord {
   /** Until this time the record stays after the session has ended, so that its id cannot be created again. */
   readonly retainUntilMs: number
   readonly owner: Owner | undefined
-  /** The fields, as `joinFields` writes them. */
+  /** The fields, as `joinFields` writes them. In a tombstone, its `Ending`. */
   readonly body: string
-}
-
-export function tombstone(retainUntilMs: number): SessionRecord {
-  return {
-    createdAtMs: 0,
-    lastSeenAtMs: 0,
-    expiresAtMs: 0,
-    cookieExpiresAtMs: undefined,
-    retainUntilMs,
-    owner: undefined,
-    body: EMPTY_BODY,
-  }
 }
 
 export function isLive(record: SessionRecord, nowMs: number): boolean {
@@ -47,7 +36,8 @@ export function isLive(record: SessionRecord, nowMs: number): boolean {
 export function encodeRecord(record: SessionRecord): string {
   const { createdAtMs, lastSeenAtMs, expiresAtMs, cookieExpiresAtMs = null, retainUntilMs, owner } = record
   const times = `${createdAtMs},${lastSeenAtMs},${expiresAtMs},${retainUntilMs},${cookieExpiresAtMs}`
-  const user = owner ? `,"${owner.key}",${owner.sinceMs},${owner.indexedUntilMs}` : ''
+  const origin = owner?.origin === undefined ? '' : `,"${owner.origin}"`
+  const user = owner ? `,"${owner.key}",${owner.sinceMs},${owner.indexedUntilMs}${origin}` : ''
   return `[${FORMAT_VERSION},${times}${user}]\n${record.body}`
 }
 
@@ -65,6 +55,7 @@ export function decodeRecord(text: string): SessionRecord {
     key,
     sinceMs,
     indexedUntilMs,
+    origin,
   ] = header
   if (typeof version === 'number' && version > FORMAT_VERSION)
     throw sessionError(
@@ -78,13 +69,14 @@ export function decodeRecord(text: string): SessionRecord {
     !(isTime(createdAtMs) && isTime(lastSeenAtMs) && isTime(expiresAtMs) && isTime(retainUntilMs)) ||
     !(cookie === null || isTime(cookie)) ||
     !(hasOwner || key === undefined) ||
+    !(origin === undefined || typeof origin === 'string') ||
     !(body.startsWith('{') && body.endsWith('}'))
   )
     throw sessionError(
       'SESSION_RECORD_INVALID',
       'the header of a stored session is damaged; destroy the session',
     )
-  const owner = hasOwner ? { key, sinceMs, indexedUntilMs } : undefined
+  const owner = hasOwner ? { key, sinceMs, indexedUntilMs, origin } : undefined
   const cookieExpiresAtMs = cookie ?? undefined
   return { createdAtMs, lastSeenAtMs, expiresAtMs, cookieExpiresAtMs, retainUntilMs, owner, body }
 }

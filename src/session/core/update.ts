@@ -80,8 +80,8 @@ export function ownerOf(record: SessionRecord, key: string | undefined, nowMs: n
   if (key === undefined) return undefined
   const { owner, expiresAtMs } = record
   if (owner?.key === key && owner.indexedUntilMs >= expiresAtMs) return owner
-  const sinceMs = owner?.key === key ? owner.sinceMs : nowMs
-  return { key, sinceMs, indexedUntilMs: expiresAtMs + (expiresAtMs - nowMs) }
+  const indexedUntilMs = expiresAtMs + (expiresAtMs - nowMs)
+  return owner?.key === key ? { ...owner, indexedUntilMs } : { key, sinceMs: nowMs, indexedUntilMs }
 }
 
 function expiryOf(

@@ -1,0 +1,25 @@
+import { shownError } from '../base/index.ts'
+import { warn } from '../telemetry/index.ts'
+
+/** The same problem tends to occur in every request. */
+const REPEAT_MS = 60_000
+
+const MESSAGES = {
+  save: 'a session could not be saved',
+  destroy: 'a session could not be destroyed, and may still be valid',
+  touch: 'a session could not be extended, and ends at its earlier expiry unless a later request extends it',
+  value: 'a session was saved without the content of a value',
+} as const
+
+/** Warns of problems that the application may never see as an error. Each kind is reported at most once a minute. */
+export class Problems {
+  readonly #reportedAtMs = new Map<string, number>()
+
+  report(problem: keyof typeof MESSAGES, error: unknown): void {
+    const kind = `${problem} ${(error as { readonly code?: unknown } | undefined)?.code}`
+    const nowMs = performance.now()
+    if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return
+    this.#reportedAtMs.set(kind, nowMs)
+    warn(`${MESSAGES[problem]}: ${shownError(error)}`, { type: 'FenbuSessionWarning' })
+  }
+}

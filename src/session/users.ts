@@ -1,0 +1,170 @@
+import { invalidOption } from '../base/index.ts'
+import { SNAPSHOT_KEYS_MAX } from './backends/backend.ts'
+import { endingOf, isLive, originOf, parseBody, type SessionRecord } from './core/index.ts'
+import { storeKey } from './keys.ts'
+import { isUserId, type ResolvedSessionsOptions, type UserId } from './options.ts'
+import { type Records, UNREADABLE, type Versioned } from './records.ts'
+import { LEGACY_LIFETIME_MS_MAX } from './take-over.ts'
+
+/** Calls in flight at once when all sessions of a user are read or destroyed. */
+const BATCH = 16
+/** A fence must outlast the regenerations that were in flight when it was written. */
+const FENCE_MS = 86_400_000
+
+/** A live session of a user. */
+export interface Listed extends Versioned {
+  readonly key: string
+}
+
+/** Selects sessions of a user. */
+type Filter = (key: string, origin: string) => boolean
+
+/**
+ * The sessions of each user: listing, the limit, and revocation.
+ *
+ * A device that regenerates its session moves from key to key, so listing and destroying alone could miss it. `regenerate`
+ * (1) stores the successor, (2) replaces the old record by a tombstone with the device's origin, and (3) reads the device's
+ * fence. After (1), every listing has one of the two keys. A revocation either destroys the old record, which makes (2)
+ * fail, or finds that tombstone. It then writes the fence and lists once more: a successor that has passed (3) is in the
+ * second listing, and any later one finds the fence and is destroyed before its id is disclosed.
+ */
+export class Users {
+  readonly #records: Records
+  readonly #options: ResolvedSessionsOptions
+
+  constructor(records: Records, options: ResolvedSessionsOptions) {
+    this.#records = records
+    this.#options = options
+  }
+
+  keyOf(user: UserId): string {
+    return storeKey(this.#options.namespace, 'user', `${user}`)
+  }
+
+  /** Returns the key of the user that the fields of a session name. */
+  keyIn(body: string): string | undefined {
+    const user = this.#options.userOf(parseBody(body))
+    if (user === undefined || user === null) return undefined
+    if (!isUserId(user))
+      throw invalidOption(
+        'sessions',
+        'the result of userOf',
+        user,
+        'a non-empty string, a number or undefined',
+      )
+    return this.keyOf(user)
+  }
+
+  /**
+   * Returns the live sessions, the latest login first. A device that is regenerating has two records, and is listed once.
+   * Records that cannot be decoded are left out, so that one of them does not lock the user out.
+   */
+  async list(userKey: string): Promise<Listed[]> {
+    const devices = new Map<string, Listed>()
+    await inBatches(await this.#records.keysOf(userKey), async (key) => {
+      const stored = await this.#records.read(key, UNREADABLE)
+      if (stored === undefined || !isLiveOf(userKey, stored.record)) return
+      const origin = originOf(key, stored.record)
+      if (stored.record.lastSeenAtMs > (devices.get(origin)?.record.lastSeenAtMs ?? 0))
+        devices.set(origin, { key, ...stored })
+    })
+    return [...devices.values()].sort(
+      (a, b) => b.record.owner!.sinceMs - a.record.owner!.sinceMs || (a.key < b.key ? -1 : 1),
+    )
+  }
+
+  /** Runs after a login is stored. Concurrent logins sort the same records the same way, so they keep the same ones. */
+  async enforceLimit({ owner }: SessionRecord): Promise<void> {
+    const limit = this.#options.maxSessionsPerUser
+    if (limit === undefined || owner === undefined) return
+    const oldest = (await this.list(owner.key)).slice(limit)
+    const origins = new Set(oldest.map(({ key, record }) => originOf(key, record)))
+    if (origins.size > 0) await this.#revoke(owner.key, (_, origin) => origins.has(origin))
+  }
+
+  /** Ends all sessions but those of the device that has or had `keptKey`, and counts them. */
+  async revokeAll(userKey: string, keptKey: string | undefined): Promise<number> {
+    const kept = keptKey && originOf(keptKey, (await this.#records.read(keptKey, UNREADABLE))?.record)
+    const isCovered: Filter = (key, origin) => key !== keptKey && origin !== kept
+    // Destroying comes first, because a full store may refuse the marker.
+    const ended = await this.#revoke(userKey, isCovered)
+    await this.#records.end(this.#revokedKey(userKey), { retainMs: LEGACY_LIFETIME_MS_MAX })
+    // This finds the sessions that were indexed before the marker, and any that a listing of several pages has missed.
+    for (;;) {
+      const [keys, count] = [await this.#records.keysOf(userKey), ended.size]
+      for (const origin of await this.#revoke(userKey, isCovered, keys)) ended.add(origin)
+      if (keys.length <= SNAPSHOT_KEYS_MAX || ended.size === count) return ended.size
+    }
+  }
+
+  /** Ends the session of the device that has or had `handle`. Returns true if it was live. */
+  async revokeDevice(userKey: string, handle: string): Promise<boolean> {
+    const record = (await this.#records.read(handle, UNREADABLE))?.record
+    const device = originOf(handle, record)
+    let keys = new Set(await this.#records.keysOf(userKey))
+    // A listing of several pages can miss a device that regenerates meanwhile.
+    if (keys.size > SNAPSHOT_KEYS_MAX && endingOf(record).origin !== undefined) {
+      await this.#fence(userKey, device)
+      keys = new Set(await this.#records.keysOf(userKey))
+    }
+    if (record && isLiveOf(userKey, record)) keys.add(handle)
+    const isCovered: Filter = (key, origin) => key === handle || origin === device
+    return (await this.#revoke(userKey, isCovered, [...keys])).size > 0
+  }
+
+  /** True if a revocation has fenced the device. */
+  async isFenced(userKey: string, origin: string): Promise<boolean> {
+    return (await this.#records.read(this.#fenceKey(userKey, origin))) !== undefined
+  }
+
+  /**
+   * True if `revokeAll` ran at or after `sinceMs`. Sessions that are in no index, such as those of connect-redis, are checked
+   * with it when they are presented.
+   */
+  async isRevoked(userKey: string | undefined, sinceMs: number): Promise<boolean> {
+    const marker = userKey && (await this.#records.read(this.#revokedKey(userKey)))
+    return !!marker && marker.record.retainUntilMs - LEGACY_LIFETIME_MS_MAX >= sinceMs
+  }
+
+  /** Returns the origins of the devices whose sessions it ended. */
+  async #revoke(userKey: string, isCovered: Filter, keys?: readonly string[]): Promise<Set<string>> {
+    const ended = new Set<string>()
+    const regenerated = new Set<string>()
+    const destroy = async (key: string): Promise<void> => {
+      const stored = await this.#records.read(key, UNREADABLE)
+      const origin = originOf(key, stored?.record)
+      if (stored === undefined || !isCovered(key, origin)) return
+      // A record that this version cannot read may be live for a later one. So may an expired one, where a clock is behind.
+      const isOwn = stored.record === UNREADABLE || stored.record.owner?.key === userKey
+      const last = isOwn ? await this.#records.end(key, { expected: stored }) : stored.record
+      if (endingOf(last).origin !== undefined) regenerated.add(origin)
+      if (regenerated.has(origin) || (isOwn && last && isLive(last, Date.now()))) ended.add(origin)
+    }
+    await inBatches(keys ?? (await this.#records.keysOf(userKey)), destroy)
+    if (regenerated.size > 0) {
+      await inBatches([...regenerated], (origin) => this.#fence(userKey, origin))
+      await inBatches(await this.#records.keysOf(userKey), destroy)
+    }
+    return ended
+  }
+
+  async #fence(userKey: string, origin: string): Promise<void> {
+    await this.#records.end(this.#fenceKey(userKey, origin), { retainMs: FENCE_MS })
+  }
+
+  #fenceKey(userKey: string, origin: string): string {
+    return storeKey(this.#options.namespace, 'fence', `${userKey}/${origin}`)
+  }
+
+  #revokedKey(userKey: string): string {
+    return storeKey(this.#options.namespace, 'revoked', userKey)
+  }
+}
+
+function isLiveOf(userKey: string, record: SessionRecord): boolean {
+  return record.owner?.key === userKey && isLive(record, Date.now())
+}
+
+async function inBatches<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
+  for (let at = 0; at < items.length; at += BATCH) await Promise.all(items.slice(at, at + BATCH).map(work))
+}
