@@ -35,10 +35,12 @@ export function cookie(maxAgeMs) {
   return { originalMaxAge: maxAgeMs, expires: new Date(Date.now() + maxAgeMs), httpOnly: true, path: '/' }
 }
 
-/** Collects the messages of the process warnings that the test causes. */
+/** Collects the messages of the session warnings that the test causes. */
 export function warnings() {
   const messages = []
-  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((message) => void messages.push(message))
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((message, options) => {
+    if (options?.type === 'FenbuSessionWarning') messages.push(message)
+  })
   onTestFinished(() => spy.mockRestore())
   return messages
 }
