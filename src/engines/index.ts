@@ -49,7 +49,6 @@ export {
   type RedisScript,
   redisScript,
 } from './redis/redis.ts'
-export { splitKeyPrefix } from './redis/url.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,

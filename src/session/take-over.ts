@@ -1,11 +1,5 @@
 import { invalidOption } from '../base/index.ts'
-import {
-  openRedis,
-  type RedisEngine,
-  type RedisScript,
-  redisScript,
-  splitKeyPrefix,
-} from '../engines/index.ts'
+import { openRedis, type RedisEngine, type RedisScript, redisScript } from '../engines/index.ts'
 import { warn } from '../telemetry/index.ts'
 import { redisOf, type SessionsTarget } from './backends/open-backend.ts'
 import { type Snapshot, serializeFields, sessionError } from './core/index.ts'
@@ -18,6 +12,8 @@ const DAY_MS = 86_400_000
 const ROLLOUT_MS = 7 * DAY_MS
 /** Stands in for the lifetime of a key that has none. Browsers keep no cookie for longer. */
 export const LEGACY_LIFETIME_MS_MAX: number = 400 * DAY_MS
+
+const ACL_DENIED = /\bNOPERM\b/
 
 const READ = redisScript(`local text = redis.call('get', KEYS[1])
 return text and {text, redis.call('pttl', KEYS[1])}`)
@@ -33,10 +29,9 @@ interface LegacySession {
 
 /** The keys of connect-redis. A take-over leaves them in place, for instances that have not been upgraded yet. */
 export class LegacyStore {
-  readonly #redis: RedisEngine
+  /** The places where the keys may be. connect-redis may or may not have had the key prefix of the URL. */
+  readonly #clients: RedisEngine[]
   readonly #prefix: string
-  /** The prefixes under which the keys may be, in the order in which they are read. */
-  #prefixes: readonly string[]
   readonly #parse: (text: string) => unknown
   readonly #timeoutMs: number
 
@@ -50,42 +45,40 @@ export class LegacyStore {
       const allowed = 'the redis: URL that connect-redis uses, or { redis: client }'
       throw invalidOption('sessions: takeOver', 'from', options.from && 'another URL', allowed)
     }
-    const { url, keyPrefix } =
-      typeof redis === 'string' ? splitKeyPrefix(redis) : { url: redis, keyPrefix: '' }
-    return new LegacyStore(await openRedis(url), keyPrefix, options, timeoutMs)
+    const clients = [await openRedis(redis)]
+    const unprefixed = typeof redis === 'string' && withoutKeyPrefix(redis)
+    if (unprefixed) clients.push(await openRedis(unprefixed))
+    return new LegacyStore(clients, options, timeoutMs)
   }
 
-  /** `keyPrefix` comes from the URL. connect-redis may or may not have had it, so both places are read. */
   constructor(
-    redis: RedisEngine,
-    keyPrefix: string,
+    clients: RedisEngine[],
     { prefix = 'sess:', parse = JSON.parse }: TakeOverOptions,
     timeoutMs: number,
   ) {
-    this.#redis = redis
+    this.#clients = clients
     this.#prefix = prefix
-    this.#prefixes = keyPrefix ? [keyPrefix + prefix, prefix] : [prefix]
     this.#parse = parse
     this.#timeoutMs = timeoutMs
   }
 
-  /** Checks the connection. If an ACL confines the user to the URL's prefix, only the keys under it are read from then on. */
+  /** Checks the connections. If an ACL confines the user to the URL's key prefix, only the keys under it are read. */
   async probe(id: string): Promise<void> {
-    const [first, second] = this.#prefixes
-    await this.#run(READ, first + id)
-    if (second === undefined) return
-    await this.#run(READ, second + id).catch((error: Error) => {
-      if (!error.message.includes('NOPERM')) throw error
-      this.#prefixes = [first!]
-      warn(`takeOver may not read the keys "${second}*", and finds only sessions under "${first}*"`, {
+    const [given, unprefixed] = this.#clients
+    await this.#run(given!, READ, id)
+    if (unprefixed === undefined) return
+    await this.#run(unprefixed, READ, id).catch(async (error: Error) => {
+      if (!ACL_DENIED.test(error.message)) throw error
+      await this.#clients.pop()!.close()
+      warn(`takeOver may not read "${this.#prefix}*", and finds only sessions under the URL's key prefix`, {
         type: 'FenbuSessionWarning',
       })
     })
   }
 
   async read(id: string): Promise<LegacySession | undefined> {
-    for (const prefix of this.#prefixes) {
-      const reply = (await this.#run(READ, prefix + id)) as [text: string, ttlMs: number | string] | null
+    for (const redis of this.#clients) {
+      const reply = (await this.#run(redis, READ, id)) as [text: string, ttlMs: number | string] | null
       if (!reply) continue
       const ttlMs = Number(reply[1])
       return {
@@ -97,11 +90,11 @@ export class LegacyStore {
   }
 
   async delete(id: string): Promise<void> {
-    for (const prefix of this.#prefixes) await this.#run(DELETE, prefix + id)
+    for (const redis of this.#clients) await this.#run(redis, DELETE, id)
   }
 
-  close(): Promise<void> {
-    return this.#redis.close()
+  async close(): Promise<void> {
+    await Promise.all(this.#clients.map((redis) => redis.close()))
   }
 
   async #snapshotOf(text: string, ttlMs: number): Promise<Snapshot> {
@@ -121,11 +114,21 @@ export class LegacyStore {
     }
   }
 
-  #run(script: RedisScript, key: string): Promise<unknown> {
-    return this.#redis.run(script, [key], [], { timeoutMs: this.#timeoutMs }).catch((cause) => {
-      throw unavailable(this.#redis.url, cause, script === READ ? 'not-executed' : 'unknown')
+  #run(redis: RedisEngine, script: RedisScript, id: string): Promise<unknown> {
+    return redis.run(script, [this.#prefix + id], [], { timeoutMs: this.#timeoutMs }).catch((cause) => {
+      throw unavailable(redis.url, cause, script === READ ? 'not-executed' : 'unknown')
     })
   }
+}
+
+/** Returns the URL without `namespace` and `keyPrefix`, or undefined if it has neither. */
+function withoutKeyPrefix(url: string): string | undefined {
+  const [, address, query] = /^([^?]*)\?([^#]*)/.exec(url) ?? []
+  const parameters = new URLSearchParams(query)
+  if (!parameters.get('namespace') && !parameters.get('keyPrefix')) return undefined
+  parameters.delete('namespace')
+  parameters.delete('keyPrefix')
+  return `${address}?${parameters}`
 }
 
 interface StoredCookie {

@@ -1,7 +1,8 @@
+import { randomUUID } from 'node:crypto'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { clientsOf, cookie, DAY, HOUR, stopClock } from './clients.ts'
+import { clientsOf, cookie, DAY, HOUR, stopClock, warnings } from './clients.ts'
 import { browser, startExpress, startFastify } from './web-apps.ts'
 
 let postgres = ''
@@ -124,4 +125,16 @@ test('a client without takeOver also revokes the sessions that have not been tak
   const connect = clientsOf(url)
   await (await connect()).destroyAllOf(7)
   expect(await (await connect({ takeOver: {} })).load('id')).toBeUndefined()
+})
+
+test("a user whom an ACL confines to the URL's namespace takes over the keys in it, with a warning", async () => {
+  const warned = warnings()
+  const { url, client, old } = await legacyStore({ prefix: 'shop:sess:' })
+  await old.set('id', { userId: 7 })
+  const user = randomUUID()
+  await client.aclSetUser(user, ['on', '>secret', '~shop:*', '+@all'])
+  const confined = `${url.replace('//', `//${user}:secret@`)}?namespace=shop`
+  const sessions = await clientsOf(confined)({ takeOver: {} })
+  expect((await sessions.load('id')).data).toEqual({ userId: 7 })
+  expect(warned).toEqual([expect.stringContaining('"sess:*"')])
 })

@@ -43,17 +43,6 @@ export function parseRedisUrl(url: string): RedisUrl {
   return { keyPrefix, topology: undefined }
 }
 
-/** Returns the prefix that `namespace` or `keyPrefix` gives every key, and the URL without those parameters. */
-export function splitKeyPrefix(url: string): { readonly url: string; readonly keyPrefix: string } {
-  const query = PARTS.exec(url)?.[4] ?? ''
-  const parameters = new URLSearchParams(query)
-  const keyPrefix = parseRedisUrl(url).keyPrefix || (parameters.get('keyPrefix') ?? '')
-  if (keyPrefix === '') return { url, keyPrefix }
-  parameters.delete('namespace')
-  parameters.delete('keyPrefix')
-  return { url: `${url.slice(0, url.indexOf('?'))}?${parameters}`, keyPrefix }
-}
-
 /** Throws `ENGINE_URL_INVALID` if the path is not a database number. */
 export function checkRedisDatabase(url: string): void {
   if (!/^\d*\/?$/.test(PARTS.exec(url)?.[3] ?? ''))
