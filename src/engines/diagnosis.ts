@@ -130,11 +130,7 @@ async function examineBroker(url: string, options: DiagnosisOptions): Promise<Re
 async function examineEtcd(url: string, { tls, ...options }: DiagnosisOptions): Promise<Report> {
   const engine = openEtcd(url, tls)
   try {
-    const status = await engine.call<{ readonly version: string; readonly errors?: readonly string[] }>(
-      'maintenance/status',
-      {},
-      options,
-    )
+    const status = await engine.status(options)
     const findings = (status.errors ?? []).map((what) =>
       unfit(what, 'see etcdctl alarm list; after NOSPACE compact, defragment, and etcdctl alarm disarm'),
     )

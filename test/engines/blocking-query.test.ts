@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest'
 import { keepQuerying } from '../../src/engines/consul/blocking-query.ts'
-import { keepWatching } from '../../src/engines/etcd/watch.ts'
 import { virtualTaskWorld } from '../task-world.ts'
 
 it('a blocking query of Consul resets an index that goes backwards or follows a failure, and raises 0 to 1', async () => {
@@ -19,17 +18,4 @@ it('a blocking query of Consul resets an index that goes backwards or follows a 
   expect(reports).toEqual(['125: down', '625: recovered'])
   expect(sent).toEqual([0, 7, 7, 9, 0, 4, 0, 4, 0, 1])
   expect(reported).toEqual([7n, 9n, undefined, 4n, undefined, undefined, 1n])
-})
-
-it('a watch of etcd starts again at the current revision of a store that went back in time', async () => {
-  const { world, reporter, until } = virtualTaskWorld()
-  const starts = []
-  let calls = 0
-  async function* open({ create_request }) {
-    starts.push(create_request.start_revision)
-    yield { result: { created: true, header: { revision: '3' } } }
-  }
-  keepWatching(open, { key: '' }, 50n, () => calls++, reporter, world)
-  await until(250)
-  expect({ starts, calls }).toEqual({ starts: ['50', '4'], calls: 1 })
 })

@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { etcdKeysBelow, openEtcd, type TlsOptions } from '../../src/engines/index.ts'
 import { freePort } from '../free-port.ts'
 import { startEngine } from './engine-process.ts'
 
@@ -59,4 +60,28 @@ export async function startRealEtcd(tls?: {
       await rm(folder, { recursive: true, force: true })
     },
   }
+}
+
+/**
+ * Enables authentication, with the users `root` and `shop`. The role of `shop` may read and write the keys below
+ * `directories`, and nothing else. Returns the URL of that user.
+ */
+export async function enableEtcdAuth(
+  url: string,
+  { password = 'secret', directories = ['fenbu', '/fenbu'], tls = undefined as TlsOptions | undefined } = {},
+): Promise<string> {
+  await using admin = openEtcd(url, tls)
+  const call = (path, request) => admin.call(path, request, { timeoutMs: 60_000 })
+  for (const name of ['root', 'shop']) {
+    await call('auth/user/add', { name, password })
+    await call('auth/role/add', { name })
+    await call('auth/user/grant', { user: name, role: name })
+  }
+  for (const directory of directories)
+    await call('auth/role/grant', {
+      name: 'shop',
+      perm: { permType: 'READWRITE', ...etcdKeysBelow(directory) },
+    })
+  await call('auth/enable', {})
+  return url.replace('//', `//shop:${encodeURIComponent(password)}@`)
 }

@@ -107,6 +107,27 @@ export function cpContract(clients: () => readonly [DataSets, DataSets]): void {
     expect(await take(await set.watch({ prefix: 'u/', afterVersion: listed }), 3)).toEqual(expected)
   })
 
+  it('resumes a watch after any change, also within an atomic write', async () => {
+    const [set, other] = open()
+    const changes = await set.watch()
+    await set.put('a', 1)
+    await set.write([
+      { type: 'put', key: 'c', value: 2 },
+      { type: 'delete', key: 'a' },
+      { type: 'put', key: 'b', value: 3 },
+    ])
+    await set.put('c', 4)
+    const all = await take(changes, 5)
+    for (const [at, afterChange] of all.slice(0, -1).entries())
+      expect(await take(await other.watch({ afterChange }), 4 - at)).toEqual(all.slice(at + 1))
+    for (const options of [
+      { afterChange: 3 },
+      { afterChange: { key: 'a' } },
+      { afterChange: all[0], afterVersion: 1 },
+    ])
+      await expect(set.watch(options)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
+  })
+
   it('ends a watch whose reader leaves while it waits for a change', async () => {
     const changes = (await open()[0].watch())[Symbol.asyncIterator]()
     const pending = changes.next()

@@ -27,9 +27,22 @@ describe('a CP data set on etcd', () => {
     const first = await set.put('a', 1)
     await set.put('a', 2)
     const { version } = await set.put('a', 3)
-    await using engine = openEtcd(etcd.url)
-    await engine.call('kv/compaction', { revision: version })
+    await compact(version)
     const changes = await set.watch({ afterVersion: first.version })
+    await expect(take(changes, 1)).rejects.toMatchObject({ code: 'KV_WATCH_BEHIND' })
+  })
+
+  async function compact(revision) {
+    await using engine = openEtcd(etcd.url)
+    await engine.call('kv/compaction', { revision, physical: true })
+  }
+
+  it('fails a watch that would start at a compacted deletion, instead of skipping it', async () => {
+    const set = apps[0]!.kv(randomUUID())
+    const { version } = await set.put('a', 1)
+    await compact((await set.delete('a')).version)
+    await set.put('b', 1)
+    const changes = await set.watch({ afterVersion: version })
     await expect(take(changes, 1)).rejects.toMatchObject({ code: 'KV_WATCH_BEHIND' })
   })
 

@@ -1,19 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { it } from 'vitest'
-import {
-  etcdKeysBelow,
-  examine,
-  openConsul,
-  openEtcd,
-  openRedisDatabase,
-  redisScript,
-} from '../../src/engines/index.ts'
+import { examine, openConsul, openRedisDatabase, redisScript } from '../../src/engines/index.ts'
 import { connect, useLogger } from '../../src/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { freePort } from '../free-port.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
-import { startRealEtcd } from '../interop/real-etcd.ts'
+import { enableEtcdAuth, startRealEtcd } from '../interop/real-etcd.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
 import { until } from './outage.ts'
@@ -41,18 +34,7 @@ const SECURED = {
   async etcd(onEnd) {
     const server = await startRealEtcd(files)
     onEnd(() => server.stop())
-    const admin = openEtcd(server.url, tls)
-    const call = (path, request) => admin.call(path, request, { timeoutMs: 60_000 })
-    for (const name of ['root', 'shop']) {
-      await call('auth/user/add', { name, password: SECRET })
-      await call('auth/role/add', { name })
-      await call('auth/user/grant', { user: name, role: name })
-    }
-    await call('auth/role/grant', {
-      name: 'shop',
-      perm: { permType: 'READWRITE', ...etcdKeysBelow('fenbu') },
-    })
-    await call('auth/enable', {}).finally(() => admin.close())
+    await enableEtcdAuth(server.url, { password: SECRET, directories: ['fenbu'], tls })
     return (secret) => server.url.replace('//', `//${secret && `shop:${secret}@`}`)
   },
   async consul(onEnd) {

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { type BackgroundTask, isFenbuError, withoutCredentials } from '../../base/index.ts'
+import { isFenbuError, withoutCredentials } from '../../base/index.ts'
 import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
@@ -9,7 +9,7 @@ import { parseHosts } from '../hosts.ts'
 import { HttpClient, readJson } from '../http-client.ts'
 import { namespaceOf } from '../namespace.ts'
 import { prefixKeys, stripKeys } from './namespace.ts'
-import { type EtcdKeys, type EtcdListener, keepWatching, type WatchReply } from './watch.ts'
+import { type EtcdKeys, type EtcdListener, EtcdWatch, type WatchOptions, type WatchReply } from './watch.ts'
 
 const CALL_TIMEOUT_MS = 5_000
 const PORT_DEFAULT = 2379
@@ -28,7 +28,19 @@ export interface EtcdEngine extends Engine {
    * Calls the listener for changes of the keys from a revision on, and whenever one may have been missed; returns a function
    * that ends the watch. A watch that dies or is cancelled is re-created, on another server if its own does not answer.
    */
-  watch(keys: EtcdKeys, fromRevision: bigint, listener: EtcdListener): () => void
+  watch(
+    keys: EtcdKeys,
+    fromRevision: bigint,
+    listener: EtcdListener,
+    keepsIdleStream?: WatchOptions['keepsIdleStream'],
+  ): () => void
+  /** The version and the alarms of the current server. Needs valid credentials, but no role. */
+  status(options?: EngineCallOptions): Promise<EtcdStatus>
+}
+
+interface EtcdStatus {
+  readonly version: string
+  readonly errors?: readonly string[]
 }
 
 interface User {
@@ -73,7 +85,7 @@ class Etcd implements EtcdEngine {
   readonly #gateway: HttpClient
   /** Renewals keep their own connections, so that they need no new one while other requests occupy the rest. */
   readonly #renewals: HttpClient
-  readonly #watches = new Set<BackgroundTask>()
+  readonly #watches = new Set<EtcdWatch>()
   /** The open watch streams, all of which lead to the current server. */
   readonly #streams = new Set<AbortController>()
   /** Counts the moves to the next server. */
@@ -108,30 +120,52 @@ class Etcd implements EtcdEngine {
     })
   }
 
-  watch(keys: EtcdKeys, fromRevision: bigint, listener: EtcdListener): () => void {
+  watch(
+    keys: EtcdKeys,
+    fromRevision: bigint,
+    listener: EtcdListener,
+    keepsIdleStream?: WatchOptions['keepsIdleStream'],
+  ): () => void {
     if (this.#isClosed) throw closedError(this.url)
-    const log = new TaskLog(`watch on ${this.url}`)
-    const watch = keepWatching(
+    const watch = new EtcdWatch(
       (request, signal) => this.#stream(request, signal),
-      keys,
-      fromRevision,
-      listener,
-      log,
+      { keys, fromRevision, listener, ...(keepsIdleStream && { keepsIdleStream }) },
+      new TaskLog(`watch on ${this.url}`),
     )
     this.#watches.add(watch)
     return () => {
       this.#watches.delete(watch)
-      void watch.stop()
+      watch.stop()
     }
   }
 
+  /** Some versions of etcd give `maintenance/status` only to root. `/version` and `/health` are open to every client. */
+  status(options: EngineCallOptions = {}): Promise<EtcdStatus> {
+    return this.#withinTime(options, async (signal) => {
+      try {
+        const answer = await this.#send('maintenance/status', {}, signal)
+        return (await this.#orUnreachable(readJson(answer))) as EtcdStatus
+      } catch (error) {
+        if (!isFenbuError(error, 'ENGINE_REFUSED') || !error.message.includes('permission denied'))
+          throw error
+      }
+      const [{ etcdserver }, { health, reason }] = await Promise.all([
+        this.#get<{ readonly etcdserver: string }>('/version', signal),
+        this.#get<{ readonly health: string; readonly reason?: string }>('/health', signal),
+      ])
+      return {
+        version: etcdserver,
+        errors: health === 'true' ? [] : [reason || 'it reports that it is unhealthy'],
+      }
+    })
+  }
+
   async ready(options?: EngineCallOptions): Promise<void> {
-    await this.version(options)
+    await this.status(options)
   }
 
   async version(options?: EngineCallOptions): Promise<string> {
-    const { version } = await this.call<{ readonly version: string }>('maintenance/status', {}, options)
-    return `etcd ${version}`
+    return `etcd ${(await this.status(options)).version}`
   }
 
   health(options?: EngineCallOptions): Promise<EngineHealth> {
@@ -140,7 +174,7 @@ class Etcd implements EtcdEngine {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const watch of this.#watches) void watch.stop()
+    for (const watch of this.#watches) watch.stop()
     this.#gateway.close()
     this.#renewals.close()
   }
@@ -149,7 +183,7 @@ class Etcd implements EtcdEngine {
     return this.close()
   }
 
-  async *#stream(request: object, ended: AbortSignal): AsyncIterable<WatchReply> {
+  async *#stream(request: object, ended: AbortSignal): AsyncIterable<WatchReply | undefined> {
     const [stream, at] = [new AbortController(), this.#at]
     this.#streams.add(stream)
     try {
@@ -157,8 +191,11 @@ class Etcd implements EtcdEngine {
       const answer = await this.#withinTime({ signal }, (limited) => this.#send('watch', request, limited))
       let text = ''
       for await (const chunk of answer.setEncoding('utf8')) {
-        const lines = (text + chunk).split('\n')
+        // Only the new chunk is searched, since a line can have megabytes.
+        const lines = (chunk as string).split('\n')
+        lines[0] = text + lines[0]
         text = lines.pop()!
+        if (lines.length === 0) yield undefined
         for (const line of lines) {
           const reply = JSON.parse(line) as WatchReply
           if (reply.result === undefined) this.#failOverFrom(at)
@@ -234,7 +271,6 @@ class Etcd implements EtcdEngine {
     client = this.#gateway,
   ): Promise<IncomingMessage | 'stale-token'> {
     if (this.#isClosed) throw closedError(this.url)
-    const host = this.#hosts[this.#at % this.#hosts.length]!
     const headers = {
       ...(token && { authorization: token }),
       // Without it, a member that is cut off from its cluster keeps a watch open and reports nothing.
@@ -242,7 +278,7 @@ class Etcd implements EtcdEngine {
     }
     const body = this.#prefix ? prefixKeys(request, this.#prefix) : request
     const answer = await this.#orUnreachable(
-      client.send({ method: 'POST', host, path: `/v3/${path}`, headers, body, signal }),
+      client.send({ method: 'POST', host: this.#host(), path: `/v3/${path}`, headers, body, signal }),
     )
     if (answer.statusCode === 200) return answer
     const refusal = (await this.#orUnreachable(readJson(answer))) as GatewayError
@@ -251,6 +287,15 @@ class Etcd implements EtcdEngine {
       return 'stale-token'
     if (UNCERTAIN.includes(code)) throw this.#unreachable(message)
     throw engineError('ENGINE_REFUSED', `${this.url} refuses ${path}: ${message}`)
+  }
+
+  #get<Reply>(path: string, signal: AbortSignal): Promise<Reply> {
+    const request = { method: 'GET', host: this.#host(), path, headers: {}, body: undefined, signal } as const
+    return this.#orUnreachable(this.#gateway.send(request).then(readJson)) as Promise<Reply>
+  }
+
+  #host(): string {
+    return this.#hosts[this.#at % this.#hosts.length]!
   }
 
   async #orUnreachable<Answer>(answer: Promise<Answer>): Promise<Answer> {

@@ -1,8 +1,10 @@
+import { isFenbuError } from '../../base/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
 import {
   AP_TYPES,
   type ApReport,
   type DataFrameOf,
+  type DataRecord,
   decodeDots,
   decodeRecords,
   encodeDots,
@@ -67,9 +69,30 @@ export class FenbuBackend implements DataBackend, ApBackend {
     return { failed: failed === 0 ? undefined : failed - 1, version, changed }
   }
 
-  async changes(name: string, prefix: string, afterVersion: number, { signal }: Call): Promise<Page> {
-    const request = { type: 'changes', set: this.#namespace + name, prefix, afterVersion } as const
-    return pageOf(this.#saw(await this.#client.call(request, 'page', { timeoutMs: POLL_TIMEOUT_MS, signal })))
+  async *watch(
+    name: string,
+    prefix: string,
+    afterVersion: number,
+    { signal }: Call,
+  ): AsyncIterable<readonly DataRecord[]> {
+    let version = afterVersion
+    for (;;)
+      try {
+        signal?.throwIfAborted()
+        const request = {
+          type: 'changes',
+          set: this.#namespace + name,
+          prefix,
+          afterVersion: version,
+        } as const
+        const page = this.#saw(
+          await this.#client.call(request, 'page', { timeoutMs: POLL_TIMEOUT_MS, signal }),
+        )
+        version = page.version
+        yield decodeRecords(page.records)
+      } catch (error) {
+        if (signal?.aborted || !isFenbuError(error, 'KV_UNAVAILABLE')) throw error
+      }
   }
 
   async apGet(target: ApTarget, key: string, call: Call): Promise<Page> {

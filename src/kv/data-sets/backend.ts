@@ -1,6 +1,7 @@
 import type {
   ApReport,
   ApType,
+  DataRecord,
   KeyRange,
   Page,
   ReadLevel,
@@ -44,8 +45,11 @@ export interface DataBackend {
   get(name: string, key: string, level: ReadLevel, call: Call): Promise<Page>
   list(name: string, range: KeyRange, level: ReadLevel, call: Call): Promise<Page>
   write(name: string, operations: readonly WriteOperation[], call: Call): Promise<WriteResult>
-  /** Waits some time for changes after a version. The page may be empty; the next call continues at its version. */
-  changes(name: string, prefix: string, afterVersion: number, call: Call): Promise<Page>
+  /**
+   * The changes after a version, in batches of whole atomic writes. Waits out any outage. It fails with `KV_WATCH_BEHIND`,
+   * with a refusal, or because the signal has aborted or the backend was closed.
+   */
+  watch(name: string, prefix: string, afterVersion: number, call: Call): AsyncIterable<readonly DataRecord[]>
   close(): Promise<void>
 }
 

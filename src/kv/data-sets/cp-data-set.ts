@@ -1,15 +1,17 @@
 import {
   abortingOnReturn,
   checkKnownOptions,
+  checkRecord,
   invalidOption,
   isFenbuError,
   onAbort,
   oneOfOption,
+  optionError,
   type StandardSchema,
   shown,
   wholeNumberOption,
 } from '../../base/index.ts'
-import type { Page, ReadLevel, WriteOperation, WriteResult } from '../core/index.ts'
+import type { DataRecord, ReadLevel, WriteOperation, WriteResult } from '../core/index.ts'
 import { kvError, OPERATIONS_MAX, TTL_MS_MAX } from '../core/internal.ts'
 import {
   CALL_OPTIONS,
@@ -51,8 +53,13 @@ export interface CpPutOptions extends CpDeleteOptions {
 export interface CpWatchOptions {
   /** Reports only the keys that start with it. Default: all keys. */
   readonly prefix?: string
-  /** Reports the changes after this version, such as that of a listed page. Default: the changes from now on. */
+  /**
+   * Reports the changes after this version, such as that of a listed page. Default: the changes from now on. To resume a
+   * watch use `afterChange`, because all changes of an atomic write have the same version.
+   */
   readonly afterVersion?: number
+  /** Resumes an earlier watch after this change of it, also within an atomic write. */
+  readonly afterChange?: { readonly key: string; readonly version: number }
   /** Ends the iteration. */
   readonly signal?: AbortSignal
 }
@@ -99,6 +106,12 @@ export interface CpPage<Value> {
 export type CpChange<Value> =
   | { readonly type: 'put'; readonly key: string; readonly value: Value; readonly version: number }
   | { readonly type: 'delete'; readonly key: string; readonly version: number }
+
+/** The point after which a watch starts: a whole version, or the change of one key in it. */
+interface Position {
+  readonly version: number
+  readonly key?: string
+}
 
 const READ_OPTIONS = [...CALL_OPTIONS, 'read']
 const DELETE_OPTIONS = [...CALL_OPTIONS, 'ifVersion']
@@ -177,49 +190,46 @@ export class CpDataSet<Value = unknown> {
    * iteration ends when the signal aborts or the client closes, and fails with `KV_WATCH_BEHIND` instead of skipping.
    */
   async watch(options: CpWatchOptions = {}): Promise<AsyncIterable<CpChange<Value>>> {
-    const call = callOf(this.#link, options, ['prefix', 'afterVersion', 'signal'])
+    const call = callOf(this.#link, options, ['prefix', 'afterVersion', 'afterChange', 'signal'])
     const range = { prefix: keyOf(options.prefix ?? '', 'prefix', 0), after: '', limit: 1 }
-    const afterVersion = wholeNumberOption('kv', 'afterVersion', options.afterVersion, -1, 0)
+    const given = positionOf(options)
     const { version } = await (await this.#link.backend()).list(this.name, range, 'linearizable', call)
-    const from = afterVersion === -1 ? version : afterVersion
-    return abortingOnReturn((left, leave) => this.#changesUntil(left, leave, range.prefix, from, call))
+    return abortingOnReturn((left, leave) =>
+      this.#changes(left, leave, range.prefix, given ?? { version }, call),
+    )
   }
 
-  async *#changesUntil(
+  async *#changes(
     left: AbortSignal,
     leave: (reason: unknown) => void,
     prefix: string,
-    afterVersion: number,
+    after: Position,
     call: Call,
   ): AsyncGenerator<CpChange<Value>, void, undefined> {
     const removeListener = onAbort(call.signal, leave)
     try {
-      yield* this.#changes(prefix, afterVersion, { ...call, signal: left })
+      for await (const records of this.#batches(prefix, after, { ...call, signal: left }))
+        for (const { key, value, version } of records) {
+          if (left.aborted) return
+          if (value === '') yield { type: 'delete', key, version }
+          else yield { type: 'put', key, value: await this.#format.decode(key, value), version }
+        }
     } finally {
       removeListener()
     }
   }
 
-  async *#changes(prefix: string, afterVersion: number, call: Call): AsyncGenerator<CpChange<Value>> {
-    let page = await this.#poll(prefix, afterVersion, call)
-    for (; page; page = await this.#poll(prefix, page.version, call))
-      for (const { key, value, version } of page.records) {
-        if (call.signal?.aborted) return
-        if (value === '') yield { type: 'delete', key, version }
-        else yield { type: 'put', key, value: await this.#format.decode(key, value), version }
-      }
-  }
-
-  /** Waits out any outage. Returns undefined once the watch has ended. */
-  async #poll(prefix: string, afterVersion: number, call: Call): Promise<Page | undefined> {
-    while (!call.signal?.aborted)
-      try {
-        return await (await this.#link.backend()).changes(this.name, prefix, afterVersion, call)
-      } catch (error) {
-        if (call.signal?.aborted || isFenbuError(error, 'KV_CLOSED')) break
-        if (!isFenbuError(error, 'KV_UNAVAILABLE')) throw error
-      }
-    return undefined
+  /** Ends when the signal aborts or the client closes. */
+  async *#batches(prefix: string, after: Position, call: Call): AsyncIterable<readonly DataRecord[]> {
+    const afterVersion = after.key === undefined ? after.version : after.version - 1
+    const isPosition = ({ key, version }: DataRecord): boolean =>
+      version === after.version && key === after.key
+    try {
+      for await (const records of (await this.#link.backend()).watch(this.name, prefix, afterVersion, call))
+        yield records.slice(records.findIndex(isPosition) + 1)
+    } catch (error) {
+      if (!call.signal?.aborted && !isFenbuError(error, 'KV_CLOSED')) throw error
+    }
   }
 
   async #write(operations: readonly CpOperation<Value>[], call: Call): Promise<WriteResult> {
@@ -238,6 +248,22 @@ export class CpDataSet<Value = unknown> {
     checkSize(this.name, encoded)
     return await (await this.#link.backend()).write(this.name, encoded, call)
   }
+}
+
+function positionOf({ afterVersion, afterChange }: CpWatchOptions): Position | undefined {
+  const version = wholeNumberOption('kv', 'afterVersion', afterVersion, -1, 0)
+  if (afterChange === undefined) return version === -1 ? undefined : { version }
+  if (afterVersion !== undefined)
+    throw optionError('OPTION_INVALID', 'kv: a watch takes afterVersion or afterChange, not both')
+  const expected = 'a change that a watch has reported, or its { key, version }'
+  checkRecord('kv', 'afterChange', afterChange, expected)
+  if (
+    typeof afterChange.key !== 'string' ||
+    !Number.isSafeInteger(afterChange.version) ||
+    afterChange.version < 1
+  )
+    throw invalidOption('kv', 'afterChange', afterChange, expected)
+  return { key: afterChange.key, version: afterChange.version }
 }
 
 function levelOf(read: ReadLevel | undefined, fallback: ReadLevel): ReadLevel {

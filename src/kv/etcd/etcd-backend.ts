@@ -1,9 +1,9 @@
-import { abortableWait, BackgroundTask, isFenbuError, shown, sleep } from '../../base/index.ts'
-import { type EtcdEngine, openEtcd } from '../../engines/index.ts'
-import { nodeClock, nodeTaskWorld, nodeTimers, type TlsOptions } from '../../host/index.ts'
-import { TaskLog } from '../../telemetry/index.ts'
+import { isFenbuError, sleep } from '../../base/index.ts'
+import { type EngineCallOptions, type EtcdEngine, openEtcd } from '../../engines/index.ts'
+import { nodeClock, nodeTimers, type TlsOptions } from '../../host/index.ts'
 import {
   compareKeys,
+  type DataRecord,
   type KeyRange,
   kvError,
   type Page,
@@ -13,6 +13,7 @@ import {
 } from '../core/index.ts'
 import type { Call, DataBackend } from '../data-sets/backend.ts'
 import { base64, type EtcdPair, endOf, recordOf, rootOf } from './keys.ts'
+import { watchDataSet } from './watch.ts'
 
 interface Reply {
   readonly header: { readonly revision: string }
@@ -34,13 +35,6 @@ interface TxnReply extends Reply {
 const RETRY_MS = 50
 /** Time limit of one attempt of a read, in ms, after which the next server is tried. */
 const ATTEMPT_MS = 2_000
-/**
- * Time without a change after which a watch writes the data set's progress marker, in ms. The marker's event moves the
- * watch past the revisions of other keys, which etcd may compact.
- */
-const MARKER_AFTER_MS = 60_000
-/** Initial backoff after a failed write of the marker, in ms. */
-const MARKER_BACKOFF_MS = 5_000
 
 /** CP data sets on etcd 3.4 or later. A TTL is a lease, and an atomic write is a transaction. */
 export class EtcdBackend implements DataBackend {
@@ -55,7 +49,7 @@ export class EtcdBackend implements DataBackend {
   }
 
   async ready(call: Call): Promise<void> {
-    await this.#call('maintenance/status', {}, call, true)
+    await this.#retried((limits) => this.#etcd.ready(limits), call, true)
   }
 
   get(name: string, key: string, level: ReadLevel, call: Call): Promise<Page> {
@@ -110,38 +104,17 @@ export class EtcdBackend implements DataBackend {
     return { failed: operations.indexOf(conditions[at]!), version: versions[at]!, changed: 0 }
   }
 
-  /** Watches the whole data set, because the progress marker lies outside every prefix. */
-  changes(name: string, prefix: string, afterVersion: number, call: Call): Promise<Page> {
-    const root = rootOf(name)
+  watch(
+    name: string,
+    prefix: string,
+    afterVersion: number,
+    call: Call,
+  ): AsyncIterable<readonly DataRecord[]> {
     const signal = AbortSignal.any([this.#closing.signal, ...(call.signal ? [call.signal] : [])])
-    const marker = new BackgroundTask(nodeTaskWorld, {
-      run: async (run) => {
-        const limits = { timeoutMs: call.timeoutMs, signal: AbortSignal.any([run, signal]) }
-        await this.#call('kv/put', { key: base64(root) }, limits, false)
-      },
-      // The call's own timeout comes first, and moves the engine to the next server.
-      timeoutMs: call.timeoutMs + ATTEMPT_MS,
-      intervalMs: MARKER_AFTER_MS,
-      backoffMs: MARKER_BACKOFF_MS,
-      backoffMsMax: MARKER_AFTER_MS,
-      reporter: new TaskLog(`progress marker of the data set ${name}`),
-    })
-    return abortableWait(signal, (resolve, reject) => {
-      const keys = { key: base64(root), range_end: endOf(root) }
-      const stop = this.#etcd.watch(keys, BigInt(afterVersion + 1), (events) => {
-        const changes = events.map(({ kv }) => recordOf(name, kv))
-        const version = changes.at(-1)?.version
-        if (version === undefined) return reject(compacted(name, afterVersion))
-        this.#seen = Math.max(this.#seen, version)
-        const records = changes.filter(({ key }) => key !== '' && key.startsWith(prefix))
-        resolve({ records, hasMore: false, version })
-      })
-      marker.schedule(MARKER_AFTER_MS)
-      return () => {
-        stop()
-        void marker.finish()
-      }
-    })
+    const onVersion = (version: number): void => {
+      this.#seen = Math.max(this.#seen, version)
+    }
+    return watchDataSet(this.#etcd, { name, prefix, afterVersion, signal, onVersion })
   }
 
   async close(): Promise<void> {
@@ -168,7 +141,15 @@ export class EtcdBackend implements DataBackend {
     return Number(header.revision)
   }
 
-  async #call<Answer>(path: string, request: object, call: Call, isRepeatable: boolean): Promise<Answer> {
+  #call<Answer>(path: string, request: object, call: Call, isRepeatable: boolean): Promise<Answer> {
+    return this.#retried((limits) => this.#etcd.call<Answer>(path, request, limits), call, isRepeatable)
+  }
+
+  async #retried<Answer>(
+    attempt: (limits: EngineCallOptions) => Promise<Answer>,
+    call: Call,
+    isRepeatable: boolean,
+  ): Promise<Answer> {
     const { timeoutMs, signal } = call
     const deadlineMs = nodeClock.monotonicMs() + timeoutMs
     let last: Error | undefined
@@ -178,7 +159,7 @@ export class EtcdBackend implements DataBackend {
         const limitMs = Math.ceil(
           isRepeatable ? Math.min(leftMs, Math.max(ATTEMPT_MS, timeoutMs / 2)) : leftMs,
         )
-        return await this.#etcd.call<Answer>(path, request, { timeoutMs: limitMs, ...(signal && { signal }) })
+        return await attempt({ timeoutMs: limitMs, ...(signal && { signal }) })
       } catch (cause) {
         signal?.throwIfAborted()
         if (isFenbuError(cause, 'ENGINE_REFUSED')) throw refusalOf(cause)
@@ -202,11 +183,4 @@ function refusalOf(cause: Error): Error {
   return kvError(message.includes('request is too large') ? 'KV_VALUE_TOO_LARGE' : 'KV_REFUSED', message, {
     cause,
   })
-}
-
-function compacted(name: string, afterVersion: number): Error {
-  return kvError(
-    'KV_WATCH_BEHIND',
-    `etcd has compacted the changes of ${shown(name)} after version ${afterVersion}; list the keys and watch again`,
-  )
 }
