@@ -40,9 +40,10 @@ export {
   type PostgresClient,
   type PostgresEngine,
 } from './postgres/postgres.ts'
-export type { RedisClient } from './redis/connection.ts'
+export { checkRedisClient, type RedisClient } from './redis/connection.ts'
 export { redisSetting } from './redis/findings.ts'
 export {
+  allowWhenFull,
   openRedis,
   openRedisDatabase,
   type RedisEngine,

@@ -1,5 +1,6 @@
 import { invalidOption, normalizeUrl } from '../base/index.ts'
 import {
+  checkRedisClient,
   engineError,
   engineUrl,
   type PostgresClient,
@@ -73,7 +74,8 @@ export function openEngine(
       tls,
       'with zookeeper:, fenbu:, etcd: and rediss:; other engines enable TLS in the URL',
     )
-  if (typeof to === 'object' && to !== null && 'redis' in to) return new RedisLocks(to.redis)
+  if (typeof to === 'object' && to !== null && 'redis' in to)
+    return new RedisLocks(checkRedisClient('lock', to.redis))
   if (typeof to === 'object' && to !== null && 'postgres' in to)
     return new PostgresLocks(to.postgres, to.schema, createTables)
   const scheme: Scheme = schemeOf(to, 'lock')

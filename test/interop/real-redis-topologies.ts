@@ -39,7 +39,19 @@ export async function startRealSentinel() {
   return {
     url: primary.url,
     client: { sentinels: [{ host, port }], name: 'shop' },
+    /** The URL that finds the primary through the Sentinel. */
+    sentinelUrl: `redis://${host}:${port}?sentinel=shop`,
+    ports: { sentinel: port, primary: primary.port, replica: replica.port },
     primaryOf: async () => primary,
+    /** Runs `SENTINEL FAILOVER`, and resolves when the Sentinel has announced the replica as the primary. */
+    async failOver() {
+      // The Sentinel refuses until it has read the replica's `info`.
+      await vi.waitFor(() => command(port, 'sentinel', 'failover', 'shop'), {
+        timeout: 60_000,
+        interval: 100,
+      })
+      await untilReply(port, ['sentinel', 'master', 'shop'], new RegExp(`port,${replica.port},`))
+    },
     async stop() {
       await Promise.all([sentinel.end(), primary.stop(), replica.stop()])
       await rm(folder, { recursive: true, force: true })

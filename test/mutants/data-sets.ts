@@ -6,6 +6,14 @@ const MACHINE = ['test/kv/cp-machine.test.ts']
 
 export const DATA_SET_MUTANTS: readonly Mutant[] = [
   {
+    id: 'etcd: a watch reads history from its first missing revision',
+    file: 'src/engines/etcd/watch.ts',
+    find: 'if (needsHistory) break',
+    replace: 'needsHistory = false',
+    why: 'A deletion in the revision of a compaction would be skipped without an error.',
+    tests: ['test/engines/etcd-watch.test.ts'],
+  },
+  {
     id: 'ap: a tombstone is purged before every member has it',
     file: 'src/kv/core/ap/anti-entropy.ts',
     find: 'if (includes(common, tombstone) && includesAll(common, tombstone.context))',

@@ -1,5 +1,5 @@
 import { runDetached } from '../../async-context/index.ts'
-import { withoutCredentials } from '../../base/index.ts'
+import { optionError, withoutCredentials } from '../../base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
@@ -44,6 +44,36 @@ const OWN_OPTIONS = {
 /** Time after which the next Sentinel is asked, in ms. Without it, a frozen one would block every new connection. */
 const SENTINEL_TIMEOUT_MS = 500
 
+/**
+ * After `SENTINEL FAILOVER` the old primary accepts writes for some more seconds, and then discards them. With these options
+ * the driver subscribes to the Sentinels' announcements and reconnects. By default it would resubscribe only after a minute.
+ */
+const FAILOVER_OPTIONS = { failoverDetector: true, sentinelReconnectStrategy: () => 500 } as const
+
+/** Throws `OPTION_INVALID` unless the value is an `ioredis` client. */
+export function checkRedisClient(where: string, client: unknown): RedisClient {
+  // Only the `redis` package has this spelling, also in its legacy mode.
+  const { duplicate, evalSha } = (client ?? {}) as {
+    readonly duplicate?: unknown
+    readonly evalSha?: unknown
+  }
+  if (typeof duplicate === 'function' && evalSha === undefined) return client as RedisClient
+  const found = evalSha === undefined ? 'not an ioredis client' : 'a client of the redis package (node-redis)'
+  throw optionError(
+    'OPTION_INVALID',
+    `${where}: redis is ${found}; pass an ioredis client, or install ioredis and pass the URL instead, such as redis://cache:6379`,
+  )
+}
+
+/** True for a Sentinel client that stays with the old primary after a planned failover. */
+export function missesFailovers({ options }: RedisClient): boolean {
+  const { sentinels, failoverDetector } = (options ?? {}) as {
+    sentinels?: unknown
+    failoverDetector?: boolean
+  }
+  return Array.isArray(sentinels) && failoverDetector !== true
+}
+
 /** Clients for a `redis:`, `rediss:`, `valkey:` or `valkeys:` URL. `tls` applies to the schemes that end in `s`. */
 export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Promise<RedisClientFactory> {
   const { keyPrefix, topology } = parseRedisUrl(url)
@@ -74,6 +104,7 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
       ...secure,
       ...sentinel,
       ...sentinelTls,
+      ...FAILOVER_OPTIONS,
       sentinels: [...hosts],
       sentinelCommandTimeout: SENTINEL_TIMEOUT_MS,
     })
@@ -94,7 +125,7 @@ export function duplicatesOf(client: RedisClient): RedisClientFactory {
       })
     // `duplicate` copies only the options, and would miss a later `select`: the locks would be in another database.
     const db = source.condition?.select
-    return source.duplicate({ ...OWN_OPTIONS, ...(db !== undefined && { db }) })
+    return source.duplicate({ ...OWN_OPTIONS, ...FAILOVER_OPTIONS, ...(db !== undefined && { db }) })
   }
 }
 

@@ -9,6 +9,7 @@ import { disconnectSilent, primariesOf } from './cluster.ts'
 import {
   clientsOfUrl,
   duplicatesOf,
+  missesFailovers,
   type RedisClient,
   type RedisClientFactory,
   RedisConnection,
@@ -39,6 +40,15 @@ export function redisScript(text: string): RedisScript {
   return { text, sha1: createHash('sha1').update(text).digest('hex') }
 }
 
+/**
+ * A Lua statement after which the script may write on a server that has reached `maxmemory`. Redis refuses a command that can
+ * use memory only if it is the script's first write, and this is a write that changes nothing. The key must be a sorted set
+ * or a hash without an empty member, or absent. For scripts that renew or release, and add little or nothing.
+ */
+export function allowWhenFull(type: 'sorted set' | 'hash', key: string): string {
+  return `redis.pcall('${type === 'hash' ? 'hdel' : 'zrem'}', ${key}, '')`
+}
+
 export interface RedisEngine extends Engine {
   /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
   run(
@@ -60,7 +70,8 @@ export interface RedisEngine extends Engine {
 
 /**
  * One connection to Redis or Valkey, and one each for subscriptions and renewals, opened on first use. A connection that does not answer, or that leads to a
- * replica, is replaced. The application's client is used until that happens to it, and is never closed.
+ * replica, is replaced. The application's client is used until that happens to it, and is never closed. A Sentinel client
+ * that does not follow failovers is only duplicated.
  */
 export async function openRedis(to: string | RedisClient, tls?: TlsOptions): Promise<RedisEngine> {
   if (typeof to !== 'string')
@@ -89,6 +100,8 @@ class Redis implements RedisEngine {
   readonly #socketErrors = new WeakMap<RedisClient, unknown>()
   readonly #commands: RedisConnection
   readonly #renewals: RedisConnection
+  /** Takes the place of `#commands` for an application's client that does not follow failovers. */
+  readonly #substitute: RedisConnection | undefined
   readonly #subscriber: RedisConnection
   readonly #subscriptions = new Subscriptions({
     subscribe: (channel) => this.#send(this.#subscriber, (client) => client.subscribe(channel)),
@@ -130,12 +143,17 @@ class Redis implements RedisEngine {
     }
     this.#commands = new RedisConnection(create, onDiscard, borrowed)
     // An application that ends its own client, without closing this engine, expects its process to exit.
-    const discardRenewals = (): void => this.#renewals.discard()
-    const createRenewals = (): RedisClient => {
-      borrowed?.on('end', discardRenewals)
-      return create(true)
+    const endingWithBorrowed = (forRenewals: boolean): RedisConnection => {
+      const discard = (): void => connection.discard()
+      const open = (): RedisClient => {
+        borrowed?.on('end', discard)
+        return create(forRenewals)
+      }
+      const connection = new RedisConnection(open, () => borrowed?.off?.('end', discard))
+      return connection
     }
-    this.#renewals = new RedisConnection(createRenewals, () => borrowed?.off?.('end', discardRenewals))
+    this.#renewals = endingWithBorrowed(true)
+    this.#substitute = borrowed && missesFailovers(borrowed) ? endingWithBorrowed(false) : undefined
     this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
     const createSubscriber = (): RedisClient => {
       const client = create()
@@ -185,22 +203,23 @@ class Redis implements RedisEngine {
   }
 
   info(options?: EngineCallOptions): Promise<string> {
+    const connection = this.#connectionFor()
     const ask = async (client: RedisClient): Promise<string> => {
       const info = await client.info('default')
-      if (!client.isCluster && redisSetting(info, 'role') === 'slave') this.#commands.discard(client)
+      if (!client.isCluster && redisSetting(info, 'role') === 'slave') connection.discard(client)
       return info
     }
-    return this.#send(this.#commands, ask, options)
+    return this.#send(connection, ask, options)
   }
 
   async config(name: string): Promise<string | undefined> {
-    const reply = await this.#send(this.#commands, (client) => client.config('GET', name))
+    const reply = await this.#send(this.#connectionFor(), (client) => client.config('GET', name))
     // The reply is a list in RESP2 and a map in RESP3.
     return Object.values(reply as object).at(-1)
   }
 
   health(options?: EngineCallOptions): Promise<EngineHealth> {
-    return healthOf(() => this.#send(this.#commands, (client) => client.ping(), options))
+    return healthOf(() => this.#send(this.#connectionFor(), (client) => client.ping(), options))
   }
 
   async close(): Promise<void> {
@@ -208,6 +227,7 @@ class Redis implements RedisEngine {
     this.#subscriptions.close()
     this.#subscriber.discard()
     this.#renewals.discard()
+    this.#substitute?.discard()
     this.#commands.discard()
     this.#stopKeepAlive?.()
     this.#stopKeepAlive = undefined
@@ -217,9 +237,9 @@ class Redis implements RedisEngine {
     return this.close()
   }
 
-  #connectionFor(options: EngineCallOptions | undefined): RedisConnection {
-    const canDuplicate = !this.#isDuplicateRefused && this.#borrowed?.status !== 'end'
-    return options?.isRenewal && canDuplicate ? this.#renewals : this.#commands
+  #connectionFor(options?: EngineCallOptions): RedisConnection {
+    if (this.#isDuplicateRefused || this.#borrowed?.status === 'end') return this.#commands
+    return options?.isRenewal ? this.#renewals : (this.#substitute ?? this.#commands)
   }
 
   /** Renewals on a Cluster keep their client, which also carries those of healthy shards. A resent renewal is harmless. */
@@ -250,7 +270,8 @@ class Redis implements RedisEngine {
         connection.discard(client)
         return await this.#send(connection, command, { timeoutMs, ...(signal && { signal }) })
       }
-      if (connection === this.#renewals && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
+      const isDuplicate = connection === this.#renewals || connection === this.#substitute
+      if (isDuplicate && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
         this.#isDuplicateRefused = true
         connection.discard(client)
         return await this.#send(this.#commands, command, { timeoutMs, ...(signal && { signal }) })

@@ -1,9 +1,10 @@
-import { type RedisEngine, redisScript } from '../../engines/index.ts'
+import { allowWhenFull, type RedisEngine, redisScript } from '../../engines/index.ts'
 import type { BucketStore } from './bucket-store.ts'
 
 /**
  * KEYS: the bucket, a hash that expires when the bucket is full again. ARGV: perSecond, burst, wanted, least. Returns the
- * permits and the tokens left; the latter as text, because Redis truncates a number.
+ * permits and the tokens left; the latter as text, because Redis truncates a number. It also runs on a full server:
+ * a bucket is small and expires, and a limit matters most under overload.
  */
 const TAKE = redisScript(`local time = redis.call('time')
 local now = time[1] * 1000 + time[2] / 1000
@@ -14,6 +15,7 @@ tokens = tokens and atMs and math.max(0, math.min(burst, tokens + math.max(0, no
 local permits = math.min(tonumber(ARGV[3]), math.floor(tokens))
 if permits < tonumber(ARGV[4]) then permits = 0 end
 tokens = tokens - permits
+${allowWhenFull('hash', 'KEYS[1]')}
 redis.call('hset', KEYS[1], 'tokens', string.format('%.17g', tokens), 'atMs', string.format('%.3f', now))
 redis.call('pexpire', KEYS[1], string.format('%.0f', math.min((burst - tokens) / perMs + 1000, 2 ^ 40)))
 return { permits, string.format('%.17g', tokens) }`)

@@ -1,5 +1,6 @@
 import { sleep } from '../../base/index.ts'
 import {
+  allowWhenFull,
   openRedis,
   type RedisClient,
   redisScript,
@@ -19,8 +20,9 @@ const IF_INITIALIZED = `if redis.call('hget', KEYS[1], 'format') ~= '1' then ret
 local found = redis.call('hget', KEYS[1], ARGV[1]) or ''`
 /** Argument: key. Both scripts return the previous value. */
 const READ = redisScript(`${IF_INITIALIZED} return found`)
-/** Arguments: key, expected value, new value. */
+/** Arguments: key, expected value, new value. It also runs on a full server, since records are few and small. */
 const SWAP = redisScript(`${IF_INITIALIZED}
+${allowWhenFull('hash', 'KEYS[1]')}
 if found == ARGV[2] then redis.call('hset', KEYS[1], ARGV[1], ARGV[3]) end return found`)
 
 /** Settings under which a write is on disk before it is acknowledged. */

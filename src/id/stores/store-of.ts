@@ -1,5 +1,5 @@
 import { normalizeUrl } from '../../base/index.ts'
-import { engineUrl, type TlsOptions } from '../../engines/index.ts'
+import { checkRedisClient, engineUrl, type TlsOptions } from '../../engines/index.ts'
 import type { LocksTarget } from '../../lock/index.ts'
 import { openMysqlStore } from './mysql.ts'
 import { openRedisStore } from './redis.ts'
@@ -13,8 +13,11 @@ export function storeOf(
   tls?: TlsOptions,
 ): (() => Promise<Store>) | undefined {
   const to = normalizeUrl<LocksTarget>(target)
-  if (typeof to !== 'string')
-    return to instanceof Object && 'redis' in to ? () => openRedisStore(to.redis) : undefined
+  if (to instanceof Object && 'redis' in to) {
+    const client = checkRedisClient('ids', to.redis)
+    return () => openRedisStore(client)
+  }
+  if (typeof to !== 'string') return undefined
   if (/^(redis|valkey)s?:/i.test(to)) return () => openRedisStore(engineUrl(to), tls)
   if (/^(mysql|mariadb):/i.test(to)) return () => openMysqlStore(to, createsTables)
   return /^sqlite:/i.test(to) ? () => openSqliteStore(to, createsTables) : undefined

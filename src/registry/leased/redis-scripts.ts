@@ -4,8 +4,8 @@
 //   KEYS[2]  hash         instance id -> record
 //   KEYS[3]  stream       the ids of the latest changes; also the name of the channel that announces them
 //
-// The keys have no TTL, so the `volatile-*` eviction policies leave them alone.
-import { type RedisScript, redisScript } from '../../engines/index.ts'
+// The keys have no TTL, so the `volatile-*` eviction policies leave them alone. A full server refuses only new instances.
+import { allowWhenFull, type RedisScript, redisScript } from '../../engines/index.ts'
 
 /** Changes that the stream keeps. A reader that is further behind reads all records. */
 const CHANGES_KEPT = 256
@@ -31,6 +31,7 @@ local function expire() remove(redis.call('zrangebyscore', KEYS[1], '-inf', now)
 
 /** ARGV: id, lease time in ms, record. */
 export const PUT: RedisScript = redisScript(`${CHANGES}
+if redis.call('hexists', KEYS[2], ARGV[1]) == 1 then ${allowWhenFull('sorted set', 'KEYS[1]')} end
 redis.call('hset', KEYS[2], ARGV[1], ARGV[3])
 redis.call('zadd', KEYS[1], now + ARGV[2], ARGV[1])
 log(ARGV[1])
@@ -40,6 +41,7 @@ expire()`)
 /** ARGV: id, lease time in ms. Returns 0 if the deadline or the record is missing. */
 export const RENEW: RedisScript = redisScript(`${NOW}
 if not redis.call('zscore', KEYS[1], ARGV[1]) or redis.call('hexists', KEYS[2], ARGV[1]) == 0 then return 0 end
+${allowWhenFull('sorted set', 'KEYS[1]')}
 redis.call('zadd', KEYS[1], now + ARGV[2], ARGV[1])
 return 1`)
 
@@ -79,7 +81,9 @@ expire()
 return redis.call('zcard', KEYS[1])`)
 
 /** KEYS: the set of service names. ARGV: a name. */
-export const ADD_NAME: RedisScript = redisScript(`return redis.call('sadd', KEYS[1], ARGV[1])`)
+export const ADD_NAME: RedisScript = redisScript(
+  `if redis.call('sismember', KEYS[1], ARGV[1]) == 0 then redis.call('sadd', KEYS[1], ARGV[1]) end`,
+)
 export const REMOVE_NAME: RedisScript = redisScript(`return redis.call('srem', KEYS[1], ARGV[1])`)
 export const HAS_NAME: RedisScript = redisScript(`return redis.call('sismember', KEYS[1], ARGV[1])`)
 export const NAMES: RedisScript = redisScript(`return redis.call('smembers', KEYS[1])`)

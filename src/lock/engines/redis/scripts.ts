@@ -1,10 +1,10 @@
-import { type RedisScript, redisScript } from '../../../engines/index.ts'
+import { allowWhenFull, type RedisScript, redisScript } from '../../../engines/index.ts'
 
 /**
  * A queue is three keys: `places` (entries by arrival), `ends` (entries by expiry time, in ms since 1970 by the
  * server's clock) and `passed` (entries marked as granted). The keys expire with the last entry. Each script first
  * removes expired entries, and notifies waiters on the entry's channel. The message is only a hint, so an ACL that
- * forbids the channel does not fail the script.
+ * forbids the channel does not fail the script. A full server refuses only `ENQUEUE`.
  */
 const NOW = `
 local places, ends, passed = KEYS[1], KEYS[2], KEYS[3]
@@ -54,6 +54,7 @@ return redis.call('ZRANGE', places, 0, -1)`)
 
 /** Arguments: TTL in ms, entries. Returns the entries that no longer exist. */
 export const RENEW: RedisScript = redisScript(`${BEGIN}
+${allowWhenFull('sorted set', 'ends')}
 local gone = {}
 for at = 2, #ARGV do
   if redis.call('ZSCORE', places, ARGV[at]) then redis.call('ZADD', ends, now + ARGV[1], ARGV[at])
@@ -71,6 +72,7 @@ drop(ARGV[1])`)
 /** Argument: entry. */
 export const MARK_GRANTED: RedisScript = redisScript(`${BEGIN}
 if redis.call('ZSCORE', places, ARGV[1]) then
+  ${allowWhenFull('sorted set', 'ends')}
   redis.call('SADD', passed, ARGV[1])
   redis.pcall('PUBLISH', places .. ':' .. ARGV[1], 'passed')
   keep()
