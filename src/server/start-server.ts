@@ -4,8 +4,8 @@ import type { FenbuServer } from './fenbu-server.ts'
 import { type ResolvedServerOptions, resolveServerOptions, type ServerOptions } from './options.ts'
 
 /**
- * Starts a fenbu server in this process. For a cluster member it resolves once a majority of the members is up,
- * unless `cluster.waitForMajority` is false.
+ * Starts a fenbu server in this process. For a cluster member it resolves once a majority of the members is up and
+ * this one has caught up in every replica group, unless `cluster.waitForMajority` is false.
  *
  * Fails with `SERVER_DATA_IN_USE`, `SERVER_DATA_FOREIGN`, `SERVER_DATA_UNUSABLE`, `SERVER_DATA_INCOMPLETE`,
  * `SERVER_IDENTITY_CORRUPT`, `HOST_ADDRESS_IN_USE`, `HOST_EXPOSED`, `STORAGE_…`, `CLUSTER_…` or `FILE_…`, after closing
