@@ -7,7 +7,7 @@ import { journalOf } from './log-writer.ts'
 
 const JOURNAL_READ_BYTES = 256 * 1024
 
-type LoadableMachine = Pick<ReplicatedStateMachine<never>, 'restore' | 'digest'>
+export type LoadableMachine = Pick<ReplicatedStateMachine<never>, 'restore' | 'digest'>
 
 /**
  * Loads the latest snapshot into the machine and returns the state from which the replicated log resumes. Rejects with
@@ -50,13 +50,18 @@ export async function loadSnapshot(
   name: string,
 ): Promise<SnapshotInfo | undefined> {
   const snapshot = await snapshots.load(machine.restore())
-  if (snapshot && machine.digest() !== snapshot.digest)
+  if (snapshot) checkDigest(machine, snapshot, name)
+  return snapshot
+}
+
+/** Throws `CLUSTER_STATE_DIFFERS` unless the machine has the state from which the snapshot was written. */
+export function checkDigest(machine: LoadableMachine, snapshot: SnapshotInfo, name: string): void {
+  if (machine.digest() !== snapshot.digest)
     throw clusterError(
       'CLUSTER_STATE_DIFFERS',
       `stream ${name}: the snapshot of entry ${snapshot.index} has digest ${snapshot.digest}, ` +
         `the loaded state ${machine.digest()}`,
     )
-  return snapshot
 }
 
 /** The protocol keeps its journal short, so all of it fits into memory. */

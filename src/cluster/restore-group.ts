@@ -1,7 +1,7 @@
 import type { Entry, Epoch, LogIndex, RecoveredState, ReplicatedStateMachine } from '../consensus/index.ts'
 import type { SnapshotStore, WriteAheadLog } from '../storage/index.ts'
 import { decodeEntry } from './entry-codec.ts'
-import { recoverGroup } from './recovery.ts'
+import { checkDigest, type LoadableMachine, recoverGroup } from './recovery.ts'
 
 /** A group's storage and state machine, for offline tools. */
 export interface StoredGroup<Output> {
@@ -23,6 +23,11 @@ export interface GroupRestoreSetup<Output> extends StoredGroup<Output> {
   readonly stateAfter: (entry: Entry) => Uint8Array
   /** Returns the entries that follow the log, for a protocol that keeps its latest ones in the journal. */
   readonly entriesAfterLog: (recovered: RecoveredState) => readonly Entry[]
+  /**
+   * True if the old snapshots and log are the only copy. The new snapshot is then loaded before it replaces them, which
+   * takes twice the memory of the state.
+   */
+  readonly isInPlace?: boolean
   /** Changes the state after `beginAfterRestore`, before it is written. */
   readonly amend?: (entry: Entry) => void
   /** Resolves once the data that the machine stores outside the log is durable. */
@@ -66,9 +71,26 @@ export async function restoreGroup<Output>(setup: GroupRestoreSetup<Output>): Pr
   machine.beginAfterRestore(entry, output)
   setup.amend?.(entry)
   const info = { index, epoch, leaseMs, level: machine.level, digest: machine.digest() }
-  await snapshots.write(info, machine.snapshot(), async () => setup.besideDurable?.())
+  await snapshots.write(info, machine.snapshot(), async (readBack) => {
+    await setup.besideDurable?.()
+    if (!setup.isInPlace) return
+    await readBack(machine.restore())
+    checkDigest(machine, info, setup.stream)
+  })
   const state = stateAfter(entry)
   await new Promise<void>((resolve, reject) =>
     stream.write({ state, truncateUpTo: index }, (error) => (error ? reject(error) : resolve())),
   )
+}
+
+/** Loads a group that `restoreGroup` has written, as a server does at its start. Rejects as that start would. */
+export async function checkRestoredGroup(
+  wal: WriteAheadLog,
+  {
+    stream,
+    snapshots,
+    machine,
+  }: Pick<StoredGroup<never>, 'stream' | 'snapshots'> & { readonly machine: LoadableMachine },
+): Promise<void> {
+  await recoverGroup({ machine, snapshots, wal }, wal.stream(stream, 'consensus'), false)
 }

@@ -96,13 +96,13 @@ export class SnapshotStore {
 
   /**
    * Writes the cursor's state, one slice at a time. `mayPublish` is awaited before the snapshot becomes visible,
-   * because its entries may not be durable in the log yet. Always closes the cursor. If it rejects with a `FILE_…`
-   * error, existing snapshots are unchanged.
+   * because its entries may not be durable in the log yet; its argument feeds the written file to a loader. Always
+   * closes the cursor. If it rejects with a `FILE_…` error or that of `mayPublish`, existing snapshots are unchanged.
    */
   async write(
     info: SnapshotInfo,
     cursor: SnapshotCursor,
-    mayPublish: () => Promise<void>,
+    mayPublish: (readBack: (loader: SnapshotLoader) => Promise<void>) => Promise<void>,
     throttle?: Throttle,
   ): Promise<void> {
     const path = `${this.#folder}/${snapshotName(info.index)}`
@@ -111,7 +111,11 @@ export class SnapshotStore {
     try {
       file = await this.#files.open(unfinished, 'create')
       await writeSnapshot(file, info, cursor, this.#pace(), throttle)
-      await mayPublish()
+      await mayPublish(async (loader) => {
+        const shown = this.#files.fullPath(unfinished)
+        await readSnapshotChunks(file!, shown, this.#pace(), (chunk) => loader.add(chunk))
+        loader.finish()
+      })
     } catch (error) {
       await file?.close()
       if (file) await this.#files.remove(unfinished)

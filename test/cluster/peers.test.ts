@@ -130,6 +130,14 @@ test('a removed node is refused permanently, and an unknown one is admitted', as
   await expect.poll(() => newcomer.events).toEqual(['reachable host'])
 })
 
+test('a node that is removed while it is connected is told so', async () => {
+  const [host, a] = [await PeerNode.open('host'), await PeerNode.open('a')]
+  for (const node of [host, a]) node.group.members([host.member, a.member])
+  await expect.poll(() => a.events).toContain('reachable host')
+  host.group.members([host.member])
+  await expect.poll(() => a.peers.removedBy()).toEqual([host.member.id])
+})
+
 test('a node that closes a group does not treat its members as removed', async () => {
   const [host, a] = [await PeerNode.open('host'), await PeerNode.open('a')]
   host.group.members([host.member, a.member])

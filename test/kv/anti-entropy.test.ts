@@ -123,21 +123,87 @@ it('the part of a transfer whose sender is lost reaches the others, once', () =>
   )
 })
 
-it('a replica that has lost writes is refilled under a new id, and stopped under its old one', () => {
-  const replicas = new ApReplicas('a', 'b')
-  replicas.write('b', 'counter', '', '7')
+it('a replica on an older disk gives no dot to a second write, and hands its writes over before it reports the rollback', () => {
+  const replicas = new ApReplicas('a', 'b', 'c')
+  replicas.write('b', 'counter', '', '1')
+  const older = replicas.copyOf('b')
+  replicas.isolated.add('c')
+  replicas.write('b', 'counter', '', '10')
   replicas.run()
-  replicas.start('b', 'b2')
+  // It first meets only the member that lacks the lost write too.
+  replicas.isolated.clear()
+  replicas.isolated.add('a')
+  replicas.start('b', older)
+  replicas.run()
+  replicas.write('b', 'counter', '', '100')
+  replicas.isolated.clear()
+  while (replicas.rolledBack.length === 0 && replicas.nowMs < 60_000) replicas.run(250)
+  expect([replicas.rolledBack, replicas.values('counter', '')[0]]).toEqual([['b'], '111'])
+  replicas.run()
+  expect(replicas.values('counter', '')).toEqual(['111', '111', '111'])
+})
+
+it('a replica on an older disk receives again what it had confirmed', () => {
+  const replicas = new ApReplicas('a', 'b')
+  replicas.write('a', 'counter', '', '7')
+  replicas.run()
+  replicas.start('b')
   replicas.run()
   expect([replicas.values('counter', ''), replicas.rolledBack]).toEqual([['7', '7'], []])
-  replicas.start('b', 'b')
+})
+
+it('a replica on an older disk does not reuse a dot that reached a peer in an interrupted transfer', () => {
+  const replicas = new ApReplicas('a', 'b')
+  replicas.isolated.add('a')
+  replicas.run()
+  for (const key of ['first', 'second']) replicas.write('b', 'map', key, '1'.repeat(200_000))
+  replicas.isolated.clear()
+  replicas.tick('a')
+  for (let step = 0; step < 20 && replicas.values('map', 'first')[0] === undefined; step++)
+    replicas.deliver(1)
+  replicas.isolated.add('b')
+  replicas.deliver()
+  replicas.start('b')
+  replicas.isolated.clear()
   replicas.run(250)
-  expect(replicas.rolledBack).toContain('b')
+  replicas.write('b', 'map', 'third', '3')
+  replicas.run()
+  const lengths = (key) => replicas.values('map', key).map((value) => value?.length)
+  expect([lengths('first'), lengths('third')]).toEqual([
+    [200_000, 200_000],
+    [1, 1],
+  ])
+})
+
+it('a restart adds no replica id once all members have answered', () => {
+  const replicas = new ApReplicas('a', 'b', 'c')
+  for (let starts = 0; starts < 3; starts++) {
+    replicas.start('b', replicas.copyOf('b'))
+    replicas.run(500)
+    replicas.write('b', 'counter', '', '1')
+  }
+  expect(replicas.machines['b']!.state.vector).toEqual([{ replica: 'b', sequence: 3 }])
+})
+
+it('a new member has not converged before it has the writes of the others', () => {
+  const replicas = new ApReplicas('a')
+  replicas.write('a', 'counter', '', '7')
+  replicas.members = ['a', 'b']
+  replicas.start('b')
+  const hasConverged = () => replicas.protocols['b']!.lagOf('a', replicas.nowMs).hasConverged
+  for (const member of ['b', 'a']) replicas.tick(member)
+  for (let step = 0; step < 20 && replicas.values('counter', '')[1] === '0'; step++) {
+    expect(hasConverged()).toBe(false)
+    replicas.deliver(1)
+  }
+  replicas.run()
+  expect(hasConverged()).toBe(true)
 })
 
 it('the lag of a member stays small under steady writes, and grows while it is cut off', () => {
   const replicas = new ApReplicas('a', 'b', 'c')
-  const lags = () => replicas.protocols['a']!.lags(replicas.nowMs).map(({ lagMs }) => lagMs > 1_000)
+  const lags = () =>
+    ['b', 'c'].map((member) => replicas.protocols['a']!.lagOf(member, replicas.nowMs).lagMs > 1_000)
   const writeFor = (forMs: number) => {
     for (let ms = 0; ms < forMs; ms += 250) {
       for (const member of replicas.members) replicas.write(member, 'counter', '', '1')

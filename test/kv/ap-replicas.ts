@@ -1,3 +1,4 @@
+import { load, snapshotOf } from '../../sim/models/data-sets/snapshots.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import {
   AntiEntropy,
@@ -24,23 +25,39 @@ export class ApReplicas {
   readonly rolledBack: string[] = []
   members: string[]
   nowMs = 0
+  #starts = 0
   readonly #pending: (() => void)[] = []
 
   constructor(...members: string[]) {
     this.members = members
-    for (const member of members) this.start(member, member)
+    for (const member of members) this.start(member)
     this.run(500)
   }
 
-  /** Starts a member with an empty disk. */
-  start(member: string, replica: string): void {
-    const machine = new ApMachine()
+  /** A copy of a member's disk. */
+  copyOf(member: string): ApMachine {
+    const copy = new ApMachine()
+    load(copy, snapshotOf(this.machines[member]!))
+    return copy
+  }
+
+  /** Starts a member, by default with an empty disk. */
+  start(member: string, machine = new ApMachine()): void {
+    const runId = `${member}.${++this.#starts}`
     this.machines[member] = machine
-    this.protocols[member] = new AntiEntropy({ member, replica, machine, firstTransfer: this.nowMs * 1_000 })
+    this.protocols[member] = new AntiEntropy({ member, runId, machine, firstTransfer: this.nowMs * 1_000 })
   }
 
   write(member: string, crdt: ApType, key: string, value: string, wallMs = this.nowMs): void {
-    const write = { replica: member, set: 's', crdt, key, value, wallMs, convergeMs: 1_000 }
+    const write = {
+      replica: this.protocols[member]!.replicaId,
+      set: 's',
+      crdt,
+      key,
+      value,
+      wallMs,
+      convergeMs: 1_000,
+    }
     applyAp(this.machines[member]!, { type: 'update', ...write })
     this.#step(member, { type: 'updated', nowMs: this.nowMs })
   }

@@ -22,6 +22,22 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
     tests: STORIES,
   },
   {
+    id: 'ap: a restarted member writes under its node id at once',
+    file: 'src/kv/core/ap/anti-entropy.ts',
+    find: 'return this.#isDiskConfirmed ? this.#setup.member : this.#setup.runId',
+    replace: 'return this.#setup.member',
+    why: 'On an older disk, two writes would get one dot, and the replicas would differ for ever.',
+    tests: STORIES,
+  },
+  {
+    id: 'ap: a heartbeat ignores the entries of an interrupted transfer',
+    file: 'src/kv/core/ap/anti-entropy.ts',
+    find: 'isMerging || this.#state.hasEntriesBeyondVector(peer.member)',
+    replace: 'isMerging',
+    why: 'A member on an older disk would reuse a dot that a peer holds.',
+    tests: STORIES,
+  },
+  {
     id: 'ap: a full transfer removes nothing',
     file: 'src/kv/core/ap/inbound-transfer.ts',
     find: 'delta.isFull && delta.isLast ? this',

@@ -24,12 +24,13 @@ export class ApCluster implements Cluster<ApTypes> {
   readonly #disks: ApDisk[] = []
   /** The number of times that each node was restored from an older disk. */
   readonly #restores: number[] = []
-  /** The result of every write that any node has applied, by request. */
+  /** The result of every write that any node has applied, by request, in the order of their last application. */
   readonly #results = new Map<number, ApResult>()
   /** For each node, whether it still has each unique element that it has had. */
   readonly #elements: Map<string, boolean>[] = []
   /** The digest of each node at its last check. */
   readonly #checked: number[] = []
+  #starts = 0
   #staysAway: (node: number) => boolean = () => false
 
   constructor(run: Run<ApTypes>) {
@@ -42,7 +43,6 @@ export class ApCluster implements Cluster<ApTypes> {
 
   start(host: Host<ApTypes>, disk: ApDisk): ApNode {
     const { node } = host
-    // As an operator's restore does, an older or empty disk gets a new replica id.
     if (disk !== (this.#disks[node] ?? disk)) {
       this.#restores[node] = (this.#restores[node] ?? 0) + 1
       this.#elements[node] = new Map()
@@ -52,8 +52,15 @@ export class ApCluster implements Cluster<ApTypes> {
     this.nodes[node] = new ApNode(host, disk, {
       ...this.#run.settings,
       nodes: this.#run.nodes,
-      replica: `${node + 1}${"'".repeat(this.#restores[node] ?? 0)}`,
-      applied: (request, result) => void this.#results.set(request, result),
+      runId: `${node}.${++this.#starts}`,
+      applied: (request, result) => {
+        this.#results.delete(request)
+        this.#results.set(request, result)
+      },
+      rolledBack: () => {
+        if (this.#restores[node]) this.#run.saw('rollback detected')
+        else this.#run.violated('only an older disk is reported as one', `node ${node}`)
+      },
       saw: (counter) => this.#run.saw(counter),
     })
     return this.nodes[node]
@@ -101,18 +108,20 @@ export class ApCluster implements Cluster<ApTypes> {
     /** Elements whose deletion was lost with its server, fully or after it had reached some replica. */
     const uncertain = new Set<string>()
     if ((state.set('map', 'map')?.discardedWrites ?? 0) > 0) this.#run.saw('write discarded')
+    const replaced = this.#replacedWrites(calls)
     let total = 0
     const expected = new Map<string, boolean>()
     for (const [request, { node, operation, outcome }] of calls.entries()) {
       const result = this.#results.get(request)
       if (result === undefined || operation.f !== 'update') continue
-      const hasSpread = includesAll(state.vector, result.dots)
+      const isReplaced = replaced.has(request)
+      const hasSpread = !isReplaced && includesAll(state.vector, result.dots)
       // Only the loss of the accepting server's disk may lose an acknowledged write.
       if (!hasSpread && outcome === 'executed' && !this.#staysAway(node) && !this.#restores[node])
         this.#run.violated('an acknowledged write reaches every replica', `request ${request}`)
       const { crdt, key, value } = operation
       if (!hasSpread) uncertain.add(key)
-      if (crdt === 'counter' && includesAll(counted, result.dots)) total += Number(value)
+      if (crdt === 'counter' && !isReplaced && includesAll(counted, result.dots)) total += Number(value)
       else if (hasSpread && crdt === 'set' && key.startsWith(UNIQUE)) {
         if (value !== '' && !expected.has(key)) expected.set(key, true)
         else if (value === '' && result.value === 1) expected.set(key, false)
@@ -126,6 +135,21 @@ export class ApCluster implements Cluster<ApTypes> {
         !(isPresent && uncertain.has(element))
       )
         this.#run.violated('a set has the elements that were added and not deleted', element)
+  }
+
+  /** The writes whose dot a later one got. That is safe only if they were lost with a disk before any replica had them. */
+  #replacedWrites(calls: readonly Call<ApTypes>[]): Set<number> {
+    const owners = new Map<string, number>()
+    const replaced = new Set<number>()
+    for (const [request, { dots, value }] of this.#results) {
+      const { operation } = calls[request]!
+      // The deletion of an absent key has no dot of its own.
+      if (operation.f === 'update' && operation.value === '' && value === 0) continue
+      const dot = JSON.stringify(dots)
+      if (owners.has(dot)) replaced.add(owners.get(dot)!)
+      owners.set(dot, request)
+    }
+    return replaced
   }
 }
 
@@ -148,7 +172,7 @@ export const apDataModel: Model<ApTypes> = {
   spare: () => 1,
   profiles: {
     'lost-disks': {
-      about: 'swarm, plus wiped disks and disks restored from older copies, which get a new replica id',
+      about: 'swarm, plus restarts on wiped disks and on older copies, under the same member id',
       faults: [...SURVIVABLE, 'wiped-disk', 'old-disk'],
       demands: 'progress',
     },

@@ -1,4 +1,3 @@
-import { assert } from '../../../src/base/index.ts'
 import { ByteWriter } from '../../../src/bytes/index.ts'
 import {
   AntiEntropy,
@@ -71,9 +70,10 @@ export class ApDisk implements ModelDisk<ApUnit> {
 
 export interface ApNodeSetup extends ApSettings {
   readonly nodes: number
-  readonly replica: string
+  readonly runId: string
   /** Called whenever a client's write is applied, also during a replay. */
   applied(request: number, result: ApResult): void
+  rolledBack(): void
   saw(counter: string): void
 }
 
@@ -93,13 +93,13 @@ export class ApNode implements ModelNode<ApTypes>, AntiEntropyOutput {
   #applied: number
 
   constructor(host: Host<ApTypes>, disk: ApDisk, setup: ApNodeSetup) {
-    const { nodes, replica, partBytes } = setup
+    const { nodes, runId, partBytes } = setup
     this.#host = host
     this.#setup = setup
     this.#members = Array.from({ length: nodes }, (_, node) => String(node))
     const firstTransfer = (host.seed >>> 0) * 2 ** 20
     const member = String(host.node)
-    this.#antiEntropy = new AntiEntropy({ member, replica, machine: this.machine, firstTransfer, partBytes })
+    this.#antiEntropy = new AntiEntropy({ member, runId, machine: this.machine, firstTransfer, partBytes })
     if (disk.chunks) load(this.machine, disk.chunks)
     for (const data of disk.commands)
       this.machine.apply({ data }, { applied: (ticket, result) => result && setup.applied(ticket, result) })
@@ -142,7 +142,7 @@ export class ApNode implements ModelNode<ApTypes>, AntiEntropyOutput {
       operation.f === 'update'
         ? operation
         : ({ crdt: 'register', key: '', value: String(this.count('register') + 1) } as const)
-    const { replica } = this.#setup
+    const replica = this.#antiEntropy.replicaId
     const { wallMs } = this.#host
     this.#persist(request, {
       type: 'update',
@@ -178,8 +178,9 @@ export class ApNode implements ModelNode<ApTypes>, AntiEntropyOutput {
     this.#persist(MERGE_TICKETS + id, command)
   }
 
-  rolledBack(member: string): void {
-    assert(false, `no replica loses writes under its id, but node ${member} has more of them`)
+  /** A server stops here, for the sake of its replicated logs. The model has none, and must converge. */
+  rolledBack(): void {
+    this.#setup.rolledBack()
   }
 
   #persist(ticket: number, command: ApCommand): void {

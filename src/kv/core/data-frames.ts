@@ -84,7 +84,13 @@ export interface ApReport {
   readonly discardedWrites: number
   readonly tombstones: number
   /** The other members, each with the time since it and this server last had each other's writes. */
-  readonly members: readonly { readonly id: string; readonly address: string; readonly lagMs: number }[]
+  readonly members: readonly {
+    readonly id: string
+    readonly address: string
+    readonly lagMs: number
+    /** False until the first complete exchange since this server started. Release cb9c403 omits it. */
+    readonly hasConverged?: boolean
+  }[]
 }
 
 export type DataFrame = AnyFrame<DataFrames>

@@ -46,7 +46,7 @@ export interface ApValueOptions<Type extends ApType = ApType, Value = unknown> e
 export interface ApStatus {
   /** True if `lagging` is empty. */
   readonly converged: boolean
-  /** The members with which this server has not converged within `convergeMs`, unreachable ones included. */
+  /** The members with which this server has not converged within `convergeMs`, or not yet since it started. */
   readonly lagging: readonly { readonly id: string; readonly address: string; readonly lagMs: number }[]
   /** Number of writes to a register or map that lost to a concurrent write on this server. */
   readonly discardedWrites: number
@@ -94,7 +94,9 @@ export abstract class ApDataSet {
       this.#target,
       call,
     )
-    const lagging = members.filter(({ lagMs }) => lagMs > this.#target.convergeMs)
+    const lagging = members
+      .filter(({ lagMs, hasConverged = true }) => !hasConverged || lagMs > this.#target.convergeMs)
+      .map(({ id, address, lagMs }) => ({ id, address, lagMs }))
     return { converged: lagging.length === 0, lagging, discardedWrites, tombstones }
   }
 

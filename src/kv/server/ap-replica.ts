@@ -1,5 +1,5 @@
 import { type FenbuError, shown, type Timer, type World } from '../../base/index.ts'
-import { clusterError, Replica } from '../../cluster/index.ts'
+import { clusterError, loadSnapshot, Replica } from '../../cluster/index.ts'
 import type { Peers } from '../../cluster/peers/index.ts'
 import type { Member, NodeId } from '../../consensus/index.ts'
 import { SnapshotStore, type WriteAheadLog } from '../../storage/index.ts'
@@ -22,17 +22,18 @@ import {
   writeApCommand,
 } from '../core/index.ts'
 import { Proposer } from './proposer.ts'
+import { RemovalNotices } from './removal-notices.ts'
 import { AP_STREAM } from './streams.ts'
 import { Waiters } from './waiters.ts'
 
 export interface ApReplicaSetup {
   readonly world: World
   readonly wal: WriteAheadLog
-  /** Also the replica id. A restored backup and an emptied data directory both get a new one. */
+  /** Also the usual replica id. A restored backup and an emptied data directory both get a new one. */
   readonly nodeId: string
   /** Absent on a standalone server. */
   readonly cluster?: {
-    readonly peers: Pick<Peers, 'group'>
+    readonly peers: Pick<Peers, 'group' | 'removedBy'>
     /** The members as far as this server knows them, which needs no quorum. */
     members(): readonly Member[]
     onProblem(problem: string): void
@@ -44,13 +45,17 @@ const SNAPSHOTS = `${AP_STREAM}/snapshots`
 const TICK_MS = 130
 /** Time for which a request waits for the client's earlier writes to arrive, in ms. */
 const OWN_WRITES_WAIT_MS = 1_000
+/** Time after the start in which writes wait for the other members to confirm the disk, in ms. */
+const CONFIRMATION_WAIT_MS = 1_500
+/** The event for which those writes wait. */
+const CONFIRMED = 'confirmed'
 /** Upper bound on the size of a command or an entry without its value. */
 const COMMAND_BYTES = 4_096
 const UTF8_BYTES_MAX = 3
 
-/** Loads the stored snapshot of the AP data sets, for offline tools. Rejects if this version cannot read it. */
+/** Loads the stored snapshot of the AP data sets, for offline tools. Rejects if a server could not start on it. */
 export async function checkApSnapshot(world: Pick<World, 'files' | 'clock'>): Promise<void> {
-  await (await SnapshotStore.open(world, SNAPSHOTS)).load(new ApMachine().restore())
+  await loadSnapshot(new ApMachine(), await SnapshotStore.open(world, SNAPSHOTS), AP_STREAM)
 }
 
 /** One server's replica of the AP data sets. Its log is local, so it needs no other server to answer. */
@@ -63,41 +68,47 @@ export class ApReplica {
   readonly #waiters: Waiters
   /** The members that have been reported and have not converged since. */
   readonly #reported = new Set<string>()
+  readonly #removal: RemovalNotices
+  #openedMs = 0
   #replica!: Replica<ApOutput>
   #group: ReturnType<Peers['group']> | undefined
   #timer: Timer | undefined
   #isOfferScheduled = false
 
-  private constructor(setup: ApReplicaSetup) {
+  private constructor(setup: ApReplicaSetup, removal: RemovalNotices) {
     const { world, nodeId, onFailure } = setup
     const random = world.random.split(AP_STREAM)
     this.#setup = setup
+    this.#removal = removal
     this.#proposer = new Proposer(() => this.#replica, random)
     this.#waiters = new Waiters(world.timers)
     const firstTransfer = random.uint32() * 2 ** 20
     this.#antiEntropy = new AntiEntropy({
       member: nodeId,
-      replica: nodeId,
+      runId: [random.uint32(), random.uint32()].map((part) => part.toString(16).padStart(8, '0')).join(''),
       machine: this.machine,
       firstTransfer,
     })
     this.#out = {
       send: (to, message) => this.#group?.send(to as NodeId, encodeApMessage(message)),
       commit: (id, command) => void this.#commit(id, command),
-      rolledBack: (member) =>
+      // The replicated logs on this disk are older too, and may have lost votes.
+      rolledBack: (member) => {
+        this.#leaveGroup()
         onFailure(
           clusterError(
             'CLUSTER_DATA_OLDER',
             `member ${member} has AP writes of this server that its data directory lacks: it is an older copy; remove this server from the cluster and add it with an empty directory`,
           ),
-        ),
+        )
+      },
     }
   }
 
   /** Resolves once the log is replayed. Rejects with `CLUSTER_…`, `STORAGE_…` or `FILE_…`. */
   static async open(setup: ApReplicaSetup): Promise<ApReplica> {
     const { world, wal, nodeId, cluster, onFailure } = setup
-    const ap = new ApReplica(setup)
+    const ap = new ApReplica(setup, await RemovalNotices.open(world.files, AP_STREAM))
     ap.#replica = await Replica.open<ApOutput>({
       world,
       wal,
@@ -112,10 +123,14 @@ export class ApReplica {
     ap.#group = cluster?.peers.group(AP_STREAM, {
       message: (from, payload) => {
         const message = decodeApMessage(payload)
+        // A server sends these messages only to its members, so this one was added again.
+        if (ap.#removal.has(from) && !cluster.peers.removedBy().includes(from)) ap.#removal.withdraw(from)
         ap.#antiEntropy.step({ type: 'message', nowMs: ap.#nowMs, from, message }, ap.#out)
+        ap.#resumeWrites()
       },
       request: () => undefined,
     })
+    ap.#openedMs = ap.#nowMs
     ap.#tick()
     return ap
   }
@@ -124,10 +139,21 @@ export class ApReplica {
     return this.#replica
   }
 
-  /** False on a server that was removed from its cluster, or is being added: its writes might reach no other. */
-  get isMember(): boolean {
+  /** Throws `KV_UNAVAILABLE` if this server's writes might reach no other, so that the client tries another. */
+  checkServing(): void {
     const { cluster, nodeId } = this.#setup
-    return cluster === undefined || cluster.members().some(({ id }) => id === nodeId)
+    if (cluster === undefined) return
+    const members = cluster.members()
+    if (members.some(({ id }) => this.#removal.has(id)) || !members.some(({ id }) => id === nodeId))
+      throw kvError(
+        'KV_UNAVAILABLE',
+        'this server is not a member of its cluster: it was removed, or is being added',
+      )
+    if (this.#antiEntropy.isRolledBack)
+      throw kvError(
+        'KV_UNAVAILABLE',
+        'this server runs on an older copy of its data directory, and is stopping',
+      )
   }
 
   /** Resolves once this replica has these writes. Rejects with `KV_UNAVAILABLE`, so that the client tries another. */
@@ -143,8 +169,12 @@ export class ApReplica {
 
   /** Resolves once the write is on this server's disk. */
   async update(write: Omit<ApUpdate, 'type' | 'replica' | 'wallMs'>): Promise<ApResult> {
-    const { world, nodeId: replica } = this.#setup
-    const result = await this.#execute({ ...write, type: 'update', replica, wallMs: world.clock.wallMs() })
+    if (!this.#antiEntropy.isDiskConfirmed)
+      await this.#waiters.wait(CONFIRMED, this.#openedMs + CONFIRMATION_WAIT_MS - this.#nowMs)
+    this.checkServing()
+    const replica = this.#antiEntropy.replicaId
+    const wallMs = this.#setup.world.clock.wallMs()
+    const result = await this.#execute({ ...write, type: 'update', replica, wallMs })
     if (result === undefined)
       throw kvError(
         'KV_VALUE_INVALID',
@@ -161,10 +191,18 @@ export class ApReplica {
 
   async close(): Promise<void> {
     this.#timer?.cancel()
+    this.#leaveGroup()
+    this.#waiters.close()
+    await Promise.all([this.#replica.close(), this.#removal.close()])
+  }
+
+  #leaveGroup(): void {
     this.#group?.close()
     this.#group = undefined
-    this.#waiters.close()
-    await this.#replica.close()
+  }
+
+  #resumeWrites(): void {
+    if (this.#antiEntropy.isDiskConfirmed) this.#waiters.wake(CONFIRMED)
   }
 
   get #nowMs(): number {
@@ -201,15 +239,19 @@ export class ApReplica {
     const { world, nodeId, cluster } = this.#setup
     const members = cluster ? cluster.members().map(({ id }) => id) : [nodeId]
     this.#antiEntropy.step({ type: 'tick', nowMs: this.#nowMs, members }, this.#out)
+    this.#resumeWrites()
+    this.#removal.record(cluster?.peers.removedBy() ?? [])
     this.#reportLags()
     this.#timer = world.timers.after(TICK_MS, () => this.#tick())
   }
 
   #lags(): ApReport['members'] {
-    const members = this.#setup.cluster?.members() ?? []
-    return this.#antiEntropy.lags(this.#nowMs).flatMap(({ member: id, lagMs }) => {
-      const address = members.find((member) => member.id === id)?.address
-      return address === undefined ? [] : [{ id, address, lagMs: Math.round(lagMs) }]
+    const { cluster, nodeId } = this.#setup
+    const addresses = new Map(cluster?.members().map(({ id, address }) => [id as string, address]))
+    addresses.delete(nodeId)
+    return [...addresses].map(([id, address]) => {
+      const { lagMs, hasConverged } = this.#antiEntropy.lagOf(id, this.#nowMs)
+      return { id, address, lagMs: Math.round(lagMs), hasConverged }
     })
   }
 

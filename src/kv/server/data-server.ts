@@ -190,8 +190,9 @@ export class DataServer {
   }
 
   #requiredAp(): ApReplica {
-    if (this.ap?.isMember) return this.ap
-    throw kvError('KV_UNAVAILABLE', 'this server is starting, or is not a member of its cluster')
+    if (this.ap === undefined) throw kvError('KV_UNAVAILABLE', 'this server is starting')
+    this.ap.checkServing()
+    return this.ap
   }
 }
 

@@ -31,8 +31,8 @@ export class KnownNodes {
   readonly #idleTimeoutMs: number
   readonly #nodes = new Map<string, KnownNode>()
   #members: ReadonlySet<NodeId> = new Set()
-  /** Ids of removed nodes. Ids are random and never reused. */
-  readonly #removed = new Set<string>()
+  /** The time of removal, by node id. Ids are random and never reused. */
+  readonly #removed = new Map<string, number>()
 
   constructor(self: NodeIdentity, bootId: string, clock: Clock, idleTimeoutMs: number) {
     this.#self = self
@@ -44,7 +44,7 @@ export class KnownNodes {
   /** Sets the current members. Former members that are not among them count as removed. */
   members(members: readonly Member[]): void {
     const present = new Set(members.map(({ id }) => id))
-    for (const id of this.#members) if (!present.has(id)) this.#removed.add(id)
+    for (const id of this.#members) if (!present.has(id)) this.#removed.set(id, this.#clock.monotonicMs())
     for (const id of present) this.#removed.delete(id)
     this.#members = present
   }
@@ -53,11 +53,7 @@ export class KnownNodes {
   admit(hello: PeerFrameOf<'hello'>, connection: Connection): void {
     const { nodeId, incarnation, bootId, written } = hello
     if (nodeId === this.#self.nodeId) throw this.#ownIdentity(bootId)
-    if (this.#removed.has(nodeId))
-      throw clusterError(
-        'CLUSTER_NODE_REMOVED',
-        `node ${nodeId} was removed from the cluster; start it with an empty data directory and add it again`,
-      )
+    if (this.#removed.has(nodeId)) throw wasRemoved(nodeId)
     const known = this.#nodes.get(nodeId)
     if (known === undefined) {
       if (this.#nodes.size >= NODES_MAX) this.#evictNonMember()
@@ -83,6 +79,16 @@ export class KnownNodes {
       written: Math.max(written, known.written),
       ...(CONNECTION_KINDS[hello.kind] === 'log' && { connection }),
     })
+  }
+
+  /**
+   * Throws for a removed node that is still connected: if its log was behind, nothing else tells it of its removal. It
+   * first gets the idle timeout to finish its requests.
+   */
+  checkConnected(nodeId: string): void {
+    const removedMs = this.#removed.get(nodeId)
+    if (removedMs !== undefined && this.#clock.monotonicMs() - removedMs >= this.#idleTimeoutMs)
+      throw wasRemoved(nodeId)
   }
 
   /** True if `connection` is the one over which the node currently sends log messages. */
@@ -120,4 +126,11 @@ export class KnownNodes {
           `another server has the same node id ${nodeId}: a data directory was copied; give one of them an empty directory`,
         )
   }
+}
+
+function wasRemoved(nodeId: string): Error {
+  return clusterError(
+    'CLUSTER_NODE_REMOVED',
+    `node ${nodeId} was removed from the cluster; start it with an empty data directory and add it again`,
+  )
 }

@@ -133,7 +133,10 @@ export class Peers implements AsyncClosable {
       message: (peer, group, payload) =>
         this.#groups.get(group)?.listener.message(peer.nodeId as NodeId, payload),
       request: (peer, group, payload, answer) => this.#request(peer, group, payload, answer),
-      pinged: (peer, written) => this.#known.recordWritten(peer.nodeId, written),
+      pinged: (peer, written) => {
+        this.#known.checkConnected(peer.nodeId)
+        this.#known.recordWritten(peer.nodeId, written)
+      },
       refused: (code) => void this.refused.set(code, (this.refused.get(code) ?? 0) + 1),
       disconnected: ({ kind, nodeId }, connection) => {
         if (kind === 'log' && this.#known.isLogConnectionOf(nodeId, connection))
@@ -189,6 +192,13 @@ export class Peers implements AsyncClosable {
       droppedMessages: log.dropped,
       problem: log.problem?.message,
     }))
+  }
+
+  /** The peers that currently refuse this node because it was removed from the cluster. */
+  removedBy(): NodeId[] {
+    return [...this.#links].flatMap(([id, { log }]) =>
+      log.problem?.code === 'CLUSTER_NODE_REMOVED' ? id : [],
+    )
   }
 
   async close(): Promise<void> {

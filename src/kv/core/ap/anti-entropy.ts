@@ -16,10 +16,10 @@ import {
 } from './version-vector.ts'
 
 export interface AntiEntropySetup {
-  /** This server's id among the members. */
+  /** This server's id among the members, and the usual replica id of its writes. */
   readonly member: string
-  /** The id in the dots of this replica's writes. A replica that has lost writes must never use it again. */
-  readonly replica: string
+  /** A replica id that no other run of any server has, also not one on a copy of this disk. */
+  readonly runId: string
   /** The replica's durable state. */
   readonly machine: { readonly state: ApState }
   /** A random safe integer, so that the transfers of two runs have different numbers. */
@@ -41,7 +41,10 @@ export interface AntiEntropyOutput {
   send(to: string, message: ApMessage): void
   /** Makes the command durable and applies it, in call order, then reports `committed` in a later step. */
   commit(id: number, command: ApMerge): void
-  /** Reports that a member has writes of this replica that the replica itself has lost. The server must stop. */
+  /**
+   * Reports that a member has writes of this server that its disk lacks, after that member has received the writes that
+   * the disk does have. If the caller continues, the replica converges.
+   */
   rolledBack(member: string): void
 }
 
@@ -51,6 +54,8 @@ const HEARTBEAT_MS = 250
 const RESEND_MS = 500
 /** Time without a message after which nothing but heartbeats is sent to a member, in ms. */
 const SILENT_MS = 1_000
+/** Time for which a replica on an older disk sends its writes before it reports the rollback anyway, in ms. */
+const HANDOVER_MS = 10_000
 const PART_BYTES_DEFAULT = 128 * 1024
 
 interface ArrivedPart {
@@ -78,6 +83,10 @@ export class AntiEntropy {
   #heartbeatMs = Number.NEGATIVE_INFINITY
   /** The local vector at the last heartbeat. */
   #announced: VersionVector = EMPTY_VECTOR
+  #isDiskConfirmed = false
+  /** Time at which a member showed that the disk is an older copy. */
+  #rolledBackMs: number | undefined
+  #hasReportedRollback = false
 
   constructor(setup: AntiEntropySetup) {
     this.#setup = setup
@@ -92,12 +101,31 @@ export class AntiEntropy {
     else for (const peer of this.#peers.values()) this.#offer(peer, this.#ownWrites(), nowMs, out)
   }
 
-  /** For each other member, the time since both replicas were last known to have each other's writes. */
-  lags(nowMs: number): { readonly member: string; readonly lagMs: number }[] {
-    return [...this.#peers.values()].map(({ member, convergedMs }) => ({
-      member,
-      lagMs: nowMs - convergedMs,
-    }))
+  /** True once every other member has confirmed, in this run, that the disk lacks no write with this member's id. */
+  get isDiskConfirmed(): boolean {
+    return this.#isDiskConfirmed
+  }
+
+  /** True once a member has shown that the disk is an older copy. */
+  get isRolledBack(): boolean {
+    return this.#rolledBackMs !== undefined
+  }
+
+  /**
+   * The replica id for a client's write. On an older copy of the disk, the member's id would give the write the dot of a
+   * lost one. The id of the run is always safe, but stays in every vector for ever.
+   */
+  get replicaId(): string {
+    return this.#isDiskConfirmed ? this.#setup.member : this.#setup.runId
+  }
+
+  /**
+   * The time since this replica and the member were last known to have each other's writes. Until `hasConverged`, the
+   * time since the member became known.
+   */
+  lagOf(member: string, nowMs: number): { readonly lagMs: number; readonly hasConverged: boolean } {
+    const { convergedMs = nowMs, hasConverged = false } = this.#peers.get(member) ?? {}
+    return { lagMs: nowMs - convergedMs, hasConverged }
   }
 
   get #state(): ApState {
@@ -105,27 +133,46 @@ export class AntiEntropy {
   }
 
   #ownWrites(): VersionVector {
-    const { replica } = this.#setup
-    return [{ replica, sequence: sequenceIn(this.#state.vector, replica) }]
+    const { member, runId } = this.#setup
+    return this.#state.vector.filter(({ replica }) => replica === member || replica === runId)
   }
 
   #tick(members: readonly string[], nowMs: number, out: AntiEntropyOutput): void {
     if (nowMs - this.#heartbeatMs < HEARTBEAT_MS) return
     this.#heartbeatMs = nowMs
-    const { member: self, replica } = this.#setup
+    const { member: self } = this.#setup
     for (const member of this.#peers.keys()) if (!members.includes(member)) this.#peers.delete(member)
     for (const member of members)
       if (member !== self && !this.#peers.has(member)) this.#peers.set(member, new Peer(member, nowMs))
     const { vector } = this.#state
     for (const peer of this.#peers.values()) {
-      out.send(peer.member, { type: 'Heartbeat', replica, vector })
+      this.#announce(peer, out)
       if (peer.outbound === undefined)
         this.#offer(peer, this.#withUndelivered(this.#announced, peer), nowMs, out)
       else if (nowMs - peer.outbound.sentMs >= RESEND_MS && nowMs - peer.heardMs < SILENT_MS)
         this.#sendPart(peer, nowMs, out)
     }
     this.#announced = vector
-    if (members.includes(self)) this.#purge(out)
+    if (!members.includes(self)) return
+    this.#confirmDisk()
+    this.#purge(out)
+  }
+
+  /**
+   * A heartbeat also confirms that this replica has no write with the peer's id beyond the vector. During a transfer
+   * and after an interrupted one that may be untrue, and the vector is sent in an acknowledgement that matches no transfer.
+   */
+  #announce(peer: Peer, out: AntiEntropyOutput): void {
+    const isMerging = [...this.#commits.values()].some(({ part }) => part?.peer === peer)
+    if (isMerging || this.#state.hasEntriesBeyondVector(peer.member))
+      this.#acknowledge(peer, { transfer: 0, part: Number.MAX_SAFE_INTEGER }, false, out)
+    else out.send(peer.member, { type: 'Heartbeat', replica: this.#setup.runId, vector: this.#state.vector })
+  }
+
+  #confirmDisk(): void {
+    this.#isDiskConfirmed ||=
+      [...this.#peers.values()].every((peer) => peer.hasConfirmedDisk) &&
+      !this.#state.hasEntriesBeyondVector(this.#setup.member)
   }
 
   /** Adds an entry beyond both vectors that the peer may lack, if there is one. */
@@ -138,10 +185,10 @@ export class AntiEntropy {
   /** Starts a transfer if the peer lacks any of `dots`. */
   #offer(peer: Peer, dots: VersionVector, nowMs: number, out: AntiEntropyOutput): void {
     if (peer.outbound || nowMs - peer.heardMs >= SILENT_MS || includesAll(peer.vector, dots)) return
-    const { replica, partBytes = PART_BYTES_DEFAULT } = this.#setup
+    const { runId, partBytes = PART_BYTES_DEFAULT } = this.#setup
     const isFull = peer.needsFullTransfer && !includesAll(peer.vector, this.#state.purged)
     peer.outbound = new OutboundTransfer(
-      replica,
+      runId,
       this.#nextTransfer++,
       this.#state,
       isFull ? undefined : peer,
@@ -158,16 +205,31 @@ export class AntiEntropy {
   #receive(from: string, message: ApMessage, nowMs: number, out: AntiEntropyOutput): void {
     const peer = this.#peers.get(from)
     if (peer === undefined) return
-    const { replica } = this.#setup
+    const { member } = this.#setup
     const { vector } = this.#state
-    if (sequenceIn(message.vector, replica) > sequenceIn(vector, replica)) {
-      out.rolledBack(from)
-      return
-    }
     peer.heard(message.replica, message.vector, vector, nowMs)
+    if (sequenceIn(message.vector, member) > sequenceIn(vector, member)) {
+      const wasReported = this.#hasReportedRollback
+      this.#onRollback(peer, nowMs, out)
+      // Merging the lost writes would hide the rollback from the next run.
+      if (!wasReported && message.type === 'Delta') return
+    } else if (message.type === 'Heartbeat') {
+      peer.hasConfirmedDisk = true
+      this.#confirmDisk()
+    }
     if (message.type === 'Delta') this.#onDelta(peer, message, out)
     else if (message.type === 'DeltaAck') this.#onAck(peer, message, nowMs, out)
     else this.#offer(peer, this.#ownWrites(), nowMs, out)
+  }
+
+  #onRollback(peer: Peer, nowMs: number, out: AntiEntropyOutput): void {
+    peer.hasConfirmedDisk = false
+    this.#isDiskConfirmed = false
+    this.#rolledBackMs ??= nowMs
+    if (this.#hasReportedRollback) return
+    if (!includesAll(peer.vector, this.#state.vector) && nowMs - this.#rolledBackMs < HANDOVER_MS) return
+    this.#hasReportedRollback = true
+    out.rolledBack(peer.member)
   }
 
   #onAck(
@@ -247,11 +309,15 @@ export class AntiEntropy {
     this.#acknowledge(peer, delta, isApplied, out)
   }
 
-  #acknowledge(peer: Peer, { transfer, part }: ApDelta, isAccepted: boolean, out: AntiEntropyOutput): void {
-    const { replica } = this.#setup
+  #acknowledge(
+    peer: Peer,
+    { transfer, part }: Pick<ApDelta, 'transfer' | 'part'>,
+    isAccepted: boolean,
+    out: AntiEntropyOutput,
+  ): void {
     out.send(peer.member, {
       type: 'DeltaAck',
-      replica,
+      replica: this.#setup.runId,
       vector: this.#state.vector,
       transfer,
       part,

@@ -5,7 +5,7 @@ import { type ApEntry, readEntry, writeEntry } from './entry.ts'
 import { decodeDots, encodeDots, type VersionVector } from './version-vector.ts'
 
 interface FromReplica {
-  /** The sender's replica id. */
+  /** The id of the sender's run. Release cb9c403 sends its node id. */
   readonly replica: string
   /** The sender's durable vector; in a delta, the one at the start of the transfer. */
   readonly vector: VersionVector

@@ -6,7 +6,7 @@ import { EMPTY_VECTOR, includesAll, joined, type VersionVector } from './version
 /** A replica's knowledge of one other member. It is kept in memory only. */
 export class Peer {
   readonly member: string
-  /** Undefined until its first message. */
+  /** The id of its current run. Undefined until its first message. */
   replica: string | undefined
   /** The writes that it has confirmed as durable. */
   vector: VersionVector = EMPTY_VECTOR
@@ -18,6 +18,10 @@ export class Peer {
   heardMs: number = Number.NEGATIVE_INFINITY
   /** A time up to which both replicas are known to have each other's writes. */
   convergedMs: number
+  /** False while `convergedMs` is only the time at which the member became known. */
+  hasConverged = false
+  /** True if it has confirmed that it has no write with this member's id that the local disk lacks. */
+  hasConfirmedDisk = false
   /** True if it has refused a transfer for lack of a purged tombstone. Only the whole state shows it the deletion. */
   needsFullTransfer = false
   outbound: OutboundTransfer | undefined
@@ -33,12 +37,13 @@ export class Peer {
   /** Records a message with the peer's vector. `own` is the local vector. */
   heard(replica: string, vector: VersionVector, own: VersionVector, nowMs: number): void {
     if (replica !== this.replica) {
-      // A restored member has a new replica id, and may lack what it confirmed under the old one.
+      // The member may have restarted on an older disk, which lacks what it has confirmed.
       this.replica = replica
       this.vector = EMPTY_VECTOR
       this.delivered = new WeakSet()
       this.outbound = undefined
       this.inbound = undefined
+      this.#checkpoint = undefined
     }
     this.vector = joined(this.vector, vector)
     this.heardMs = nowMs
@@ -46,7 +51,9 @@ export class Peer {
       includesAll(this.vector, dots) && includesAll(own, dots)
     if (this.#checkpoint && !bothHave(this.#checkpoint.vector)) return
     const all = joined(own, this.vector)
-    this.convergedMs = bothHave(all) ? nowMs : (this.#checkpoint?.atMs ?? this.convergedMs)
+    const convergedMs = bothHave(all) ? nowMs : this.#checkpoint?.atMs
+    this.convergedMs = convergedMs ?? this.convergedMs
+    this.hasConverged ||= convergedMs !== undefined
     this.#checkpoint = { atMs: nowMs, vector: all }
   }
 }

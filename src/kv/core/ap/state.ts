@@ -72,6 +72,12 @@ export class ApState {
     for (const [replica, entries] of this.#byReplica) yield* entries.from(sequenceIn(vector, replica) + 1)
   }
 
+  /** True if an interrupted transfer has left entries of this replica that the vector does not include. */
+  hasEntriesBeyondVector(replica: string): boolean {
+    const [entry] = this.#byReplica.get(replica)?.from(sequenceIn(this.vector, replica) + 1) ?? []
+    return entry !== undefined
+  }
+
   /** All entries in chunks, which later changes do not affect. */
   frozen(): ApEntry[][] {
     return [...this.#byReplica.values()].flatMap((entries) => entries.frozen())
