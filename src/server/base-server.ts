@@ -16,6 +16,7 @@ import {
 } from '../host/index.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
 import { isLogging, log, warn } from '../telemetry/index.ts'
+import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService } from './backup/service.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
@@ -40,6 +41,7 @@ export abstract class BaseServer implements FenbuServer {
   #watch: ServerWatch | undefined
   #tls: TlsOptions | undefined
   #isOpen = false
+  readonly #lastBackup: LastBackup
   readonly #listeners: ((error: FenbuError) => void)[] = []
   #opening: Promise<void> | undefined
   #death: FenbuError | undefined
@@ -49,6 +51,7 @@ export abstract class BaseServer implements FenbuServer {
     this.options = options
     this.folder = folder
     this.#tls = options.tls
+    this.#lastBackup = new LastBackup(folder.files)
   }
 
   get url(): string {
@@ -136,6 +139,7 @@ export abstract class BaseServer implements FenbuServer {
   /** Takes over the opened log, and starts to watch its disk. */
   protected async useLog(wal: WriteAheadLog): Promise<void> {
     this.log = wal
+    await this.#lastBackup.load()
     const { reserveBytes } = wal
     // The broker blocks publishers above the reserve, so a backlog that fills the disk may never reach it.
     const measure = async () =>
@@ -163,8 +167,13 @@ export abstract class BaseServer implements FenbuServer {
     this.#zookeeperListener = await Listener.open({ ...this.admission, port, services: [service] })
   }
 
-  protected backupService(source: Omit<BackupSource, 'identity' | 'files'>): Service {
-    const whole = { ...source, identity: () => this.identity, files: this.folder.files }
+  protected backupService(source: Omit<BackupSource, 'identity' | 'files' | 'lastBackup'>): Service {
+    const whole = {
+      ...source,
+      identity: () => this.identity,
+      files: this.folder.files,
+      lastBackup: this.#lastBackup,
+    }
     return backupService(async () => (await import('./backup/sender.ts')).backupSender(whole))
   }
 
@@ -242,6 +251,7 @@ export abstract class BaseServer implements FenbuServer {
     nodeId: this.identity.nodeId,
     clusterId: this.identity.clusterId,
     log: this.log,
+    lastBackupMs: this.#lastBackup.wallMs,
     disk: this.diskSpace(),
     listeners: this.#openListeners,
     tls: this.#tls,

@@ -54,7 +54,7 @@ export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
   SERVER_BACKUP_INVALID: {
     outcome: 'not-executed',
     meaning:
-      'A backup file is unreadable, damaged, incomplete, or of a newer format. Nothing was overwritten.',
+      'A backup file is unreadable, damaged, incomplete, of a newer format, or fails its trial restore. Nothing was overwritten.',
     remedy: 'Use another copy or an earlier backup. For a newer format, use the version that wrote it.',
   },
   SERVER_IDENTITY_CORRUPT: {

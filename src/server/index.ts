@@ -5,6 +5,7 @@ export type {
   BackupSummary,
   RestoreOptions,
   RestoreResult,
+  VerifyOptions,
 } from './backup/types.ts'
 export type { ClusterOptions, ConsensusName } from './cluster-options.ts'
 export * from './deprecated.ts'

@@ -107,7 +107,7 @@ async function restoreGroups(
     return epoch
   }
   const wal = await openServerLog(world, folder)
-  const beginning = { ...log, epochAfter, wal }
+  const beginning = { ...log, epochAfter, wal, isInPlace: true }
   try {
     await restoreGroup({ ...(await openCoordinationGroup(world, COORDINATION_FOLDER)), ...beginning })
     if (isMember) await restoreGroup({ ...(await openMapGroup(world)), ...beginning })

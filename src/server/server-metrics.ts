@@ -18,6 +18,12 @@ export function* serverMetrics(state: ServerState, isReady: boolean): Generator<
   const broker = state.broker()
   yield* processMetrics(state, isReady)
   yield* diskMetrics(state)
+  if (state.lastBackupMs !== undefined)
+    yield family(
+      'fenbu_server_last_backup_seconds',
+      'Start of the last good backup from this server, as Unix time.',
+      state.lastBackupMs / 1000,
+    )
   if (cluster) yield* clusterMetrics(cluster)
   if (coordination) yield* coordinationMetrics(coordination)
   if (broker) yield* [...brokerMetrics(broker), ...globalMetrics(broker)]

@@ -23,6 +23,8 @@ export interface ServerState extends FeatureState {
   readonly nodeId: string
   readonly clusterId: string
   readonly log: WriteAheadLog | undefined
+  /** Start of the last good backup from this server, as Unix time; 0 if there is none. */
+  readonly lastBackupMs: number | undefined
   readonly disk: DiskSpace | undefined
   readonly listeners: readonly Listener[]
   readonly tls: TlsOptions | undefined

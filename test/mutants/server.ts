@@ -101,6 +101,15 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     title: 'messages on disk stay',
   },
   {
+    id: 'restore does not check what it wrote',
+    file: 'src/server/backup/stage.ts',
+    find: 'await check(world, folder)',
+    replace: '',
+    why: 'Data that does not load would replace the old data, and the backup would count as verified.',
+    tests: ['test/server/backup.long.test.ts'],
+    title: 'valid checksums and a damaged message',
+  },
+  {
     id: 'restore keeps the version of an id counter',
     file: 'src/coordination/core/tree/tree.ts',
     find: 'node.skipVersions(2 ** 28)',

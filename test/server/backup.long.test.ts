@@ -5,14 +5,19 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ByteWriter } from '../../src/bytes/index.ts'
 import { openAdminSession } from '../../src/cluster/peers/index.ts'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/index.ts'
+import { readBackupFile } from '../../src/server/backup/backup-file.ts'
+import { BackupEncoder } from '../../src/server/backup/format.ts'
 import { ask, REQUEST } from '../../src/server/backup/requests.ts'
 import { backupProtocol } from '../../src/server/backup/service.ts'
 import { createBackup, restoreBackup, startServer, verifyBackup } from '../../src/server/index.ts'
 import { fenbu } from '../cli/command-line.ts'
+import { firstSeed } from '../effort.ts'
 import { freePort } from '../free-port.ts'
+import { backUpUnderLoad } from './backup-under-load.ts'
 import { expectHigher, openClients, range } from './backup-workload.ts'
 
 const FIXTURE = 'test/server/fixtures/format-1.backup'
@@ -285,6 +290,62 @@ test('a restore overwrites nothing unless the backup is whole and the user says 
   await unchanged.close()
   const { clusterId } = await restore(FIXTURE, 'data', force)
   expect((await start('data')).identity.clusterId).toBe(clusterId)
+})
+
+test('backups that are taken while every kind of data changes are restored whole', () =>
+  backUpUnderLoad({ seed: firstSeed, targets: [{}, { consensus: 'raft' }] }))
+
+test('a backup with valid checksums and a damaged message fails its verification, and replaces no data', async () => {
+  const { at, start, restore } = await newSite()
+  const server = await start('data', { mq: { memoryBytes: 2 ** 16 } })
+  await using app = await connect(server.url)
+  for (const n of range(0, 3)) await app.queue('orders').send(`${n}`.padEnd(700_000, '.'))
+  await app.close()
+  await createBackup(at('good'), { servers: [server.address] })
+  await server.close()
+  const [encoder, writer] = [new BackupEncoder(), new ByteWriter()]
+  let isPage = false
+  await readBackupFile(at('good'), 'verifying', {}, async (record) => {
+    if (record.type === 'file') isPage = record.path.endsWith('.pages')
+    if (record.type === 'data' && isPage) record.bytes[0] ^= 1
+    encoder.write(writer, record)
+  })
+  await writeFile(at('bad'), writer.view())
+
+  const scratch = at('scratch')
+  await expect(verifyBackup(at('good'), { scratch })).rejects.toMatchObject(code('SERVER_DATA_UNUSABLE'))
+  await mkdir(scratch)
+  await verifyBackup(at('good'), { scratch })
+  await verifyBackup(at('bad'), { checksumsOnly: true })
+  expect((await fenbu('backup', at('bad'), '--verify', '--scratch', scratch)).stderr).toMatch(
+    /has valid checksums, but cannot be restored: .*is damaged/,
+  )
+  expect(readdirSync(scratch)).toEqual([])
+  await expect(restore(at('bad'), 'data', { force: true })).rejects.toMatchObject(code('MQ_DATA_DAMAGED'))
+  expect((await start('data')).identity).toEqual(server.identity)
+})
+
+test('the metric of the last backup counts only a stored one, and survives a restart', async () => {
+  const { at, start } = await newSite()
+  const lastBackupOf = async ({ monitoringPort }) => {
+    const metrics = await (await fetch(`http://127.0.0.1:${monitoringPort}/metrics`)).text()
+    return Math.round(Number(/^fenbu_server_last_backup_seconds (\S+)$/m.exec(metrics)[1]) * 1000)
+  }
+  const server = await start('data', { monitoringPort: 0 })
+  const servers = [server.address]
+  const controller = new AbortController()
+  const onProgress = ({ phase }) => phase === 'verifying' && controller.abort()
+  await expect(
+    createBackup(at('backup'), { servers, onProgress, signal: controller.signal }),
+  ).rejects.toThrow()
+  const session = await openAdminSession(server.address, backupProtocol, { timeoutMs: 60_000 })
+  const invented = ask(session, server.address, REQUEST.STORED, '2030-01-01T00:00:00.000Z')
+  await expect(invented.finally(session.close)).rejects.toThrow('has sent no backup')
+  expect(await lastBackupOf(server)).toBe(0)
+  const { createdAt } = await createBackup(at('backup'), { servers })
+  expect(await lastBackupOf(server)).toBe(Date.parse(createdAt))
+  await server.close()
+  expect(await lastBackupOf(await start('data', { monitoringPort: 0 }))).toBe(Date.parse(createdAt))
 })
 
 test('no server starts on an interrupted restore, and the restore can be repeated', async () => {

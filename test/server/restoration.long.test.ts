@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeId } from '../../src/consensus/index.ts'
+import { CoordinationMachine } from '../../src/coordination/core/machine.ts'
 import { connect } from '../../src/coordination/index.ts'
 import { nodeClock } from '../../src/host/index.ts'
 import { connect as connectApp } from '../../src/index.ts'
@@ -132,4 +133,30 @@ test('a restored standalone server repeats no token, and keeps its nodes and que
     })
   }
   expect(await withApp('second', token)).toBeGreaterThan(last)
+})
+
+test('a restore in place keeps the old data if the new snapshot does not load', async () => {
+  const folder = await newFolder()
+  const data = join(folder, 'data')
+  const withTree = async (work) => {
+    await using server = await startServer({ port: 0, data })
+    const tree = connect(server.url)
+    return await work(tree).finally(() => tree.close())
+  }
+  await withTree((tree) => tree.create('/kept', new Uint8Array()))
+  const { prototype } = CoordinationMachine
+  const digest = vi.spyOn(prototype, 'digest')
+  const begin = vi.spyOn(prototype, 'beginAfterRestore').mockImplementation(() => {
+    digest.mockReturnValueOnce(1)
+  })
+  try {
+    await expect(
+      restoreData(data, undefined, join(folder, 'ledger'), { newLedger: true }),
+    ).rejects.toMatchObject({
+      code: 'CLUSTER_STATE_DIFFERS',
+    })
+  } finally {
+    for (const spy of [digest, begin]) spy.mockRestore()
+  }
+  expect(await withTree((tree) => tree.exists('/kept'))).toBeDefined()
 })

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander'
 import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
 import { printBackup, printWarnings, withBackupProgress } from '../backup-progress.ts'
+import { cliError } from '../errors.ts'
 import { printJson } from '../output.ts'
 import { withHome } from '../paths.ts'
 import { duration } from '../quantities.ts'
@@ -12,6 +13,8 @@ interface BackupFlags extends CredentialFlags {
   readonly timeoutMs: number
   readonly force: boolean
   readonly verify?: true
+  readonly scratch?: string
+  readonly checksumsOnly?: true
   readonly json?: true
 }
 
@@ -20,10 +23,10 @@ Examples:
   fenbu backup monday.backup                    back up the server at 127.0.0.1:7430
   fenbu backup monday.backup --server 10.0.0.1:7430,10.0.0.2:7430 --cluster-secret-file secret
                                                 back up a cluster through the first member that can
-  fenbu backup monday.backup --verify           check an existing file
+  fenbu backup monday.backup --verify           check an existing file with a trial restore
 
 The server keeps serving. The file has everything that was acknowledged before the command began. It appears only
-once it is complete and verified, and only its owner can read it. To use it, see: fenbu restore --help`
+once it is complete and its checksums match, and only its owner can read it. To use it, see: fenbu restore --help`
 
 export function backupCommand(): Command {
   const verb = new Command('backup')
@@ -35,7 +38,18 @@ export function backupCommand(): Command {
       '127.0.0.1:7430',
     )
     .option('--force', 'replace the file if it exists', false)
-    .addOption(new Option('--verify', 'only check the existing file').conflicts(['force', 'server']))
+    .addOption(
+      new Option(
+        '--verify',
+        'only check the existing file, and restore it into a temporary directory',
+      ).conflicts(['force', 'server']),
+    )
+    .option(
+      '--scratch <folder>',
+      "with --verify: directory for the trial restore (default: the system's temporary one)",
+      withHome,
+    )
+    .addOption(new Option('--checksums-only', 'with --verify: skip the trial restore').conflicts('scratch'))
     .option(
       '--timeout-ms <ms>',
       'time limit for each response of the server',
@@ -53,7 +67,9 @@ export function backupCommand(): Command {
 
 async function backUp(file: string, flags: BackupFlags): Promise<void> {
   const { createBackup, verifyBackup } = await import('../../server/index.ts')
-  const { adminSecretFile, timeoutMs, force } = flags
+  const { adminSecretFile, timeoutMs, force, scratch, checksumsOnly = false } = flags
+  if (!flags.verify && (scratch !== undefined || checksumsOnly))
+    throw cliError('CLI_ARGUMENT_INVALID', '--scratch and --checksums-only need --verify')
   const servers = flags.server.replace(/^fenbu:\/\//, '').split(/\s*,\s*/)
   const credentials = {
     ...readCredentials(flags),
@@ -61,7 +77,7 @@ async function backUp(file: string, flags: BackupFlags): Promise<void> {
   }
   const backup = await withBackupProgress((progress) =>
     flags.verify
-      ? verifyBackup(file, progress)
+      ? verifyBackup(file, { ...progress, checksumsOnly, ...(scratch !== undefined && { scratch }) })
       : createBackup(file, { servers, credentials, timeoutMs, force, ...progress }),
   )
   printWarnings(backup)

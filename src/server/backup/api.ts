@@ -1,17 +1,20 @@
 // The public functions of backups. Each loads its code when it is called, because a running server does not need it.
-import type { BackupOptions, BackupSummary, ProgressOptions, RestoreOptions, RestoreResult } from './types.ts'
+import type { BackupOptions, BackupSummary, RestoreOptions, RestoreResult, VerifyOptions } from './types.ts'
 
 /**
- * Backs up a running server or cluster into `file`, which appears only once it is complete, verified and durable.
- * Rejects with `SERVER_BACKUP_FAILED`, `HOST_…`, `CLUSTER_…` or `OPTION_…`.
+ * Backs up a running server or cluster into `file`, which appears only once it is complete and durable, and its
+ * checksums match. Rejects with `SERVER_BACKUP_FAILED`, `HOST_…`, `CLUSTER_…` or `OPTION_…`.
  */
 export async function createBackup(file: string, options: BackupOptions): Promise<BackupSummary> {
   return await (await import('./download.ts')).download(file, options)
 }
 
-/** Reads a whole backup and checks its structure and checksums. Rejects with `SERVER_BACKUP_INVALID`. */
-export async function verifyBackup(file: string, options: ProgressOptions = {}): Promise<BackupSummary> {
-  return await (await import('./backup-file.ts')).readBackupFile(file, 'verifying', options)
+/**
+ * Checks the structure and checksums of a backup, and restores it into a temporary directory. Rejects with
+ * `SERVER_BACKUP_INVALID`, or with `SERVER_DATA_UNUSABLE` if that directory cannot be written.
+ */
+export async function verifyBackup(file: string, options: VerifyOptions = {}): Promise<BackupSummary> {
+  return await (await import('./verify.ts')).verify(file, options)
 }
 
 /**

@@ -54,8 +54,9 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
   const temporary = `${file}.${randomBytes(4).toString('hex')}.partial`
   try {
     const handle = await open(temporary, 'wx', 0o600)
+    let address: string
     try {
-      await receiveFromAny(handle, { credentials, timeoutMs }, options)
+      address = await receiveFromAny(handle, { credentials, timeoutMs }, options)
       await handle.sync()
     } finally {
       await handle.close()
@@ -63,6 +64,7 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
     const summary = await readBackupFile(temporary, 'verifying', options)
     await rename(temporary, file)
     await syncNames(dirname(file))
+    await reportStored(address, summary.createdAt, { credentials, timeoutMs })
     return { ...summary, file }
   } catch (cause) {
     await rm(temporary, { force: true }).catch(() => undefined)
@@ -71,17 +73,29 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
   }
 }
 
-/** Tries the servers in order, and starts again from the beginning with each. */
+/** Sets the server's metric of the last good backup. */
+async function reportStored(address: string, createdAt: string, admin: AdminOptions): Promise<void> {
+  try {
+    const session = await openAdminSession(address, backupProtocol, admin)
+    await ask(session, address, REQUEST.STORED, createdAt).finally(session.close)
+  } catch (error) {
+    // The backup is good. A server of release cb9c403 has no such metric; on any other it stays old, and alerts.
+    if (!isFenbuError(error)) throw error
+  }
+}
+
+/** Tries the servers in order, and starts again from the beginning with each. Returns the one that succeeded. */
 async function receiveFromAny(
   handle: FileHandle,
   admin: AdminOptions,
   options: BackupOptions,
-): Promise<void> {
+): Promise<string> {
   const failures: Error[] = []
   for (const address of options.servers)
     try {
       await handle.truncate(0)
-      return await receive(handle, address, admin, options)
+      await receive(handle, address, admin, options)
+      return address
     } catch (error) {
       options.signal?.throwIfAborted()
       if (!isFenbuError(error)) throw error

@@ -7,11 +7,12 @@ import { serverError } from '../errors.ts'
 import { isIgnoredEntry } from '../identity.ts'
 import { LOG_FOLDER } from '../open-log.ts'
 import { GROUPS } from './format.ts'
+import { LAST_BACKUP_FILE } from './last-backup.ts'
 
 const STAGING = 'restoring'
 const IDENTITIES = ['identity.json', 'identity.json.new']
 /** The entries of a data directory besides its identity and its locks. */
-const SERVER_DATA = [LOG_FOLDER, 'groups.json', 'groups.json.new', ...GROUPS]
+const SERVER_DATA = [LOG_FOLDER, 'groups.json', 'groups.json.new', LAST_BACKUP_FILE, ...GROUPS]
 
 /**
  * The locked target directory of a restore. The new data is built in a subdirectory, because the target may be a mount

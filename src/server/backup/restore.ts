@@ -8,16 +8,20 @@ import { IdCounters } from './id-counters.ts'
 import { planRestore } from './restore-plan.ts'
 import { RestoreTarget } from './restore-target.ts'
 import { stage } from './stage.ts'
-import type { RestoreOptions, RestoreResult } from './types.ts'
+import type { BackupSummary, RestoreOptions, RestoreResult } from './types.ts'
 
 /**
- * Implementation of `restoreBackup`. The backup is verified, all directories are staged, and the ledger is written,
- * before the first directory is changed.
+ * Implementation of `restoreBackup`. The backup is verified, all directories are staged and checked, and the ledger is
+ * written, before the first directory is changed.
  */
-export async function restore(file: string, options: RestoreOptions): Promise<RestoreResult> {
+export async function restore(
+  file: string,
+  options: RestoreOptions,
+  verified?: BackupSummary,
+): Promise<RestoreResult> {
   const plan = planRestore(options)
   const { folders, addresses } = plan
-  const backup = await readBackupFile(file, 'verifying', options)
+  const backup = verified ?? (await readBackupFile(file, 'verifying', options))
   const consensus = addresses && (plan.consensus ?? backup.consensus ?? 'raft')
   const { clusterId } = newIdentity()
   const ids = folders.map(newIdentity)

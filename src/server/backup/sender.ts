@@ -24,6 +24,7 @@ function acceptBackupSession(connection: Connection, source: BackupSource): Conn
   /** Reused for every answer, which the connection copies before the next request is served. */
   const writer = new ByteWriter()
   let records: AsyncGenerator<BackupRecord> | undefined
+  let createdAt = ''
   let work: Promise<unknown> = Promise.resolve()
 
   const readPart = async (): Promise<void> => {
@@ -33,7 +34,10 @@ function acceptBackupSession(connection: Connection, source: BackupSource): Conn
       const { done, value: record } = await records.next()
       if (done) return
       encoder.write(writer, record)
-      if (record.type === 'end') log('backup.finished', { client })
+      if (record.type === 'manifest') createdAt = record.manifest.createdAt
+      if (record.type !== 'end') continue
+      source.lastBackup.sent(createdAt)
+      log('backup.finished', { client })
     }
   }
   const writeApVector = (): void => {
@@ -41,12 +45,15 @@ function acceptBackupSession(connection: Connection, source: BackupSource): Conn
     if (vector === undefined) throw serverError('SERVER_BACKUP_FAILED', 'the AP data sets are not open')
     writer.utf8(JSON.stringify(vector))
   }
-  const serve = async ([request]: Uint8Array): Promise<Uint8Array> => {
+  const serve = async (payload: Uint8Array): Promise<Uint8Array> => {
+    const [request] = payload
     writer.reset()
     writer.uint8(STATUS.OK)
     try {
       if (request === REQUEST.READ) await readPart()
       else if (request === REQUEST.AP_VECTOR) writeApVector()
+      else if (request === REQUEST.STORED)
+        await source.lastBackup.stored(new TextDecoder().decode(payload.subarray(1)))
       else throw serverError('SERVER_BACKUP_FAILED', `the request ${request} is unknown; upgrade the server`)
     } catch (error) {
       if (request === REQUEST.READ) log('backup.failed', { client, error })

@@ -10,6 +10,7 @@ import {
 import type { DataServer } from '../../kv/server/index.ts'
 import type { OpenSnapshot } from '../../storage/internal.ts'
 import type { ServerIdentity } from '../identity.ts'
+import type { LastBackup } from './last-backup.ts'
 
 /** The stored state of one replica group. */
 export interface SnapshotSource {
@@ -32,6 +33,7 @@ export interface ServerParts {
 export interface BackupSource {
   readonly files: Files
   readonly credentials: PeerCredentials
+  readonly lastBackup: LastBackup
   identity(): ServerIdentity
   /** Rejects if the server cannot be backed up now. */
   parts(): Promise<ServerParts>

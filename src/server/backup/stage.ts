@@ -2,20 +2,20 @@
 import { rm } from 'node:fs/promises'
 import { posix } from 'node:path'
 import type { Files, OpenFile, World } from '../../base/index.ts'
-import { restoreGroup } from '../../cluster/index.ts'
-import { storeGroups } from '../../cluster/peers/index.ts'
+import { checkRestoredGroup, restoreGroup } from '../../cluster/index.ts'
+import { storedGroups, storeGroups } from '../../cluster/peers/index.ts'
 import type { Epoch } from '../../consensus/index.ts'
 import { openCoordinationGroup } from '../../coordination/server/index.ts'
 import { nodeFiles } from '../../host/disk/index.ts'
 import { nodeClock, nodeRandom, nodeTimers } from '../../host/index.ts'
 import { checkApSnapshot, openDataGroup, openMapGroup } from '../../kv/server/index.ts'
 import { AP_STREAM, DATA_GROUP } from '../../kv/server/internal.ts'
-import { MQ_STREAM, restoreBrokerGroup } from '../../mq/server/internal.ts'
+import { checkRestoredBroker, MQ_STREAM, restoreBrokerGroup } from '../../mq/server/internal.ts'
 import { WriteAheadLog } from '../../storage/index.ts'
 import { encodeEpoch } from '../../storage/internal.ts'
 import { COORDINATION_FOLDER, MQ_FOLDER } from '../data-folder.ts'
 import { serverError } from '../errors.ts'
-import { replaceIdentity, type ServerIdentity } from '../identity.ts'
+import { openIdentity, replaceIdentity, type ServerIdentity } from '../identity.ts'
 import { LOG_FOLDER } from '../open-log.ts'
 import type { restoredLog } from '../restoration.ts'
 import { readBackupFile } from './backup-file.ts'
@@ -30,7 +30,10 @@ export interface StageSetup {
   readonly options: ProgressOptions
 }
 
-/** Extracts the backup into the empty `folder`, starts each group in a new epoch, and writes the identity. */
+/**
+ * Extracts the backup into the empty `folder`, starts each group in a new epoch, writes the identity, and checks the
+ * result.
+ */
 export async function stage(folder: string, setup: StageSetup): Promise<void> {
   const { backup, identity } = setup
   const files = nodeFiles(folder)
@@ -44,6 +47,7 @@ export async function stage(folder: string, setup: StageSetup): Promise<void> {
     const optional = [MQ_STREAM, DATA_GROUP].filter((name) => backup.groups.includes(name))
     if (founders) await storeGroups(files, Object.fromEntries(optional.map((name) => [name, founders])))
     await replaceIdentity(files, identity)
+    await check(world, folder)
   } finally {
     await files.close()
   }
@@ -82,7 +86,10 @@ async function dropEmptyMap(world: World, backup: BackupSummary): Promise<void> 
   await rm(world.files.fullPath('kv'), { recursive: true })
 }
 
-/** Empty groups also get the new epoch: the lost servers may have issued tokens from them after the backup. */
+/**
+ * Empty groups also get the new epoch: the lost servers may have issued tokens from them after the backup. The AP data
+ * sets need none: their replica id is the node id, which is new.
+ */
 async function beginGroups(world: World, wal: WriteAheadLog, setup: StageSetup): Promise<void> {
   const { backup, identity, log, counters } = setup
   const isMember = identity.founders !== undefined
@@ -103,6 +110,22 @@ async function beginGroups(world: World, wal: WriteAheadLog, setup: StageSetup):
   if (backup.groups.includes(MQ_STREAM)) await restoreBrokerGroup({ world, folder: MQ_FOLDER, ...beginning })
   if (backup.groups.includes(DATA_GROUP))
     await restoreGroup({ ...(await openDataGroup(world)), ...beginning })
-  // The AP data sets need no new epoch: their replica id is the node id, which is new.
-  if (backup.groups.includes(AP_STREAM)) await checkApSnapshot(world)
+}
+
+/** Reads the directory from the disk as a server does at its start, one group at a time, and every queued message. */
+async function check(world: World, folder: string): Promise<void> {
+  await openIdentity(world.files, folder)
+  await storedGroups(world.files)
+  const wal = await WriteAheadLog.open(world, LOG_FOLDER)
+  try {
+    const names = await world.files.list('.')
+    if (names.includes(COORDINATION_FOLDER))
+      await checkRestoredGroup(wal, await openCoordinationGroup(world, COORDINATION_FOLDER))
+    if (names.includes('kv')) await checkRestoredGroup(wal, await openMapGroup(world))
+    if (names.includes(MQ_FOLDER)) await checkRestoredBroker({ world, folder: MQ_FOLDER, wal })
+    if (names.includes(DATA_GROUP)) await checkRestoredGroup(wal, await openDataGroup(world))
+    if (names.includes(AP_STREAM)) await checkApSnapshot(world)
+  } finally {
+    await wal.close()
+  }
 }

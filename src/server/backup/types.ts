@@ -32,6 +32,14 @@ export interface BackupOptions extends ProgressOptions {
   readonly force?: boolean
 }
 
+/** Options of `verifyBackup`. */
+export interface VerifyOptions extends ProgressOptions {
+  /** Existing directory for the trial restore, with space for the backup's data. Default: the system's temporary one. */
+  readonly scratch?: string
+  /** Skips the trial restore, which needs the disk space and memory of a server. Default false. */
+  readonly checksumsOnly?: boolean
+}
+
 /** A verified backup file. */
 export interface BackupSummary {
   /** Absolute path. */

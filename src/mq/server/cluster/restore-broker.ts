@@ -1,4 +1,5 @@
-import { type GroupRestoreSetup, restoreGroup } from '../../../cluster/index.ts'
+import { checkRestoredGroup, type GroupRestoreSetup, restoreGroup } from '../../../cluster/index.ts'
+import { type PageLocation, PageReferences } from '../../core/index.ts'
 import { BrokerStore, type BrokerStoreSetup, MQ_STREAM } from '../broker-store.ts'
 
 /**
@@ -7,9 +8,9 @@ import { BrokerStore, type BrokerStoreSetup, MQ_STREAM } from '../broker-store.t
  */
 export async function restoreBrokerGroup(
   setup: Pick<BrokerStoreSetup, 'world' | 'folder' | 'wal'> &
-    Pick<GroupRestoreSetup<void>, 'epochAfter' | 'stateAfter' | 'entriesAfterLog'>,
+    Pick<GroupRestoreSetup<void>, 'epochAfter' | 'stateAfter' | 'entriesAfterLog' | 'isInPlace'>,
 ): Promise<void> {
-  const { world, folder, wal, epochAfter, stateAfter, entriesAfterLog } = setup
+  const { world, folder, wal, epochAfter, stateAfter, entriesAfterLog, isInPlace = false } = setup
   let failure: unknown
   const onFailure = (error: unknown): void => {
     failure ??= error
@@ -21,6 +22,7 @@ export async function restoreBrokerGroup(
       epochAfter,
       stateAfter,
       entriesAfterLog,
+      isInPlace,
       stream: MQ_STREAM,
       snapshots: store.snapshots,
       output: undefined,
@@ -39,6 +41,32 @@ export async function restoreBrokerGroup(
         if (failure) throw failure
       },
     })
+  } finally {
+    await store.close()
+  }
+}
+
+/** Loads the restored broker, and reads every page of its messages. Rejects with `MQ_DATA_DAMAGED`, or as a start would. */
+export async function checkRestoredBroker(
+  setup: Pick<BrokerStoreSetup, 'world' | 'folder' | 'wal'>,
+): Promise<void> {
+  let failure: unknown
+  const onFailure = (error: unknown): void => {
+    failure ??= error
+  }
+  const store = await BrokerStore.open({ ...setup, onFailure })
+  const { snapshots, pages } = store
+  try {
+    await checkRestoredGroup(setup.wal, { stream: MQ_STREAM, snapshots, machine: store })
+    await pages.checkAdopted()
+    const references = new PageReferences()
+    const locations: PageLocation[] = []
+    const snapshot = await snapshots.openVerified((chunk) => {
+      for (const { location } of references.find(chunk)) locations.push(location)
+    })
+    await snapshot?.close()
+    for (const location of locations) if (!failure) await pages.readForPeer(location)
+    if (failure) throw failure
   } finally {
     await store.close()
   }
