@@ -143,6 +143,7 @@ export class BrokerLink implements ConnectionHandler {
       throw mqError('MQ_NOT_IMPLEMENTED', 'the broker uses another version of AMQP')
     if (bytes[end - 1] !== FRAME_END)
       throw mqError('MQ_FRAME_ERROR', 'a frame does not end with the frame-end octet')
+    this.liveness.received()
     const type = bytes[start]!
     const number = channelOf(bytes, start)
     if (type === FRAME_TYPE.HEARTBEAT) return

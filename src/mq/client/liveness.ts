@@ -1,12 +1,13 @@
 import type { Clock } from '../../base/index.ts'
 import type { Channel } from './channel.ts'
 
-/** Time without input, or lateness of the heartbeat timer, from which a connection is in doubt, in ms. */
+/** Time without input, or lateness of the heartbeat timer or of a probe's reply, from which a connection is in doubt, in ms. */
 const DOUBT_MS = 1_000
 
 /**
  * Decides whether a connection must be probed before a handler starts. The broker gives the prefetched messages of a closed
- * connection to another consumer, and a process that was stalled or cut off has not read of the close yet.
+ * connection to another consumer, and a process that was stalled or cut off has not read of the close yet. Input that ends a silence
+ * may have waited in a proxy or a socket, so only a timely reply to a probe ends the doubt.
  */
 export class Liveness {
   readonly #clock: Clock
@@ -15,13 +16,18 @@ export class Liveness {
   #intervalMs = Number.POSITIVE_INFINITY
   #tickMs = 0
   #tickWallMs = 0
-  /** True from a stall to the next probe. Input proves nothing meanwhile: it may have waited in the socket. */
-  #hasStalled = false
+  /** True from a stall or a silence to the next probe. */
+  #isInDoubt = false
+  /** Arrival time of the latest complete frame. */
+  #frameMs: number
+  /** Duration of the latest probe, in ms. */
+  #roundTripMs = 0
   #probe: Promise<unknown> | undefined
 
   constructor(clock: Clock, input: { readonly lastReceivedMs: number }) {
     this.#clock = clock
     this.#input = input
+    this.#frameMs = input.lastReceivedMs
   }
 
   /** Called by a timer that is due again in `intervalMs`. */
@@ -31,9 +37,16 @@ export class Liveness {
     this.#restart()
   }
 
+  /** Called for each frame. During a probe, the time of its reply decides instead. */
+  received(): void {
+    const { lastReceivedMs } = this.#input
+    if (lastReceivedMs - this.#frameMs > DOUBT_MS && this.#probe === undefined) this.doubt()
+    this.#frameMs = lastReceivedMs
+  }
+
   /** Makes the next handler wait for a probe. */
   doubt(): void {
-    this.#hasStalled = true
+    this.#isInDoubt = true
   }
 
   /**
@@ -44,15 +57,25 @@ export class Liveness {
     if (this.#probe) return this.#probe
     const nowMs = this.#clock.monotonicMs()
     this.#detectStall(nowMs)
-    if (!this.#hasStalled && nowMs - this.#input.lastReceivedMs <= DOUBT_MS) return undefined
-    this.#hasStalled = false
+    if (!this.#isInDoubt && nowMs - this.#frameMs <= DOUBT_MS) return undefined
+    this.#isInDoubt = false
     // Cancelling an unknown consumer has no effect and needs no permission.
-    this.#probe = channel.call('basic.cancel', { consumerTag: 'fenbu-probe' }).catch(() => this.doubt())
+    this.#probe = channel.call('basic.cancel', { consumerTag: 'fenbu-probe' }).then(
+      () => this.#answered(nowMs),
+      () => this.doubt(),
+    )
     // The first reaction, directly followed by those of the callers, so that no later message overtakes theirs.
     void this.#probe.then(() => {
       this.#probe = undefined
     })
     return this.#probe
+  }
+
+  /** Lateness is relative to the previous probe: with a fixed limit, no handler would ever start on a slow connection. */
+  #answered(sentMs: number): void {
+    const roundTripMs = this.#clock.monotonicMs() - sentMs
+    if (roundTripMs > this.#roundTripMs + DOUBT_MS) this.doubt()
+    this.#roundTripMs = roundTripMs
   }
 
   /** The monotonic clock stands still while the machine is suspended. */
