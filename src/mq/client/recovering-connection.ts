@@ -1,7 +1,7 @@
 import { boundedWait, type FenbuError, type Timer } from '../../base/index.ts'
 import { type Address, dial, HostRotation, type Protocol, type TlsOptions } from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
-import { frameBytes } from '../core/index.ts'
+import { brokerFrameBytes } from '../core/index.ts'
 import { BrokerLink, isRefusal } from './broker-link.ts'
 import type { HandshakeSettings } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
@@ -39,7 +39,7 @@ interface Waiter {
 const protocol: Protocol = {
   name: 'AMQP',
   servedBy: 'RabbitMQ or a fenbu server',
-  frameLength: frameBytes,
+  frameLength: brokerFrameBytes,
 }
 
 /**

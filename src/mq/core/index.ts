@@ -43,9 +43,11 @@ export {
   isSameValue,
   type Timestamp,
   withWireTypes,
+  writeEntry,
   writeTable,
 } from './wire/field-table.ts'
 export {
+  brokerFrameBytes,
   channelOf,
   FRAME_BYTES_MAX,
   FRAME_BYTES_MIN,

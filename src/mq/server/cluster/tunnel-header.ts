@@ -1,10 +1,15 @@
 // The header of a tunnel to the broker's leader. It travels as JSON, so the keys below are wire format.
 import { clusterError } from '../../../cluster/index.ts'
 import type { TunnelledProtocol } from '../../../cluster/peers/index.ts'
-import type { Peer } from '../../core/index.ts'
+import { brokerFrameBytes, type Peer } from '../../core/index.ts'
 import { amqpProtocol } from '../protocol.ts'
 
-export const amqpTunnel: TunnelledProtocol = { ...amqpProtocol, letters: 'FNBAMQP' }
+/** It also carries the leader's output. The member that accepts a client limits that client's frames. */
+export const amqpTunnel: TunnelledProtocol = {
+  ...amqpProtocol,
+  frameLength: brokerFrameBytes,
+  letters: 'FNBAMQP',
+}
 
 /** The tunnel carries an AMQP client with this identity, or one management request and its response. */
 export type TunnelHeader = { readonly client: Peer } | { readonly management: true }
