@@ -93,9 +93,10 @@ export class CrashMarker {
   }
 }
 
-function fingerprintOf({ messageId, attempt, routingKey, type, message }: Delivery): string {
+function fingerprintOf({ messageId, attempt, routingKey, type, key, message }: Delivery): string {
+  const fields = [messageId, attempt, routingKey, type, message.properties.timestamp]
   return createHash('sha256')
-    .update(JSON.stringify([messageId, attempt, routingKey, type, message.properties.timestamp]))
+    .update(JSON.stringify(key === undefined ? fields : [...fields, key]))
     .update(message.body)
     .digest('hex')
     .slice(0, FINGERPRINT_CHARS)

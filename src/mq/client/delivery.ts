@@ -6,8 +6,8 @@ import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
 import { mqClientError } from './errors.ts'
 import type { Liveness } from './liveness.ts'
-import { brokerDeathOf, HEADER, isDeadLetter } from './message-headers.ts'
-import type { AttemptIdentity } from './recent-attempts.ts'
+import { brokerDeathOf, HEADER, isDeadLetter, markReceivedRoutes } from './message-headers.ts'
+import { type AttemptIdentity, headersCrcOf } from './recent-attempts.ts'
 
 /** Metadata of a message, passed to its handler beside the body. */
 export interface MessageContext {
@@ -71,11 +71,23 @@ export class Delivery implements MessageContext {
     this.signal = source.signal
     this.channelClosed = source.channelClosed
     this.receivedMs = receivedMs
-    const { messageId, attempt, routingKey, type } = this
+    const { messageId, attempt, routingKey, type, key } = this
+    const { replyTo, correlationId, headers } = message.properties
     this.identity =
       messageId === undefined
         ? undefined
-        : { messageId, attempt, routingKey, type, bodyCrc: crc32(message.body), replays: this.#replays }
+        : {
+            messageId,
+            attempt,
+            routingKey,
+            type,
+            key,
+            replyTo,
+            correlationId,
+            bodyCrc: crc32(message.body),
+            headersCrc: headersCrcOf(headers),
+            replays: this.#replays,
+          }
   }
 
   /** False once the channel has closed and the broker has requeued the message. */
@@ -160,7 +172,9 @@ export class Delivery implements MessageContext {
   }
 
   get headers(): Readonly<Record<string, FieldValue>> {
-    return Object.fromEntries(this.message.properties.headers ?? [])
+    const { headers } = this.message.properties
+    markReceivedRoutes(headers)
+    return Object.fromEntries(headers ?? [])
   }
 
   /** See `Liveness.probe`. Start the handler in the same microtask in which this returns undefined, unless there is a `lostError`. */

@@ -4,7 +4,7 @@ import { encodeBody, isJsonCodec } from './codec.ts'
 import type { Delivery } from './delivery.ts'
 import { type MqClientErrorCode, mqClientError } from './errors.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
-import { BROKER_HEADERS, HEADER, withHeaders } from './message-headers.ts'
+import { HEADER, ROUTE_HEADERS, withHeaders } from './message-headers.ts'
 import {
   applySendOptions,
   type PropertiesDraft,
@@ -102,7 +102,7 @@ export class MessageFormat {
     const dueMs = nowMs + Math.ceil(delayMs / 1_000) * 1_000
     const expiring =
       expiresMs === undefined ? all : withHeaders(all, [[HEADER.EXPIRES_AT, dueMs + expiresMs]])
-    if (delayMs > 0) return delayed(expiring, dueMs)
+    if (delayMs > 0) return delayed(this.#where, expiring, dueMs)
     if (key === undefined) return expiring
     return withHeaders(expiring, [
       [HEADER.KEY, key],
@@ -178,14 +178,25 @@ function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Bo
 }
 
 /**
- * Removes what would disturb the delay ladder: the broker would end each wait at the message's own `expiration`, and would also
- * route by `CC` and `BCC`.
+ * Removes `expiration`, at which the broker would end each wait in the delay ladder. Throws `OPTION_INVALID` for keys in `CC`
+ * or `BCC`, which the ladder cannot carry to the destination.
  */
 function delayed(
+  where: string,
   { expiration: _expiration, headers = EMPTY_TABLE, ...properties }: MessageProperties,
   dueMs: number,
 ): MessageProperties {
-  const kept = [...headers].filter(([name]) => !BROKER_HEADERS.test(name))
+  for (const name of ROUTE_HEADERS) {
+    const keys = headers.get(name)
+    if (Array.isArray(keys) && keys.length > 0)
+      throw invalidOption(
+        where,
+        `headers.${name}`,
+        keys,
+        'none with a delay; send one message to each destination',
+      )
+  }
+  const kept = [...headers].filter(([name]) => !ROUTE_HEADERS.includes(name))
   return { ...properties, headers: new Map([...kept, [HEADER.DUE_AT, dueMs]]) }
 }
 

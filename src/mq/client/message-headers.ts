@@ -52,6 +52,24 @@ export function isDeliveryHeader(name: string): boolean {
   return OWN_HEADERS.has(name) || (name.startsWith('x-') && BROKER_HEADERS.test(name))
 }
 
+/** Headers with further routing keys, for each of which the broker routes a copy. */
+export const ROUTE_HEADERS: readonly string[] = ['CC', 'BCC']
+
+const receivedRoutes = new WeakSet<object>()
+
+/** Records the `CC` and `BCC` lists of a delivery before a handler sees them. */
+export function markReceivedRoutes(headers: FieldTable | undefined): void {
+  for (const name of ROUTE_HEADERS) {
+    const keys = headers?.get(name)
+    if (Array.isArray(keys)) receivedRoutes.add(keys)
+  }
+}
+
+/** True for the `CC` or `BCC` list of a delivery. Passed on, it would route a copy back to the queues that have the original. */
+export function isReceivedRoute(name: string, value: FieldValue): boolean {
+  return Array.isArray(value) && ROUTE_HEADERS.includes(name) && receivedRoutes.has(value)
+}
+
 /** The names that `retryQueueName` and `delayQueueName` give. */
 const WAITING_QUEUE = /\.(?:retry\.\d+|delay\.\d+s)$/
 

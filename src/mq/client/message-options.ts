@@ -14,7 +14,7 @@ import type { FieldValue, MessageProperties } from '../core/index.ts'
 import { jsonCodec, type MessageCodec } from './codec.ts'
 import type { MessageContext } from './delivery.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.ts'
-import { HEADER, isDeliveryHeader } from './message-headers.ts'
+import { HEADER, isDeliveryHeader, isReceivedRoute } from './message-headers.ts'
 import { shortText } from './options.ts'
 
 /** Options for all messages of a queue or topic. */
@@ -36,7 +36,10 @@ export interface SendOptions extends KeyAndDelayOptions {
   readonly messageId?: string
   /** True if the message may have been sent before, as by a program that has restarted. Its handler sees `redelivered`. */
   readonly mayBeDuplicate?: boolean
-  /** Headers that describe one delivery, such as `fenbu-attempt` and `x-death`, are dropped, so a handler can forward its own. */
+  /**
+   * Headers that describe one delivery, such as `fenbu-attempt`, `x-death` and a received `CC`, are dropped, so a handler can
+   * forward its own. Another `CC` or `BCC` is refused together with a delay.
+   */
   readonly headers?: Readonly<Record<string, FieldValue>>
   /** 0 to 255; takes effect in queues that have `x-max-priority`. Refused together with a key or a delay. */
   readonly priority?: number
@@ -133,7 +136,7 @@ export function applySendOptions(where: string, options: SendOptions, properties
   if (headers !== undefined || isRepeat) {
     const kept = new Map<string, FieldValue>()
     for (const [name, value] of Object.entries(headers ?? {}))
-      if (!isDeliveryHeader(name)) kept.set(name, copyOf(value))
+      if (!isDeliveryHeader(name) && !isReceivedRoute(name, value)) kept.set(name, copyOf(value))
     // Not `RESENT`, with which a consumer may skip the message.
     properties.headers = isRepeat ? kept.set(HEADER.REPLAYS, 1) : kept
   }

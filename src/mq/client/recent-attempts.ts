@@ -1,16 +1,39 @@
 import { LinkedList, type ListNode } from '../../base/index.ts'
+import { ByteWriter, crc32 } from '../../bytes/index.ts'
+import { type FieldTable, withWireTypes, writeEntry } from '../core/index.ts'
+import { HEADER, isDeliveryHeader } from './message-headers.ts'
 
 /**
  * The values that identify one attempt of a message across redeliveries and duplicates. The message id alone is not
- * enough: senders may give one id to several messages, such as all events of an order.
+ * enough: senders may give one id to several messages, such as all events of an order, or one command for many keys.
+ * A message with the identity of a finished attempt is skipped, so it covers whatever a handler may act on.
  */
 export interface AttemptIdentity {
   readonly messageId: string
   readonly attempt: number
   readonly routingKey: string
   readonly type: string | undefined
+  readonly key: string | undefined
+  readonly replyTo: string | undefined
+  readonly correlationId: string | undefined
   readonly bodyCrc: number
+  readonly headersCrc: number
   readonly replays: number
+}
+
+const entryWriter = new ByteWriter()
+
+/** Checksum of the application's headers and the due time. It ignores their order, which RabbitMQ changes when it adds one. */
+export function headersCrcOf(headers: FieldTable | undefined): number {
+  if (headers === undefined) return 0
+  let sum = 0
+  for (const [name, value] of withWireTypes(headers)) {
+    if (isDeliveryHeader(name) && name !== HEADER.DUE_AT) continue
+    entryWriter.truncate(0)
+    writeEntry(entryWriter, name, value)
+    sum = (sum + crc32(entryWriter.view())) | 0
+  }
+  return sum
 }
 
 /** Minimum number of finished attempts that are remembered, in case their acknowledgement was lost. */
@@ -87,6 +110,6 @@ class Generation {
   }
 }
 
-function keyOf({ messageId, attempt, routingKey, type, bodyCrc, replays }: AttemptIdentity): string {
-  return JSON.stringify([messageId, attempt, routingKey, type, bodyCrc, replays])
+function keyOf(attempt: AttemptIdentity): string {
+  return JSON.stringify(Object.values(attempt))
 }

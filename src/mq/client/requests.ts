@@ -29,7 +29,7 @@ interface Waiting {
 export class Requests {
   readonly #core: ClientCore
   readonly #queue: string
-  /** Pending requests by message id. */
+  /** Pending requests by correlation id. */
   readonly #waiting = new Map<string, Waiting>()
   #consumer: Promise<Consumer> | undefined
   #isListening = false
@@ -57,6 +57,8 @@ export class Requests {
         'MQ_TOO_MUCH_WAITING',
         `${destination.name}: ${REQUESTS_MAX} requests are already waiting for replies`,
       )
+    // The caller may give one id to several requests.
+    const correlationId = this.#waiting.has(messageId) ? this.#core.stamp.nextMessageId() : messageId
     // A reply is lost unless its queue exists.
     const ready = this.#isListening ? undefined : this.#listen()
     let finish = (): void => {}
@@ -77,18 +79,18 @@ export class Requests {
       else startTimer()
       const onAbort = (): void => failed(signal?.reason)
       signal?.addEventListener('abort', onAbort, { once: true })
-      this.#waiting.set(messageId, { answered, failed, format })
+      this.#waiting.set(correlationId, { answered, failed, format })
       finish = () => {
         isFinished = true
         timer?.cancel()
         signal?.removeEventListener('abort', onAbort)
-        this.#waiting.delete(messageId)
+        this.#waiting.delete(correlationId)
       }
     })
     try {
       // The request expires with its timeout, so that it is not handled after the caller has given up.
       const limits = { ...options, messageId, expiresMs: options.expiresMs ?? timeoutMs }
-      const more = { properties: { replyTo: this.#queue, correlationId: messageId }, ready }
+      const more = { properties: { replyTo: this.#queue, correlationId }, ready }
       const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
       return answer
     } finally {

@@ -16,8 +16,9 @@ export class SeenMessages {
   /** Records the delivery, and sets its `hasKnownCopy`. */
   add(delivery: Delivery): void {
     if (delivery.identity === undefined) return
-    const { messageId, routingKey, type, bodyCrc } = delivery.identity
-    const name = `${bodyCrc} ${messageId} ${type} ${routingKey}`
+    // Without the headers: those of a restarted sender, such as its trace, may differ.
+    const { messageId, routingKey, type, key, bodyCrc } = delivery.identity
+    const name = `${bodyCrc} ${messageId} ${type} ${routingKey} ${key}`
     delivery.hasKnownCopy ||= this.#all.has(name) || this.#copies.has(name)
     if (delivery.isCopy) this.#copies.add(name)
     else this.#all.add(name)

@@ -1,5 +1,6 @@
 import { mqError } from '../core/index.ts'
 import type { ReceivedMessage } from './content.ts'
+import { HEADER } from './message-headers.ts'
 import type { OutgoingMessage } from './outgoing-message.ts'
 
 interface Sent {
@@ -69,13 +70,15 @@ export class UnconfirmedMessages {
   /** Finds the message of a `basic.return`, which has no sequence number. Returns arrive in publish order. */
   find({
     method: { fields },
-    properties: { messageId },
+    properties: { messageId, headers },
+    body,
   }: ReceivedMessage<'basic.return'>): OutgoingMessage | undefined {
     for (const message of this) {
       const { destination, properties } = message.envelope
       if (message.returned || properties.messageId !== messageId) continue
-      if (destination.routingKey === fields.routingKey && destination.exchange === fields.exchange)
-        return message
+      if (destination.routingKey !== fields.routingKey || destination.exchange !== fields.exchange) continue
+      const hasSameSlot = properties.headers?.get(HEADER.SLOT) === headers?.get(HEADER.SLOT)
+      if (hasSameSlot && Buffer.compare(message.envelope.body, body) === 0) return message
     }
     return undefined
   }
