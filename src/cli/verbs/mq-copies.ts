@@ -1,4 +1,4 @@
-import { type FenbuError, shownError } from '../../base/index.ts'
+import { type FenbuError, isFenbuError, shownError } from '../../base/index.ts'
 import { mqClientError } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient } from '../../mq/index.ts'
@@ -46,13 +46,27 @@ export class Copies {
   }
 
   publish(queue: string, body: Uint8Array, properties: MessageProperties, onStored: () => void): void {
+    const refusal = this.tryPublish(queue, body, properties, onStored)
+    this.failure ??= refusal
+  }
+
+  /** Like `publish`, but returns the error for properties that do not fit into a frame. Further copies remain possible. */
+  tryPublish(
+    queue: string,
+    body: Uint8Array,
+    properties: MessageProperties,
+    onStored: () => void,
+  ): FenbuError | undefined {
     try {
       this.#channel.publish({ exchange: '', routingKey: queue, mandatory: true }, body, properties)
       this.#unconfirmed.set(++this.#published, onStored)
     } catch (cause) {
       const what = `a message cannot be copied to queue ${JSON.stringify(queue)}: ${shownError(cause)}`
-      this.failure ??= mqClientError('MQ_BODY_INVALID', what, { cause })
+      const error = mqClientError('MQ_BODY_INVALID', what, { cause })
+      if (isFenbuError(cause, 'MQ_BODY_INVALID')) return error
+      this.failure ??= error
     }
+    return undefined
   }
 
   close(): Promise<void> {

@@ -17,7 +17,17 @@ import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage } from '../output.ts'
 import { showStatusLine } from '../progress.ts'
 import { type MessageFlags, messageCommand, withClient } from './mq-messages.ts'
-import { countDelayed, exists, type FoundQueue, findQueue, isPartition, keyOf } from './mq-queues.ts'
+import {
+  countDelayed,
+  exists,
+  type FoundQueue,
+  findOrigin,
+  findQueue,
+  isPartition,
+  isSameBroker,
+  keyOf,
+  orderedQueueOf,
+} from './mq-queues.ts'
 import { type Delivered, Transfer, type TransferPlan } from './mq-transfer.ts'
 
 interface TransferFlags extends MessageFlags {
@@ -122,7 +132,7 @@ async function replay(name: string, flags: TransferFlags): Promise<void> {
     const origins = new Map<string, FoundQueue>()
     const copyOf: TransferPlan['copyOf'] = async (message) => {
       const { origin = queue, routingKey } = deathOf(message)
-      if (!origins.has(origin)) origins.set(origin, await findQueue(target, origin))
+      if (!origins.has(origin)) origins.set(origin, await findOrigin(target, origin))
       const isKept = (header: string): boolean =>
         !BROKER_HEADERS.test(header) && !FAILURE_HEADERS.includes(header)
       const { expiration: _expiration, ...properties } = copiedProperties(message, isKept, routingKey, true)
@@ -137,11 +147,7 @@ async function replay(name: string, flags: TransferFlags): Promise<void> {
 
 async function move(name: string, names: readonly string[], flags: MoveFlags): Promise<void> {
   const { url, toUrl = url, create, deleteSource, dryRun } = flags
-  if (toUrl === url && names.includes(name))
-    throw cliError(
-      'CLI_ARGUMENT_INVALID',
-      `queue ${JSON.stringify(name)} is both source and target; name another queue, or another broker with --to-url`,
-    )
+  if (toUrl === url && names.includes(name)) throw ownTargetError(name)
   await withClients(flags, toUrl, async (source, target) => {
     const from = await findQueue(source, name)
     if (
@@ -151,6 +157,7 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
         'CLI_ARGUMENT_INVALID',
         `queue ${JSON.stringify(name)} is ordered; move it without a filter and without --delete-source`,
       )
+    if (await overlaps(source, from, names)) await checkOtherBroker(source, target, name)
     if (deleteSource) await checkNoneDelayed(source, name, flags)
     const targets: FoundQueue[] = []
     for (const queue of names) {
@@ -185,6 +192,28 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
         `Without --management, retries with custom retryDelaysMs were not checked. If any wait, create queue ${JSON.stringify(name)} again at once.`,
       )
   })
+}
+
+/** True if a target has the name of the source, of one of its partitions, or of the ordered queue that it belongs to. */
+async function overlaps(source: MqClient, from: FoundQueue, names: readonly string[]): Promise<boolean> {
+  if ([from.name, ...from.queues].some((queue) => names.includes(queue))) return true
+  return names.some((name) => name === orderedQueueOf(from.name)) && (await isPartition(source, from.name))
+}
+
+async function checkOtherBroker(source: MqClient, target: MqClient, name: string): Promise<void> {
+  const isSame = await isSameBroker(source, target, name)
+  if (isSame) throw ownTargetError(name)
+  if (isSame === undefined)
+    printMessage(
+      `Could not check that the target is another broker: that needs the configure permission for ${JSON.stringify(`${name}.run.*`)}.`,
+    )
+}
+
+function ownTargetError(name: string): Error {
+  return cliError(
+    'CLI_ARGUMENT_INVALID',
+    `queue ${JSON.stringify(name)} is both source and target; name another queue, or another broker or cluster with --to-url`,
+  )
 }
 
 async function checkNoneDelayed(source: MqClient, name: string, flags: MoveFlags): Promise<void> {

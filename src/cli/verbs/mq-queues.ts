@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { isFenbuError } from '../../base/index.ts'
 import {
   delayQueueName,
@@ -38,8 +39,49 @@ export async function partitionsOf(client: MqClient, name: string): Promise<read
 
 /** True for `<queue>.part.<n>` of an ordered queue. */
 export async function isPartition(client: MqClient, name: string): Promise<boolean> {
-  const queue = /^(.+)\.part\.\d+$/s.exec(name)?.[1]
+  const queue = orderedQueueOf(name)
   return queue !== undefined && (await exists(client, membersName(queue)))
+}
+
+/** `<queue>` for a name of the form `<queue>.part.<n>`. */
+export function orderedQueueOf(name: string): string | undefined {
+  return /^(.+)\.part\.\d+$/s.exec(name)?.[1]
+}
+
+/** Finds the queue that a dead letter returns to. The partition that it names may date from another number of partitions. */
+export async function findOrigin(client: MqClient, name: string): Promise<FoundQueue> {
+  const queue = orderedQueueOf(name)
+  if (queue === undefined) return await findQueue(client, name)
+  const isPlain = !(await isPartition(client, name)) && (await exists(client, name))
+  return await findQueue(client, isPlain ? name : queue)
+}
+
+/**
+ * True if both clients use the same virtual host of one broker or cluster, whatever their addresses: the second then sees an
+ * exclusive queue of the first. It is named like a crash marker of `queue`, which consumers have the permission for.
+ * Undefined if a permission is missing.
+ */
+export async function isSameBroker(
+  first: MqClient,
+  second: MqClient,
+  queue: string,
+): Promise<boolean | undefined> {
+  const name = `${queue}.run.${randomBytes(6).toString('hex')}`
+  try {
+    const channel = await first.channel()
+    const fields = { queue: Buffer.byteLength(name) > 255 ? '' : name, exclusive: true }
+    const { queue: probe } = await channel.call('queue.declare', fields)
+    try {
+      return await exists(second, probe)
+    } finally {
+      await channel.call('queue.delete', { queue: probe })
+      await channel.close()
+    }
+  } catch (error) {
+    if (isFenbuError(error, 'MQ_RESOURCE_LOCKED')) return true
+    if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) return undefined
+    throw error
+  }
 }
 
 /** The ordering key of a message, if it has one. */

@@ -1,6 +1,13 @@
-import { type FenbuError, sleep, withTimeout } from '../../base/index.ts'
+import { type FenbuError, isFenbuError, sleep, withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
-import { flushAcks, mqClientError, UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
+import {
+  BROKER_HEADERS,
+  brokerDeathOf,
+  flushAcks,
+  HEADER,
+  mqClientError,
+  UNBUFFERED_ACKS_MAX,
+} from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
 import { Copies } from './mq-copies.ts'
@@ -17,7 +24,7 @@ export interface TransferPlan {
   readonly from: FoundQueue
   /** Undefined selects all messages. */
   readonly filter: ((message: Delivered) => boolean) | undefined
-  /** The queue and the properties of a message's copy. */
+  /** The queue and the properties of a message's copy. Rejects with `MQ_MESSAGE_REFUSED` if it can have none. */
   readonly copyOf: (
     message: Delivered,
   ) => Promise<{ readonly queue: string; readonly properties: MessageProperties }>
@@ -66,7 +73,7 @@ const IDLE_MS = 200
 export class Transfer {
   /** Messages that have been transferred, or in a dry run would be. */
   transferred = 0
-  /** Messages that the filter did not select. */
+  /** Messages that the filter did not select, or that cannot be copied. */
   skipped = 0
   /** Messages that stayed, but were moved to the tail of their queue to reset their delivery count. */
   requeued = 0
@@ -91,6 +98,10 @@ export class Transfer {
   #pass!: Pass
   /** Keys with an unconfirmed copy. */
   readonly #busyKeys = new Set<string>()
+  /** The reason why the first message that cannot be copied stays. */
+  #refusal: FenbuError | undefined
+  /** Keys of such messages. Their later messages stay too. */
+  readonly #refusedKeys = new Set<string>()
   #wake: (() => void) | undefined
 
   constructor(plan: TransferPlan) {
@@ -119,6 +130,7 @@ export class Transfer {
     for (const [at, queue] of queues.entries())
       if (this.#selected < limit) await this.#read(queue, counts[at]!.ready)
     await Promise.all([this.#copies.close(), this.#requeues.close()])
+    if (this.#refusal) throw this.#refusal
   }
 
   /** Makes `run` wait for the pending confirms, return the held messages in order, and reject with `reason`. */
@@ -149,7 +161,8 @@ export class Transfer {
       while (pass.unread > 0 && this.#selected < limit && (await this.#hasNext(() => this.#check()))) {
         const message = this.#inbox.shift()!
         pass.unread--
-        const isSelected = filter?.(message) ?? true
+        const key = keyOf(message)
+        const isSelected = (key === undefined || !this.#refusedKeys.has(key)) && (filter?.(message) ?? true)
         if (isSelected) this.#selected++
         else this.skipped++
         if (isSelected && isDryRun) this.transferred++
@@ -212,6 +225,25 @@ export class Transfer {
   async #copy(message: Delivered): Promise<void> {
     const { uncopied } = this.#pass
     uncopied.add(message)
+    try {
+      await this.#publishCopy(message)
+    } catch (error) {
+      const isRefusal = isFenbuError(error, 'MQ_BODY_INVALID') || isFenbuError(error, 'MQ_MESSAGE_REFUSED')
+      // A partition's consumer cannot read past the messages that it holds.
+      if (!isRefusal || this.#pass.isPartition) throw error
+      this.#check()
+      this.#refusal ??= error
+      const key = keyOf(message)
+      if (key !== undefined) this.#refusedKeys.add(key)
+      uncopied.delete(message)
+      this.#selected--
+      this.skipped++
+      await this.#skip(message)
+    }
+  }
+
+  async #publishCopy(message: Delivered): Promise<void> {
+    const { uncopied } = this.#pass
     const { queue, properties } = await this.#plan.copyOf(message)
     const nowMs = performance.now()
     if (this.#nextMs > nowMs) await sleep(nodeTimers, this.#nextMs - nowMs)
@@ -223,13 +255,17 @@ export class Transfer {
       if (!(await this.#changed(this.#plan.timeoutMs))) throw this.#unconfirmed()
     }
     this.#check()
-    if (key !== undefined) this.#busyKeys.add(key)
-    this.#copies.publish(queue, message.body, properties, () => {
+    const onStored = (): void => {
       if (key !== undefined) this.#busyKeys.delete(key)
       if (!uncopied.delete(message)) return
       this.transferred++
       this.#ack(message)
-    })
+    }
+    const refusal =
+      this.#copies.tryPublish(queue, message.body, properties, onStored) &&
+      this.#copies.tryPublish(queue, message.body, compacted(properties, queue), onStored)
+    if (refusal) throw refusal
+    if (key !== undefined) this.#busyKeys.add(key)
   }
 
   async #skip(message: Delivered): Promise<void> {
@@ -360,4 +396,13 @@ export class Transfer {
       `the broker confirmed no copy for ${this.#plan.timeoutMs} ms; it may have blocked publishers`,
     )
   }
+}
+
+/** Drops the headers that a copy for `queue` can do without: the record of its delays, and a routing key that stays the same. */
+function compacted(properties: MessageProperties, queue: string): MessageProperties {
+  const isDead = brokerDeathOf(properties) !== undefined
+  const kept = [...(properties.headers ?? [])].filter(([name, value]) =>
+    name === HEADER.ROUTING_KEY ? value !== queue : isDead || !BROKER_HEADERS.test(name),
+  )
+  return { ...properties, headers: new Map(kept) }
 }
