@@ -5,6 +5,7 @@ import { findQueue, measureQueue } from '../../src/cli/verbs/mq-queues.ts'
 import { Transfer } from '../../src/cli/verbs/mq-transfer.ts'
 import { trendOf } from '../../src/cli/verbs/mq-watch.ts'
 import { Channel } from '../../src/mq/client/channel.ts'
+import { partitionOf } from '../../src/mq/client/partitions.ts'
 import { connect } from '../../src/mq/index.ts'
 import { startServer } from '../../src/server/index.ts'
 import { scriptedBroker } from '../mq/scripted-broker.ts'
@@ -195,6 +196,61 @@ describe('fenbu mq', () => {
     await expect.poll(() => readyIn(mq, 'due:mailer.dead')).toBe(1)
     expect((await run('replay', 'due:mailer')).stdout).toBe('1 message(s) replayed\n')
     expect([await readyIn(mq, 'due:mailer'), await readyIn(mq, 'due.delay.1s')]).toEqual([1, 0])
+  })
+
+  it('replays a dead letter into the partition of its key, not the one that it names', async () => {
+    const { mq, run } = await startBroker()
+    await mq.queue('q', { ordered: true, partitions: 4, keepExpired: true }).send(0, { key: 'k' })
+    const own = partitionOf('k', 4)
+    const channel = await mq.channel()
+    for (const stale of [(own + 1) % 4, 7]) {
+      const death = new Map(Object.entries({ queue: `q.part.${stale}`, reason: 'expired' }))
+      const headers = new Map(Object.entries({ 'x-death': [death], 'fenbu-key': 'k' }))
+      channel.publish({ exchange: '', routingKey: 'q.dead' }, Buffer.from('1'), { headers })
+    }
+    await expect.poll(() => readyIn(mq, 'q.dead')).toBe(2)
+    expect((await run('replay', 'q')).stdout).toBe('2 message(s) replayed\n')
+    expect(await readyIn(mq, `q.part.${own}`)).toBe(3)
+  })
+
+  it('refuses to move a queue onto itself under another address or name, but moves it to another broker', async () => {
+    const [{ mq, server, run }, other] = [await startBroker(), await startBroker()]
+    await mq.queue('q', { ordered: true, partitions: 1 }).send(1, { key: 'k' })
+    for (const args of [
+      ['q', 'q', '--to-url', `amqp://guest:guest@127.0.0.1:${server.port}/%2F`],
+      ['q', 'q.part.0'],
+      ['q.part.0', 'q'],
+    ])
+      expect((await run('move', ...args)).stderr).toContain('is both source and target')
+    const toOther = ['--create', 'classic', '--to-url', `amqp://127.0.0.1:${other.server.port}`]
+    expect(await run('move', 'q', 'q', ...toOther)).toMatchObject({
+      stdout: '1 message(s) moved\n',
+      stderr: '',
+    })
+  })
+
+  it('replays past a dead letter whose copy fits into no frame, but keeps the later ones of its key', async () => {
+    const { mq, run } = await startBroker()
+    const channel = await mq.channel()
+    for (const queue of ['q', 'q.dead']) await channel.call('queue.declare', { queue, durable: true })
+    for (const [body, headers] of Object.entries({
+      full: { 'fenbu-key': 'k', large: 'x'.repeat(131_015) },
+      later: { 'fenbu-key': 'k' },
+      other: { 'fenbu-key': 'other' },
+      // It fits only without its routing key.
+      compacted: { 'fenbu-routing-key': 'q', large: 'x'.repeat(131_005) },
+    }))
+      channel.publish({ exchange: '', routingKey: 'q.dead' }, Buffer.from(body), {
+        headers: new Map(Object.entries(headers)),
+      })
+    await expect.poll(() => readyIn(mq, 'q.dead')).toBe(4)
+    expect(await run('replay', 'q')).toMatchObject({
+      exitCode: EXIT.FAILED,
+      stdout: '2 message(s) replayed, 2 skipped\n',
+      stderr: expect.stringContaining('MQ_BODY_INVALID'),
+    })
+    expect((await run('get', 'q', '--count', '4')).stdout).toBe('other\ncompacted\n')
+    expect((await run('get', 'q.dead', '--count', '4')).stdout).toBe('full\nlater\n')
   })
 
   it('leaves messages that arrive in a later partition during a transfer', async () => {

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Channel } from '../../src/mq/client/channel.ts'
+import { scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 
 const ORDERED = { ordered: true, partitions: 1 }
@@ -207,6 +208,88 @@ describe('the redelivered flag', () => {
   })
 })
 
+describe('messages with one id and one body', () => {
+  it.each([
+    ['keys', ORDERED, (name) => ({ key: name })],
+    ['headers', {}, (name) => ({ headers: { tenant: name } })],
+    ['due times', {}, (name) => ({ delayMs: name.length * 1_000 })],
+  ])('but different %s all run when they are redelivered', async (_, options, sendOptions) => {
+    const { broker, client, run, pause, until } = await start()
+    const queue = client().queue('q', options)
+    for (const name of ['a', 'bb', 'ccc'])
+      await run(queue.send('x', { messageId: 'id', ...sendOptions(name) }))
+    await pause(4_000)
+    let runs = 0
+    const consumer = await run(
+      queue.consume(() => ++runs && broker.pause(500), { concurrency: 1, prefetch: 3 }),
+    )
+    await until(() => runs === 1)
+    await run(consumer.pause())
+    await pause(1_000)
+    expect(runs).toBe(1)
+    await run(consumer.resume())
+    await pause(10_000)
+    expect(runs).toBe(3)
+  })
+
+  it('but different keys are not flagged, and have their own crash markers', async () => {
+    const { client, run, until, collect } = await start()
+    const queue = client().queue('q', ORDERED)
+    const send = () => run(Promise.all(['a', 'b'].map((key) => queue.send('x', { messageId: 'id', key }))))
+    const seen = []
+    const consumer = await run(queue.consume((_, { redelivered }) => void seen.push(redelivered)))
+    await send()
+    await until(() => seen.length === 2)
+    expect(seen).toEqual([false, false])
+    await run(consumer.close())
+    await send()
+    const channel = await run(client().channel())
+    for (const _ of [1, 2]) await run(channel.get('q.part.0'))
+    await run(channel.close())
+    const call = vi.spyOn(Channel.prototype, 'call')
+    onTestFinished(() => call.mockRestore())
+    const again = await collect(queue)
+    await until(() => again.length === 2)
+    const queues = call.mock.calls.map(([, fields]) => fields?.queue)
+    expect(new Set(queues.filter((name) => name?.startsWith('q.run.'))).size).toBe(2)
+  })
+
+  it('get their own replies as concurrent requests', async () => {
+    const { client, run } = await start()
+    const queue = client().queue('q', ORDERED)
+    await run(queue.consume((_, { key }) => key))
+    const replies = ['a', 'b'].map((key) => queue.request('x', { messageId: 'id', key }))
+    expect(await run(Promise.all(replies))).toEqual(['a', 'b'])
+  })
+})
+
+describe('the header CC', () => {
+  it('routes a copy, but not again when a handler passes on the headers that it received', async () => {
+    const { client, run, pause, collect } = await start()
+    const mq = client()
+    const archived = await collect(mq.queue('archive'))
+    let runs = 0
+    await run(
+      mq.queue('audit').consume(async (body, { headers }) => {
+        if (++runs > 1) return
+        await mq.queue('archive').send(body, { headers: { ...headers, step: 2 } })
+        await mq.queue('archive').send(body, { headers, delayMs: 1_000 })
+      }),
+    )
+    await run(mq.queue('orders').send('x', { headers: { CC: ['audit'] } }))
+    await pause(5_000)
+    expect({ runs, archived }).toEqual({ runs: 1, archived: ['x', 'x'] })
+  })
+
+  it.each(['CC', 'BCC'])('is refused with a delay as %s', async (name) => {
+    const { client, run } = await start()
+    const sending = client()
+      .queue('q')
+      .send('x', { headers: { [name]: ['audit'] }, delayMs: 1_000 })
+    expect(await run(sending.catch(({ code }) => code))).toBe('OPTION_INVALID')
+  })
+})
+
 describe('a full queue whose answers are lost with the connection', () => {
   async function startWith(bodies) {
     const scene = await start()
@@ -301,6 +384,86 @@ describe('a consumer with prefetched messages', () => {
     finish()
     await pause(60_000)
     expect(started).toEqual([1])
+  })
+
+  /** The broker closes the connection, and another consumer handles `count` messages before the held output arrives. */
+  async function takeOver({ pause, until, collect }, queue, link, count) {
+    await pause(100)
+    link.toServer.reset = link.toClient.reset = () => {}
+    link.server.broken('ECONNRESET')
+    const taken = await collect(queue)
+    await until(() => taken.length === count)
+    await pause(1_100)
+    link.toClient.resume()
+    await pause(60_000)
+  }
+
+  it.each(Object.keys(consumers))(
+    'of %s starts none that arrive after a silence and a takeover',
+    async (kind) => {
+      const scene = await start()
+      const { broker, client, run } = scene
+      const [options, key, consume] = consumers[kind]
+      const [queue, started] = [client().queue('q', options), []]
+      await run(queue.send(1, key))
+      await run(consume(client().queue('q', options), (n) => void started.push(n)))
+      await scene.pause(200)
+      const link = broker.network.links.at(-1)
+      link.toClient.stall()
+      for (const n of [2, 3]) await run(queue.send(n, key))
+      await takeOver(scene, queue, link, 2)
+      expect(started).toEqual([1])
+    },
+  )
+
+  it('starts none after a late reply to its probe', async () => {
+    const scene = await busy('an ordered queue')
+    const { pause, queue, started, finish, link } = scene
+    link.toClient.stall()
+    await pause(1_100)
+    finish()
+    await takeOver(scene, queue, link, 2)
+    expect(started).toEqual([1])
+  })
+
+  it.each([
+    ['never while messages keep arriving', 500, 0],
+    ['once for each message after a silence', 7_000, 6],
+  ])('probes %s', async (_, gapMs, probes) => {
+    const { client, run, pause, collect } = await start()
+    const queue = client().queue('q')
+    const seen = await collect(queue)
+    const call = vi.spyOn(Channel.prototype, 'call')
+    onTestFinished(() => call.mockRestore())
+    for (let n = 0; n < 6; n++) await pause(gapMs).then(() => run(queue.send(n)))
+    await pause(100)
+    expect(seen).toHaveLength(6)
+    expect(call.mock.calls.filter(([name]) => name === 'basic.cancel')).toHaveLength(probes)
+  })
+
+  it('starts them although each probe takes more than a second', async () => {
+    const broker = new VirtualBroker('slow')
+    let probes = 0
+    const deliver = (peer, channel, deliveryTag) =>
+      broker.pause(deliveryTag * 10_000).then(() => peer.deliver(channel, { deliveryTag }))
+    broker.listen(
+      scriptedBroker({
+        'basic.consume': (peer, channel) => {
+          peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
+          for (const tag of [1, 2]) void deliver(peer, channel, tag)
+        },
+        'basic.cancel': async (peer, channel) => {
+          probes++
+          await broker.pause(1_500)
+          peer.send(channel, 'basic.cancel-ok', { consumerTag: 'fenbu' })
+        },
+      }),
+    )
+    const [mq, probesAtStart] = [broker.client(), []]
+    await broker.until(mq.queue('q').consume(() => void probesAtStart.push(probes), { prefetch: 2 }))
+    await broker.until(broker.pause(30_000))
+    expect(probesAtStart).toEqual([2, 3])
+    await broker.until(mq.close())
   })
 
   it('probes the connection after its machine was suspended, and then continues', async () => {

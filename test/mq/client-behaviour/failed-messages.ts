@@ -44,6 +44,17 @@ export function describeFailedMessages(name: string, scene: ClientScene): void {
       expect(await count(other.name)).toBe(2)
     })
 
+    it('is retried although the headers of the broker take it over the frame size', async () => {
+      const queue = open().queue<string>(fresh())
+      const attempts: number[] = []
+      await queue.consume((_, { attempt }) => {
+        if (attempts.push(attempt) === 1) throw new Error('not yet')
+      }, QUICK_RETRY)
+      // The copy for the retry still fits into a frame; with `x-death` it does not.
+      await queue.send('x', { headers: { large: 'x'.repeat(130_650) } })
+      await expect.poll(() => attempts).toEqual([1, 2])
+    })
+
     it('dead-letters the message after the last attempt, with the error', async () => {
       const mq = open()
       const queue = mq.queue<string>(fresh())
