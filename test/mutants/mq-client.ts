@@ -73,8 +73,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client sends the headers of an earlier delivery',
     file: 'src/mq/client/message-options.ts',
-    find: 'if (!isDeliveryHeader(name)) kept',
-    replace: 'kept',
+    find: '!isDeliveryHeader(name) && ',
+    replace: '',
     why: 'A new message starts with used attempts and an old expiry.',
     tests: ORDER,
     title: 'inherits only those of the application',
