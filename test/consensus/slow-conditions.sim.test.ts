@@ -112,6 +112,19 @@ describe.each([raftModel, zabModel, multiPaxosModel])('$name', (protocol) => {
   })
 })
 
+test('Multi-Paxos candidates that hear only one acceptor each do not keep preempting the majority', () => {
+  for (const seed of SEEDS) {
+    const { leaderWithin, pass, epoch, inject } = group(multiPaxosModel, seed, 5)
+    inject('one-way', { nodes: [1, 2, 4], others: [3] })
+    inject('one-way', { nodes: [0, 2, 3], others: [4] })
+    expect(leaderWithin(6_000)).toBeLessThan(3)
+    pass(3_000)
+    const settled = epoch()
+    pass(3_000)
+    expect(epoch(), `seed ${seed}`).toBe(settled)
+  }
+})
+
 test.each([200, 300, 1_000])(
   'Raft replaces a killed leader within two terms if a sync takes %i ms',
   (syncMs) => {

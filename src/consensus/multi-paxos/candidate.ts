@@ -36,11 +36,6 @@ export class Candidate {
     this.#highest = new Map()
   }
 
-  /** True if any acceptor has answered. */
-  get isAnswered(): boolean {
-    return this.#nextSlots.size > 0
-  }
-
   /** True if the promise of this node's own acceptor would complete a quorum. */
   get lacksOnlyOwnPromise(): boolean {
     const complete = [...this.#nextSlots.values()].filter((slot) => slot === COMPLETE).length

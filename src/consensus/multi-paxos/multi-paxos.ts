@@ -219,8 +219,8 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
     if (this.#leader?.stepDownReason !== undefined) this.#stopProposing(this.#leader.stepDownReason, out)
     this.#timer.tick()
     if (this.#leader || !this.#timer.hasExpired || state.isInstalling) return
-    // A candidate that reaches nobody keeps its ballot, so that a partition does not use up ballots.
-    if (this.#candidate?.isAnswered === false && !this.#candidate.isTransfer) this.#timer.restart()
+    // A candidate keeps its ballot until it is rejected. One that hears no quorum would otherwise preempt all others.
+    if (this.#candidate?.isTransfer === false) this.#timer.restart()
     else this.#campaign(false, out)
   }
 
