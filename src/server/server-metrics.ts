@@ -79,10 +79,13 @@ function* diskMetrics({ disk, log }: ServerState): Generator<MetricFamily> {
     )
   }
   if (log === undefined) return
-  const { bytes, waitingBytes, batches } = log.status()
+  const { bytes, waitingBytes, batches, syncs } = log.status()
   yield family('fenbu_log_bytes', 'Size of the write-ahead log.', bytes)
   yield family('fenbu_log_pending_bytes', 'Records that wait for the disk.', waitingBytes)
   yield family('fenbu_log_batches_total', 'Batches written to the log, with one sync each.', batches)
+  yield family('fenbu_log_syncs_total', 'Syncs of the log.', syncs.count)
+  yield family('fenbu_log_sync_seconds_total', 'Time that those syncs took.', syncs.totalMs / 1000)
+  yield family('fenbu_log_slow_syncs_total', 'Syncs that took 100 ms or more.', syncs.slow)
 }
 
 function* clusterMetrics({ groups, peers, refused = {} }: NodeReport): Generator<MetricFamily> {

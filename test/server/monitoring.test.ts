@@ -68,6 +68,7 @@ describe('a standalone server', () => {
         'fenbu_data_sets_bytes 0',
         'fenbu_server_alarm{resource="disk"} 0',
         'fenbu_server_ready 1',
+        expect.stringMatching(/^fenbu_log_syncs_total [1-9]/),
       ]),
     )
     const page = readFileSync('docs/operating/monitoring.md', 'utf8')
