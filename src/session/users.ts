@@ -129,7 +129,8 @@ export class Users {
   /** Returns the origins of the devices whose sessions it ended. */
   async #revoke(userKey: string, isCovered: Filter, keys?: readonly string[]): Promise<Set<string>> {
     const ended = new Set<string>()
-    const regenerated = new Set<string>()
+    /** Origins of the sessions that were found regenerated, by key. */
+    const regenerated = new Map<string, string>()
     const destroy = async (key: string): Promise<void> => {
       const stored = await this.#records.read(key, UNREADABLE)
       const origin = originOf(key, stored?.record)
@@ -137,14 +138,16 @@ export class Users {
       // A record that this version cannot read may be live for a later one. So may an expired one, where a clock is behind.
       const isOwn = stored.record === UNREADABLE || stored.record.owner?.key === userKey
       const last = isOwn ? await this.#records.end(key, { expected: stored }) : stored.record
-      if (endingOf(last).origin !== undefined) regenerated.add(origin)
-      if (regenerated.has(origin) || (isOwn && last && isLive(last, Date.now()))) ended.add(origin)
+      if (endingOf(last).origin !== undefined) regenerated.set(key, origin)
+      if (isOwn && last && isLive(last, Date.now())) ended.add(origin)
     }
     await inBatches(keys ?? (await this.#records.keysOf(userKey)), destroy)
-    if (regenerated.size > 0) {
-      await inBatches([...regenerated], (origin) => this.#fence(userKey, origin))
-      await inBatches(await this.#records.keysOf(userKey), destroy)
-    }
+    if (regenerated.size === 0) return ended
+    await inBatches([...new Set(regenerated.values())], (origin) => this.#fence(userKey, origin))
+    const listed = new Set(await this.#records.keysOf(userKey))
+    // A key that has left the index since was live at the first listing. One that stays may be left over from a late save.
+    for (const [key, origin] of regenerated) if (!listed.has(key)) ended.add(origin)
+    await inBatches([...listed], destroy)
     return ended
   }
 

@@ -81,6 +81,16 @@ export function describeRevocation(target) {
       expect(await sessions.load(device.id)).toBeUndefined()
     })
 
+    test('is not counted after its logout, even if a late save has named an earlier id', async () => {
+      const sessions = await clientsOf(target())()
+      const device = await sessions.create({ userId: 7 })
+      const { id } = device
+      await device.regenerate()
+      await sessions.store().set(id, { userId: 7 })
+      await device.destroy()
+      expect(await sessions.destroyAllOf(7)).toBe(0)
+    })
+
     test('ends with the logout of a request that loaded it before', async () => {
       const sessions = await clientsOf(target())()
       const device = await sessions.create({ userId: 7 })
