@@ -238,15 +238,20 @@ export function describeBacklogTools(name: string, scene: ClientScene): void {
     ])(
       'is followed by fenbu mq get, which keeps the order of a key in a quorum queue with %j',
       async (args, counts) => {
-        const [from, dead] = [fresh(), open().queue(fresh(), { replicated: true, arguments: args })]
+        const client = open()
+        const [from, dead] = [fresh(), client.queue(fresh(), { replicated: true, arguments: args })]
         const length = counts[0] + 4
         await dead.send(0)
+        const isRabbitMq3 = client.status.broker!.startsWith('RabbitMQ 3.')
         await sendKeyed(from, range(length).slice(1))
         await json('move', from, dead.name)
         for (const read of counts) {
           const { stdout, stderr } = await mq('get', dead.name, '--count', `${read + 1}`)
           expect(stdout, stderr).toBe(`${range(read + 1).join('\n')}\n`)
           await expect.poll(() => count(dead.name)).toBe(length)
+          // RabbitMQ 3 has no way to return several messages in order.
+          expect(stderr.includes('may be out of order'), stderr).toBe(isRabbitMq3)
+          if (isRabbitMq3) return
         }
         expect(await take(dead, length, { prefetch: length })).toEqual(range(length))
       },

@@ -79,7 +79,7 @@ export async function getMessages(
 
 /**
  * To a quorum queue each `basic.get` is a consumer of its own. RabbitMQ requeues their messages in no particular order when
- * the channel closes, or when it has to buffer the `basic.nack`s. False if the queue did not show in time that it has taken a batch.
+ * the channel closes, or when it has to buffer the `basic.nack`s. False if the order could not be ensured.
  */
 async function requeueInOrder(
   client: MqClient,
@@ -87,6 +87,9 @@ async function requeueInOrder(
   queue: string,
   held: readonly Fetched[],
 ): Promise<boolean> {
+  // A quorum queue of RabbitMQ 3 can put a nacked message behind all others, so the close of the channel returns them.
+  if (client.status.broker?.startsWith('RabbitMQ 3.'))
+    return held.length === 1 || !held.some(({ properties }) => properties.headers?.has('x-delivery-count'))
   const { messageCount } = held.at(-1)!.method.fields
   for (const [requeued, { method }] of held.entries()) {
     const isBatchEnd = requeued > 0 && requeued % UNBUFFERED_ACKS_MAX === 0

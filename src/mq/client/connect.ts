@@ -64,10 +64,10 @@ class Client implements MqClient {
   }
 
   get status(): MqClientStatus {
-    const { publishing, consuming, publisher, consumers } = this.#core
+    const { publishing, consuming, raw, publisher, consumers } = this.#core
     return {
       url: this.#url.shown,
-      broker: publishing.product ?? consuming.product,
+      broker: publishing.product ?? consuming.product ?? raw.product,
       replicas: (publishing.link ?? consuming.link)?.replicas,
       state: publishing.state,
       problem: publishing.problem,
