@@ -230,7 +230,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'digest of a loaded snapshot not compared',
     file: 'src/cluster/recovery.ts',
-    find: 'if (snapshot && machine.digest() !== snapshot.digest)',
+    find: 'if (machine.digest() !== snapshot.digest)',
     replace: 'if (!machine)',
     why: 'A version whose snapshots do not hold the whole state would go on with what is left of it.',
     tests: ['test/cluster/snapshot-digest.test.ts'],
