@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { openRedis, type RedisClient, redisScript } from '../../engines/index.ts'
+import { allowWhenFull, openRedis, type RedisClient, redisScript } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { batched, isFull } from './redis-batch.ts'
 
@@ -21,10 +21,7 @@ for i, key in ipairs(KEYS) do
   if done[i] == 1 then redis.call('set', key, ARGV[3 * i - 1], 'px', ARGV[3 * i]) end
 end
 return done`)
-/**
- * At `maxmemory`, Redis and Valkey refuse a command that may add data only if it is the first write of its script. This script
- * and `FORCE_INDEX` therefore begin with a write that adds none. The flag `allow-oom` would need Redis 7.
- */
+/** Begins with a write that adds no data, as `allowWhenFull` does. The flag `allow-oom` would need Redis 7. */
 const FORCE_WRITE =
   redisScript(`if redis.call('getrange', KEYS[1], 0, ${VERSION_LENGTH - 1}) ~= ARGV[1] then return 0 end
 redis.call('pexpire', KEYS[1], ARGV[3])
@@ -37,13 +34,13 @@ local score = math.max(now + ttl, tonumber(redis.call('zscore', KEYS[1], ARGV[1]
 redis.call('zadd', KEYS[1], string.format('%.0f', score), ARGV[1])
 redis.call('zremrangebyscore', KEYS[1], 0, string.format('(%.0f', now))
 if redis.call('pttl', KEYS[1]) < ttl then redis.call('pexpire', KEYS[1], ARGV[2]) end`)
-const EMPTY_WRITE = `redis.call('zremrangebyscore', KEYS[1], 0, 0)`
-const FORCE_INDEX = redisScript(`${EMPTY_WRITE}\n${INDEX.text}`)
+const ALLOW_WHEN_FULL = allowWhenFull('sorted set', 'KEYS[1]')
+const FORCE_INDEX = redisScript(`${ALLOW_WHEN_FULL}\n${INDEX.text}`)
 /** Gives an entry a higher score with a fraction, and returns it. `INDEX` and another `MARK` both change that score. */
 const MARK = redisScript(`local score = redis.call('zscore', KEYS[1], ARGV[1])
 if not score then return false end
 score = string.format('%.1f', math.floor(tonumber(score)) + 1.5)
-${EMPTY_WRITE}
+${ALLOW_WHEN_FULL}
 redis.call('zadd', KEYS[1], score, ARGV[1])
 return score`)
 /** Removes an entry; with a second argument, only if that is still its score. */
