@@ -179,7 +179,7 @@ describe('the broker of a cluster', () => {
     await expect(channel.confirmed()).rejects.toThrow(/320 CONNECTION_FORCED - .*majority/)
     const management = `http://127.0.0.1:${cluster.servers[leader].managementPort}/api/queues`
     const [response] = await Promise.all([
-      fetch(management),
+      fetch(management, { headers: { authorization: `Basic ${btoa('guest:guest')}` } }),
       expect(Client.open(cluster.portOf(leader))).rejects.toThrow(/320 .* the broker has no quorum/),
     ])
     expect(response.status).toBe(503)

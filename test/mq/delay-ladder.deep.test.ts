@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type FieldTable } from '../../src/mq/index.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
 
@@ -19,12 +19,17 @@ it('on RabbitMQ 4, the TTLs of the queues that a message passes add up to its de
   expect(policy.status).toBe(201)
   const topic = mq.topic<number>('order.overdue')
   const seen: [number, number, string][] = []
-  await topic.subscribe('s', (seconds, { headers, routingKey }) => {
+  const consumer = await topic.subscribe('s', (seconds, { headers, routingKey }) => {
     const queues = (headers['x-death'] as FieldTable[]).map((death) => String(death.get('queue')))
     const waited = queues.reduce((sum, queue) => sum + Number(/(\d+)s$/.exec(queue)![1]), 0)
     seen.push([seconds, waited, routingKey])
   })
+  await consumer.pause()
   for (const seconds of SECONDS) await topic.publish(seconds, { delayMs: seconds * 1_000 })
+  // The consumer runs no message before it is due by its own clock.
+  vi.setSystemTime(Date.now() + (Math.max(...SECONDS) + 1) * 1_000)
+  onTestFinished(() => void vi.useRealTimers())
+  await consumer.resume()
   await expect
     .poll(() => seen.toSorted(([a], [b]) => a - b), { timeout: 120_000 })
     .toEqual(SECONDS.map((seconds) => [seconds, seconds, topic.name]))

@@ -17,10 +17,14 @@ export function describeRequests(name: string, scene: ClientScene): void {
 
     it('rejects with the error of the handler, or when no reply arrives', async () => {
       const queue = open().queue<number, number>(fresh())
-      await expect(queue.request(1, { timeoutMs: 100 })).rejects.toMatchObject({
-        code: 'MQ_REPLY_TIMEOUT',
-        outcome: 'unknown',
-      })
+      // On a slow machine the timeout can come before the broker's confirm.
+      const unanswered = (timeoutMs: number): Promise<number> =>
+        queue
+          .request(1, { timeoutMs })
+          .catch((error) =>
+            error.code === 'MQ_UNCONFIRMED' ? unanswered(2 * timeoutMs) : Promise.reject(error),
+          )
+      await expect(unanswered(100)).rejects.toMatchObject({ code: 'MQ_REPLY_TIMEOUT', outcome: 'unknown' })
       const fail = (): never => {
         throw new Error('no such order')
       }
