@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import type { MessageProperties, MethodName } from '../../src/mq/core/index.ts'
-import { jsonCodec, type MqClientOptions } from '../../src/mq/index.ts'
+import type { MqClientOptions } from '../../src/mq/index.ts'
 import { type Script, type ScriptedPeer, scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 
@@ -152,22 +152,19 @@ describe('published messages', () => {
   it('are released from memory when they time out while the broker is unreachable', async () => {
     const broker = new VirtualBroker('away')
     const mq = broker.client({ sendTimeoutMs: 100 })
-    const bodies: WeakRef<Uint8Array>[] = []
-    const codec = {
-      ...jsonCodec,
-      encode: () => {
-        const body = new Uint8Array(1_000)
-        bodies.push(new WeakRef(body))
-        return body
-      },
-    }
-    const sends = Array.from({ length: 20 }, () => mq.queue('q', { codec }).send('x'))
+    // The body is copied, so the signal stands for the message that holds it.
+    const signals: WeakRef<AbortSignal>[] = []
+    const sends = Array.from({ length: 20 }, () => {
+      const { signal } = new AbortController()
+      signals.push(new WeakRef(signal))
+      return mq.queue('q').send('x', { signal })
+    })
     const outcomes = await broker.until(Promise.allSettled(sends))
     expect(outcomes.every(({ status }) => status === 'rejected')).toBe(true)
     outcomes.length = 0
     await broker.until(broker.pause(10))
     collectGarbage()
-    expect(bodies.filter((body) => body.deref() !== undefined).length).toBeLessThan(3)
+    expect(signals.filter((signal) => signal.deref() !== undefined).length).toBeLessThan(3)
     await broker.until(mq.close())
   })
 

@@ -96,6 +96,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     why: 'One message drops the connection of all consumers at each redelivery.',
     tests: BEHAVIOUR,
     title: 'over the frame size',
+    hangs: true,
   },
   {
     id: 'mq client sends headers that fit into no frame',
@@ -276,6 +277,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     why: 'Every deployment repeats the messages in flight.',
     tests: BEHAVIOUR,
     title: 'waits for running handlers',
+    hangs: true,
   },
   {
     id: 'mq client rounds a delay down',
@@ -347,7 +349,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     replace: 'if (false) {',
     why: 'A message-ttl policy shortens every delay.',
     tests: ['test/mq/early-messages.sim.test.ts'],
-    title: 'arrives early',
+    title: 'when its delay of',
   },
   {
     id: 'mq move acknowledges a rejected copy',
