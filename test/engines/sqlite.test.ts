@@ -1,3 +1,5 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -25,6 +27,30 @@ describe('a connection to an SQLite file, whatever the driver', () => {
     const [row] = connection.query('select $2 as b, $1 as a', [new Uint8Array([0, 255]), 'b']).rows
     expect(row).toEqual({ a: new Uint8Array([0, 255]), b: 'b' })
     expect(() => connection.query('select $1', [new Date(0)])).toThrow('SQLite takes texts, numbers')
+  })
+
+  it('can be closed twice, and fails afterwards without ending the process', async () => {
+    const connection = await opened()
+    connection.exec('begin')
+    connection.close()
+    connection.close()
+    expect(connection.inTransaction).toBe(false)
+    expect(() => connection.exec('begin')).toThrow('not open')
+    expect(() => connection.query('select 1')).toThrow('not open')
+  })
+
+  it('reads no freed memory when it is closed', () => {
+    const program = `import { sqliteOf } from './dist/engines/index.js'
+      const { connect } = await sqliteOf('sqlite:' + process.argv[1])
+      for (const connection of Array.from({ length: 200 }, connect)) connection.close()`
+    const folder = mkdtempSync(join(tmpdir(), 'fenbu-sqlite-'))
+    onTestFinished(() => rm(folder, { recursive: true }))
+    // glibc then unmaps a freed handle, so that reading it crashes.
+    const GLIBC_TUNABLES =
+      'glibc.malloc.mmap_threshold=800:glibc.malloc.top_pad=0:glibc.malloc.tcache_count=0'
+    const args = ['--input-type=module', '--eval', program, join(folder, 'test.db')]
+    const { status, signal } = spawnSync(process.execPath, args, { env: { ...process.env, GLIBC_TUNABLES } })
+    expect({ status, signal }).toEqual({ status: 0, signal: null })
   })
 
   it('takes question marks for places, as SQLite counts them', async () => {

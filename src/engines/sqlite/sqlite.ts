@@ -54,6 +54,7 @@ export class SqliteConnection {
   readonly path: string
   readonly #connection: DriverConnection
   readonly #statements = new Map<string, Prepared>()
+  #isClosed = false
 
   /** With `synchronous = normal`, a commit is visible at once and durable when the `-wal` file is synced. */
   constructor(Driver: SqliteDriver, path: string) {
@@ -110,14 +111,20 @@ export class SqliteConnection {
 
   /** Rolls back an open transaction and closes the connection. */
   close(): void {
+    if (this.#isClosed) return
     this.#statements.clear()
     // Some drivers close only after their last statement is garbage-collected, and hold the locks until then.
     if (this.inTransaction) this.exec('rollback')
+    // libsql 0.5 closes a handle without statements twice, which reads freed memory and can crash the process.
+    this.#connection.prepare('select 1')
     this.#connection.close()
+    this.#isClosed = true
   }
 
   /** Whether a transaction is open. */
   get inTransaction(): boolean {
+    // libsql aborts the process if a closed connection is asked.
+    if (this.#isClosed) return false
     const { inTransaction, isTransaction } = this.#connection
     return inTransaction ?? isTransaction!
   }
