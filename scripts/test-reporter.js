@@ -28,7 +28,12 @@ export default class SummaryReporter {
     this.write()
   }
 
-  onTestRunEnd(_testModules, unhandledErrors) {
+  onTestRunEnd(testModules, unhandledErrors) {
+    // The error of a process that has died does not name its file.
+    if (unhandledErrors.length > 0)
+      for (const testModule of testModules)
+        if (['queued', 'pending'].includes(testModule.state()))
+          this.summary.failures.push(`UNFINISHED ${testModule.relativeModuleId}`)
     this.summary.failures.push(...unhandledErrors.map((error) => `UNHANDLED ERROR\n${firstLines(error)}`))
     this.summary.isComplete = true
     this.write()

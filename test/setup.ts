@@ -28,5 +28,12 @@ afterAll(() => {
 })
 
 function processState() {
-  return { fakeTimers: vi.isFakeTimers(), cwd: process.cwd(), env: { ...process.env }, now: Date.now }
+  const signalListeners = ['SIGINT', 'SIGTERM', 'SIGHUP'].map((signal) => process.listenerCount(signal))
+  const env = { ...process.env }
+  return { fakeTimers: vi.isFakeTimers(), cwd: process.cwd(), env, now: Date.now, signalListeners }
+}
+
+// Vitest does this only for the first file of a process. A real exit would end the process without naming its caller.
+process.exit = (code) => {
+  throw new Error(`process.exit(${code ?? ''}) was called in the process of the tests`)
 }

@@ -16,6 +16,7 @@ import { print } from '../output.ts'
 import { duration, size } from '../quantities.ts'
 import { readSecret } from '../secret.ts'
 import { LOG_FORMATS, LOG_LEVELS, type LogFlags, startServerLog } from '../server-log.ts'
+import { listenForSignals, type ServerSignals } from '../server-signals.ts'
 import { mergedOptions, withSettings } from '../settings.ts'
 import { readPem, readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
@@ -195,13 +196,16 @@ export function serverCommand(): Command {
     .action(async (_: object, command: Command) => {
       const flags = await mergedOptions<ServerFlags>(command)
       const stopLog = startServerLog(flags)
-      await serve(flags).finally(stopLog)
+      const signals = listenForSignals()
+      await serve(flags, signals).finally(() => {
+        signals.close()
+        stopLog()
+      })
     })
 }
 
-async function serve(flags: ServerFlags): Promise<void> {
+async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals): Promise<void> {
   const startedMs = performance.now()
-  const stopping = stopSignal()
   const exitSoon = (): void => void nodeUnrefTimers.after(ABORT_START_MS, () => process.exit(EXIT.OK))
   stopping.addEventListener('abort', exitSoon)
   const { startServer } = (await import(
@@ -238,7 +242,7 @@ async function serve(flags: ServerFlags): Promise<void> {
     },
     { signal: stopping },
   )
-  if (tls) process.on('SIGHUP', () => void reloadCertificates(starting, flags))
+  if (tls) onHangUp(() => void reloadCertificates(starting, flags))
   const server = await starting.catch((error: unknown) => {
     if (stopping.aborted && error === stopping.reason) return undefined
     throw withUsersFile(error, flags.amqpUsers)
@@ -363,22 +367,5 @@ function serverTls(flags: ServerFlags): TlsOptions | undefined {
   return { ...tls, requireClientCertificate: flags.tlsCa !== undefined }
 }
 
-/** Aborts on the first SIGINT or SIGTERM. A second signal exits immediately. */
-function stopSignal(): AbortSignal {
-  const controller = new AbortController()
-  let askedMs: number | undefined
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.on(signal, () => {
-      askedMs ??= performance.now()
-      controller.abort()
-      if (performance.now() - askedMs > SAME_REQUEST_MS) process.exit(EXIT.FORCED)
-    })
-  }
-  return controller.signal
-}
-
 /** Longest wait for an aborted start, in ms. The recovery of a log cannot be cancelled, but is safe to interrupt. */
 const ABORT_START_MS = 5_000
-
-/** Signals within this many ms count as one: a Ctrl-C can arrive both from the terminal and from npx. */
-const SAME_REQUEST_MS = 300
