@@ -1,6 +1,7 @@
 import { setImmediate as settled } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { DeliveryLease, LEASE_MS } from '../../src/mq/server/cluster/delivery-lease.ts'
+import { LEASE_MS } from '../../src/mq/core/leader-lease.ts'
+import { DeliveryLease } from '../../src/mq/server/cluster/delivery-lease.ts'
 
 /** A leader whose read barriers succeed while `hasMajority` is true, and stay pending otherwise. */
 function leader() {

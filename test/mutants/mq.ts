@@ -318,9 +318,9 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq serves at once after an election',
-    file: 'src/mq/server/cluster/delivery-lease.ts',
-    find: 'startsMs: nowMs + LEASE_MS,',
-    replace: 'startsMs: nowMs,',
+    file: 'src/mq/core/leader-lease.ts',
+    find: 'this.#startsMs = nowMs + LEASE_MS',
+    replace: 'this.#startsMs = nowMs',
     why: 'The old and the new leader deliver the same messages at the same time.',
     tests: ['test/mq/delivery-lease.test.ts'],
     title: 'predecessor',

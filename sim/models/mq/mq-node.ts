@@ -1,6 +1,12 @@
 import { type Outcome, unreachable } from '../../../src/base/index.ts'
 import type { Raft, RaftMessage } from '../../../src/consensus/raft/index.ts'
-import { type EntryLog, type FieldTable, type FieldValue, mqError } from '../../../src/mq/core/index.ts'
+import {
+  type EntryLog,
+  type FieldTable,
+  type FieldValue,
+  LeaderLease,
+  mqError,
+} from '../../../src/mq/core/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
 import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
@@ -9,7 +15,6 @@ import { OwnRequests } from '../replicated-log/own-requests.ts'
 import { BrokerLogMachine } from './broker-log-machine.ts'
 import type { Ledger } from './ledger.ts'
 import { ModelConsumer } from './model-consumer.ts'
-import { ModelLease } from './model-lease.ts'
 import { DEAD_LETTERS, ModelPublisher } from './model-publisher.ts'
 import type { MqOperation, MqSettings, MqTypes } from './mq-types.ts'
 
@@ -44,7 +49,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly #own = new OwnRequests()
   /** Client requests that wait for a valid lease. */
   readonly #inbox: Asked[] = []
-  #lease: ModelLease | undefined
+  #lease: LeaderLease | undefined
   #serving: Serving | undefined
   /** True if a change that this broker relies on was not committed. */
   #hasFailed = false
@@ -163,9 +168,13 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   /** Renews this leader's lease if that is due, and returns whether it is valid. */
   #holdsLease(epoch: number): boolean {
     const nowMs = this.#host.monotonicMs
-    if (this.#lease?.epoch !== epoch) this.#lease = new ModelLease(epoch, nowMs)
+    if (this.#lease?.epoch !== epoch) this.#lease = new LeaderLease(epoch, nowMs)
     this.#lease.renewIfDue(nowMs, (ended) => {
-      const request = this.#own.add((outcome) => ended(outcome === 'executed'))
+      const request = this.#own.add((outcome) => {
+        // A barrier also succeeds on a follower.
+        const { id, leader, term } = this.#log.log.view
+        ended(outcome === 'executed' && leader === id && term === epoch)
+      })
       this.#log.read(request, '')
       this.#own.poll()
     })

@@ -18,6 +18,7 @@ export { writeConnectionClose, writeConnectionStart } from './connection/control
 export { FREQUENT_HEARTBEATS } from './connection/server-properties.ts'
 export { MQ_ERRORS, type MqErrorCode, mqError, type ReplyErrorCode } from './errors.ts'
 export { exchangeTypeOf } from './exchange-types/index.ts'
+export { LeaderLease } from './leader-lease.ts'
 export { hostsOf, listQueue, listQueues, type QueueListing } from './listing.ts'
 export type { EntryLog } from './log/journal.ts'
 export { BrokerMachine } from './log/machine.ts'

@@ -1,14 +1,6 @@
 import type { Clock } from '../../../base/index.ts'
 import type { Replica } from '../../../cluster/index.ts'
-
-/** Time for which a new leader waits before it serves. Released versions wait as long, so no lease may be longer. */
-export const LEASE_MS = 400
-/** Time for which a confirmed leadership allows deliveries. The successor's clock may run a tenth faster. */
-const HOLD_MS = 0.9 * LEASE_MS
-/** Renewals overlap, so that the lease has no gaps on links with a round trip of 200 ms. */
-const RENEW_MS = 75
-/** More renewals in flight would mean that the oldest has expired already. */
-const RENEWALS_MAX = Math.ceil(HOLD_MS / RENEW_MS)
+import { LeaderLease } from '../../core/index.ts'
 
 export interface LeaseOwner {
   /** Called when this node may start to serve, as the leader of `epoch`. */
@@ -21,13 +13,7 @@ export interface LeaseOwner {
 
 /** One period of this node's leadership. */
 interface Tenure {
-  readonly epoch: number
-  /** Time by which every lease of an earlier leader has expired. */
-  readonly startsMs: number
-  leaseEndsMs: number
-  /** Time of the next renewal, and the number in flight. */
-  renewsMs: number
-  renewals: number
+  readonly lease: LeaderLease
   isServing: boolean
   interruption: string | undefined
 }
@@ -35,7 +21,7 @@ interface Tenure {
 /**
  * Decides when the leader of the broker's group serves clients. Confirms are safe on any node, because they follow a
  * commit. Deliveries are not logged, so a deposed leader could go on delivering beside its successor. The leader
- * therefore delivers only within `HOLD_MS` of starting a read barrier that succeeded, and a successor waits longer.
+ * therefore delivers only while it holds a `LeaderLease`, and a successor waits for that to expire.
  * This relies on clock rates, and on no property of the consensus protocol.
  */
 export class DeliveryLease {
@@ -59,7 +45,7 @@ export class DeliveryLease {
   }
 
   get isHeld(): boolean {
-    return this.isServing && this.#clock.monotonicMs() < this.#tenure!.leaseEndsMs
+    return this.isServing && this.#tenure!.lease.isHeld(this.#clock.monotonicMs())
   }
 
   /** Stops deliveries at once. The next `tick` calls `end`. */
@@ -76,26 +62,18 @@ export class DeliveryLease {
     const { role, epoch, lastIndex } = this.#replica.status()
     const nowMs = this.#clock.monotonicMs()
     const previous = this.#tenure
-    if (previous && (previous.interruption !== undefined || !this.#leadsIn(previous.epoch))) {
+    if (previous && (previous.interruption !== undefined || !this.#leadsIn(previous.lease.epoch))) {
       this.#tenure = undefined
       if (previous.isServing)
         this.#owner.end(previous.interruption ?? 'this server lost its majority, or another one took over')
     }
     if (role !== 'leader') return
-    this.#tenure ??= {
-      epoch,
-      startsMs: nowMs + LEASE_MS,
-      leaseEndsMs: Number.NEGATIVE_INFINITY,
-      renewsMs: nowMs,
-      renewals: 0,
-      isServing: false,
-      interruption: undefined,
-    }
+    this.#tenure ??= { lease: new LeaderLease(epoch, nowMs), isServing: false, interruption: undefined }
     const tenure = this.#tenure
-    if (nowMs >= tenure.renewsMs && tenure.renewals < RENEWALS_MAX) this.#renew(tenure, nowMs)
+    tenure.lease.renewIfDue(nowMs, (ended) => this.#renew(tenure, ended))
     // Proposals of an interrupted tenure in the same epoch may still commit, and must not surprise the next one.
     const isCaughtUp = this.#replica.appliedIndex >= lastIndex
-    if (tenure.isServing || nowMs < tenure.startsMs || nowMs >= tenure.leaseEndsMs || !isCaughtUp) return
+    if (tenure.isServing || !tenure.lease.isHeld(nowMs) || !isCaughtUp) return
     tenure.isServing = true
     this.#owner.begin(epoch)
   }
@@ -105,15 +83,11 @@ export class DeliveryLease {
     return status.role === 'leader' && status.epoch === epoch
   }
 
-  #renew(tenure: Tenure, askedMs: number): void {
-    tenure.renewsMs = askedMs + RENEW_MS
-    tenure.renewals++
-    const ended = (isConfirmed: boolean): void => {
-      tenure.renewals--
-      // A barrier also succeeds on a follower.
-      if (!isConfirmed || this.#tenure !== tenure || !this.#leadsIn(tenure.epoch)) return
+  #renew(tenure: Tenure, report: (isConfirmed: boolean) => void): void {
+    const ended = (hasSucceeded: boolean): void => {
       const wasHeld = this.isHeld
-      tenure.leaseEndsMs = Math.max(tenure.leaseEndsMs, askedMs + HOLD_MS)
+      // A barrier also succeeds on a follower.
+      report(hasSucceeded && this.#leadsIn(tenure.lease.epoch))
       if (!wasHeld && this.isHeld) this.#owner.resume()
     }
     this.#replica.readBarrier().then(
