@@ -24,6 +24,7 @@ export interface PeerNodeOptions {
   readonly credentials?: PeerCredentials
   readonly port?: number
   readonly written?: () => number
+  readonly catchUp?: () => Promise<void>
   readonly listener?: Omit<ListenerOptions, 'port' | 'services'>
   readonly peers?: PeerOptions
 }
@@ -71,6 +72,7 @@ export class PeerNode {
       // All nodes of these tests know each other, so none connects back to a non-member.
       address: '',
       written,
+      ...(options.catchUp && { catchUp: options.catchUp }),
       onProblem: (_peer, reason) => void observed.problems.push(reason),
       onStaleData: (reason) => void observed.events.push(`forgetful: ${reason.code}`),
       options: { pingMs: 50, idleTimeoutMs: 1_000, reconnectMsMax: 50, ...options.peers },

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { KnownNodes } from '../../src/cluster/peers/connection/known-nodes.ts'
 import { freePort } from '../free-port.ts'
 import { rawPeer } from '../host/support.ts'
 import { bytes, PeerNode, text } from './peer-node.ts'
@@ -136,6 +137,32 @@ test('a node that is removed while it is connected is told so', async () => {
   await expect.poll(() => a.events).toContain('reachable host')
   host.group.members([host.member])
   await expect.poll(() => a.peers.removedBy()).toEqual([host.member.id])
+})
+
+test('an unknown node is refused as removed only once its peer has caught up, and until it is added', async () => {
+  const catchUp = vi.fn().mockRejectedValue(new Error('no majority'))
+  const [host, a] = [await PeerNode.open('host', { catchUp }), await PeerNode.open('a')]
+  host.group.members([host.member])
+  a.group.members([host.member, a.member])
+  await expect.poll(() => catchUp.mock.calls.length).toBeGreaterThan(2)
+  expect(host.peers.refused.has('CLUSTER_NODE_REMOVED')).toBe(false)
+  catchUp.mockResolvedValue(undefined)
+  await expect.poll(() => a.peers.removedBy()).toEqual([host.member.id])
+  const reached = a.reaches(host.member.id)
+  host.group.members([host.member, a.member])
+  await reached
+})
+
+test('an unknown node is not refused if catching up shows that it was added', async () => {
+  const a = await PeerNode.open('a')
+  const catchUp = vi.fn(async () => host.group.members([host.member, a.member]))
+  const host = await PeerNode.open('host', { catchUp })
+  a.group.members([host.member, a.member])
+  await expect.poll(() => host.events).toContain('reachable a')
+  const pinged = vi.spyOn(KnownNodes.prototype, 'checkConnected')
+  onTestFinished(() => pinged.mockRestore())
+  await expect.poll(() => pinged.mock.calls).toContainEqual(['a'])
+  expect(host.peers.refused.has('CLUSTER_NODE_REMOVED')).toBe(false)
 })
 
 test('a node that closes a group does not treat its members as removed', async () => {

@@ -1,4 +1,4 @@
-import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { cp, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -42,10 +42,8 @@ async function newCluster(size) {
   return { at: (...names) => join(folder, ...names), addresses, servers, counters, start, stop, admin }
 }
 
-const refusal = (counter) => counter.increment(1, { timeoutMs: 500 }).then(String, String)
-
-it('a member that was removed while it was down refuses AP writes, also after a restart, until it is added again', async () => {
-  const { addresses, servers, counters, start, stop, admin } = await newCluster(3)
+/** Removes member 0 of three while it is down. */
+async function stopAndRemove({ servers, stop, admin }) {
   await stop(0)
   // A change whose outcome is unknown is repeated, and may then find no such member.
   await expect
@@ -54,6 +52,14 @@ it('a member that was removed while it was down refuses AP writes, also after a 
       return (await admin({ ask: 'report' })).groups.map(({ voters }) => voters.length)
     }, PATIENT)
     .toEqual([2, 2, 2])
+}
+
+const refusal = (counter) => counter.increment(1, { timeoutMs: 500 }).then(String, String)
+
+it('a member that was removed while it was down refuses AP writes, also after a restart, until it is added again', async () => {
+  const cluster = await newCluster(3)
+  const { addresses, counters, start, stop, admin } = cluster
+  await stopAndRemove(cluster)
   await start(0)
   await expect.poll(() => refusal(counters[0]), PATIENT).toMatch(/not a member/)
   await stop(0, 1, 2)
@@ -64,6 +70,23 @@ it('a member that was removed while it was down refuses AP writes, also after a 
   await expect(counters[0].increment(1, { timeoutMs: 100 })).rejects.toThrow()
 
   await Promise.all([start(1, true), start(2, true)])
+  const add = () => admin({ ask: 'add', address: addresses[0] }).then(() => 'done', String)
+  await expect.poll(add, PATIENT).toBe('done')
+  await counters[0].increment(1_000_000)
+  await expect.poll(() => counters[1].get(), PATIENT).toBeGreaterThanOrEqual(1_000_000)
+})
+
+it('a member that was down from its removal until all others had restarted refuses AP writes, until it is added again', async () => {
+  const cluster = await newCluster(3)
+  const { at, addresses, servers, counters, start, stop, admin } = cluster
+  await stopAndRemove(cluster)
+  await stop(1, 2)
+  await Promise.all([start(1, true), start(2, true)])
+  await start(0)
+  await expect.poll(() => refusal(counters[0]), PATIENT).toMatch(/not a member/)
+  const notices = [1, 2].map((member) => `removed-by-${servers[member].identity.nodeId}`)
+  await expect.poll(() => readdir(at('0', 'data-ap')), PATIENT).toEqual(expect.arrayContaining(notices))
+
   const add = () => admin({ ask: 'add', address: addresses[0] }).then(() => 'done', String)
   await expect.poll(add, PATIENT).toBe('done')
   await counters[0].increment(1_000_000)

@@ -14,6 +14,16 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
     tests: ['test/engines/etcd-watch.test.ts'],
   },
   {
+    id: 'ap: restarted peers admit a removed member',
+    file: 'src/cluster/peers/connection/peers.ts',
+    find: '() => this.#known.excludeIfUnknown(nodeId),',
+    replace: '() => undefined,',
+    why: 'A member that was down at its removal acknowledges writes that no other member accepts.',
+    tests: ['test/cluster/peers.test.ts'],
+    title: 'unknown node',
+    hangs: true,
+  },
+  {
     id: 'ap: a tombstone is purged before every member has it',
     file: 'src/kv/core/ap/anti-entropy.ts',
     find: 'if (includes(common, tombstone) && includesAll(common, tombstone.context))',

@@ -98,6 +98,7 @@ export class ClusterNode implements AsyncClosable {
       identity,
       address,
       written,
+      catchUp: () => this.#catchUp(),
       onProblem: (peer) => void world.upkeep.after(WARN_AFTER_MS, () => this.#warnIfUnreachable(peer)),
       ...(credentials && { credentials }),
       ...(onFailure && { onStaleData: onFailure }),
@@ -217,6 +218,14 @@ export class ClusterNode implements AsyncClosable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** Includes every group, because a member that has left the first may still be needed in another. */
+  async #catchUp(): Promise<void> {
+    if (this.#groups.size === 0)
+      throw clusterError('CLUSTER_NOT_JOINED', 'the server has not opened its groups yet')
+    await this.requireAllGroups()
+    await Promise.all([...this.#groups.values()].map((replica) => replica.readBarrier()))
   }
 
   #newOptionalGroups(groups: NonNullable<ClusterNodeSetup['optionalGroups']>): OptionalGroups {

@@ -12,6 +12,8 @@ interface KnownNode {
   /** Highest count of durable writes that the node has reported. */
   written: number
   connection: Connection
+  /** True if the node is in no committed configuration, although this process has not seen its removal. */
+  isExcluded: boolean
 }
 
 /** Bounds memory against a peer that keeps connecting under new ids. Far above the size of any cluster. */
@@ -22,7 +24,8 @@ const NODES_MAX = 1_000
  * node that restarted with older data.
  *
  * An unknown node is admitted: it may have joined while this node was down and be the leader now (Raft thesis §4.1,
- * servers outside the configuration). Each group decides which of its messages to accept (ADR 0130).
+ * servers outside the configuration). Each group decides which of its messages to accept (ADR 0130). It counts as removed
+ * if it is still unknown after this node has caught up.
  */
 export class KnownNodes {
   readonly #self: NodeIdentity
@@ -45,19 +48,34 @@ export class KnownNodes {
   members(members: readonly Member[]): void {
     const present = new Set(members.map(({ id }) => id))
     for (const id of this.#members) if (!present.has(id)) this.#removed.set(id, this.#clock.monotonicMs())
-    for (const id of present) this.#removed.delete(id)
+    for (const id of present) {
+      this.#removed.delete(id)
+      const known = this.#nodes.get(id)
+      if (known) known.isExcluded = false
+    }
     this.#members = present
+  }
+
+  /** True for a node that was admitted, and is known neither as a member nor as a removed one. */
+  isUnknown(nodeId: string): boolean {
+    const isAdmitted = this.#nodes.get(nodeId)?.isExcluded === false
+    return isAdmitted && !this.#members.has(nodeId as NodeId) && !this.#removed.has(nodeId)
+  }
+
+  /** Treats a node as removed if it is unknown, until it becomes a member. */
+  excludeIfUnknown(nodeId: string): void {
+    if (this.isUnknown(nodeId)) this.#nodes.get(nodeId)!.isExcluded = true
   }
 
   /** Registers the sender of a hello, or throws the reason for rejecting it. */
   admit(hello: PeerFrameOf<'hello'>, connection: Connection): void {
     const { nodeId, incarnation, bootId, written } = hello
     if (nodeId === this.#self.nodeId) throw this.#ownIdentity(bootId)
-    if (this.#removed.has(nodeId)) throw wasRemoved(nodeId)
     const known = this.#nodes.get(nodeId)
+    if (this.#removed.has(nodeId) || known?.isExcluded) throw wasRemoved(nodeId)
     if (known === undefined) {
       if (this.#nodes.size >= NODES_MAX) this.#evictNonMember()
-      this.#nodes.set(nodeId, { incarnation, bootId, written, connection })
+      this.#nodes.set(nodeId, { incarnation, bootId, written, connection, isExcluded: false })
       return
     }
     const isAnother = known.bootId !== bootId
@@ -82,10 +100,11 @@ export class KnownNodes {
   }
 
   /**
-   * Throws for a removed node that is still connected: if its log was behind, nothing else tells it of its removal. It
-   * first gets the idle timeout to finish its requests.
+   * Throws for a removed node that is still connected: if its log was behind, nothing else tells it of its removal. One
+   * whose removal this process has seen first gets the idle timeout to finish its requests.
    */
   checkConnected(nodeId: string): void {
+    if (this.#nodes.get(nodeId)?.isExcluded) throw wasRemoved(nodeId)
     const removedMs = this.#removed.get(nodeId)
     if (removedMs !== undefined && this.#clock.monotonicMs() - removedMs >= this.#idleTimeoutMs)
       throw wasRemoved(nodeId)

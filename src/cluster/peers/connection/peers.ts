@@ -26,6 +26,8 @@ export interface PeersSetup {
   readonly onProblem?: (peer: Member, reason: FenbuError) => void
   /** Called when a peer reports that this node has restarted with older data. The node must stop. */
   readonly onStaleData?: (reason: FenbuError) => void
+  /** Resolves once every group has the configurations that were committed before the call. */
+  readonly catchUp?: () => Promise<void>
   readonly options?: PeerOptions
 }
 
@@ -91,6 +93,8 @@ export class Peers implements AsyncClosable {
    * Connected nodes that are not members as far as this node knows. They may have been added since, and need replies.
    */
   readonly #nonMembers = new Map<NodeId, Member>()
+  /** The unknown nodes for which this node is catching up. */
+  readonly #checking = new Set<string>()
   #isClosed = false
 
   constructor(setup: PeersSetup) {
@@ -129,6 +133,7 @@ export class Peers implements AsyncClosable {
         this.#checkCluster(hello.clusterId)
         this.#known.admit(hello, connection)
         this.#addNonMember({ id: hello.nodeId as NodeId, address: hello.address })
+        this.#checkUnknown(hello.nodeId)
       },
       message: (peer, group, payload) =>
         this.#groups.get(group)?.listener.message(peer.nodeId as NodeId, payload),
@@ -136,6 +141,7 @@ export class Peers implements AsyncClosable {
       pinged: (peer, written) => {
         this.#known.checkConnected(peer.nodeId)
         this.#known.recordWritten(peer.nodeId, written)
+        this.#checkUnknown(peer.nodeId)
       },
       refused: (code) => void this.refused.set(code, (this.refused.get(code) ?? 0) + 1),
       disconnected: ({ kind, nodeId }, connection) => {
@@ -215,6 +221,23 @@ export class Peers implements AsyncClosable {
       return
     this.#nonMembers.set(member.id, member)
     this.#syncLinks()
+  }
+
+  /**
+   * Finds out whether an unknown node was added or removed: removed ids are not stored, and a node that was down at its
+   * removal goes on acknowledging AP writes until a peer refuses it. After a failure, the node's next ping tries again.
+   */
+  #checkUnknown(nodeId: string): void {
+    const { catchUp } = this.#setup
+    if (!catchUp || this.#isClosed || !this.#known.isUnknown(nodeId)) return
+    if (this.#checking.has(nodeId) || this.#checking.size >= NON_MEMBERS_MAX) return
+    this.#checking.add(nodeId)
+    void catchUp()
+      .then(
+        () => this.#known.excludeIfUnknown(nodeId),
+        () => undefined,
+      )
+      .finally(() => this.#checking.delete(nodeId))
   }
 
   #peerDisconnected(peer: NodeId): void {
