@@ -325,12 +325,28 @@ test('a backup with valid checksums and a damaged message fails its verification
   expect((await start('data')).identity).toEqual(server.identity)
 })
 
+async function lastBackupOf({ monitoringPort }) {
+  const metrics = await (await fetch(`http://127.0.0.1:${monitoringPort}/metrics`)).text()
+  return Math.round(Number(/^fenbu_server_last_backup_seconds (\S+)$/m.exec(metrics)[1]) * 1000)
+}
+
+test('the time of the last backup is read and written in format 1, and a torn file counts as none', async () => {
+  const { at, start } = await newSite()
+  const fixture = readFileSync('test/server/fixtures/last-backup-1', 'utf8')
+  await (await start('data')).close()
+  await writeFile(at('data', 'last-backup'), fixture.slice(0, 10))
+  const torn = await start('data', { monitoringPort: 0 })
+  expect(await lastBackupOf(torn)).toBe(0)
+  await torn.close()
+  await writeFile(at('data', 'last-backup'), fixture)
+  const server = await start('data', { monitoringPort: 0 })
+  expect(await lastBackupOf(server)).toBe(Date.UTC(2026, 2, 1, 2, 30, 0, 250))
+  const { createdAt } = await createBackup(at('backup'), { servers: [server.address] })
+  expect(readFileSync(at('data', 'last-backup'), 'utf8')).toBe(new Date(createdAt).toISOString())
+})
+
 test('the metric of the last backup counts only a stored one, and survives a restart', async () => {
   const { at, start } = await newSite()
-  const lastBackupOf = async ({ monitoringPort }) => {
-    const metrics = await (await fetch(`http://127.0.0.1:${monitoringPort}/metrics`)).text()
-    return Math.round(Number(/^fenbu_server_last_backup_seconds (\S+)$/m.exec(metrics)[1]) * 1000)
-  }
   const server = await start('data', { monitoringPort: 0 })
   const servers = [server.address]
   const controller = new AbortController()
