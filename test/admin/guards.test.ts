@@ -1,6 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Semaphore } from '../../src/base/index.ts'
+import { ClusterBroker } from '../../src/mq/server/internal.ts'
 import { freePort } from '../free-port.ts'
 import { logged } from '../server/logged.ts'
 import { startManaged } from './api.ts'
@@ -16,17 +18,17 @@ async function sendHead(port, headers) {
   return { socket, response }
 }
 
-describe.each(['standalone server', 'cluster member'])('the management port of a %s', (role) => {
-  async function started() {
-    const port = await freePort()
-    const member = { port, only: ['mq', 'coordination'], cluster: { members: [`127.0.0.1:${port}`] } }
-    const managed = await startManaged(role === 'cluster member' ? member : {})
-    await expect.poll(async () => (await managed.api('GET whoami')).status).toBe(200)
-    return managed
-  }
+async function started(role) {
+  const port = await freePort()
+  const member = { port, only: ['mq', 'coordination'], cluster: { members: [`127.0.0.1:${port}`] } }
+  const managed = await startManaged(role === 'cluster member' ? member : {})
+  await expect.poll(async () => (await managed.api('GET whoami')).status).toBe(200)
+  return managed
+}
 
+describe.each(['standalone server', 'cluster member'])('the management port of a %s', (role) => {
   it('refuses a request before its body arrives, and closes the connection of a refused login', async () => {
-    const { server, api } = await started()
+    const { server, api } = await started(role)
     const port = server.managementPort
     for (const credentials of ['', login('guest:wrong')]) {
       const { socket, response } = await sendHead(port, `${credentials}Content-Length: 1000000\r\n`)
@@ -46,7 +48,7 @@ describe.each(['standalone server', 'cluster member'])('the management port of a
   })
 
   it('logs every change with its user, and without its body', async () => {
-    const { api } = await started()
+    const { api } = await started(role)
     const records = logged('management.changed')
     const paths = Array.from({ length: 20 }, (_, i) => `users/user-${i}`)
     await Promise.all(paths.map((path) => api(`PUT ${path}`, { password: 'hunter2' })))
@@ -64,4 +66,35 @@ describe.each(['standalone server', 'cluster member'])('the management port of a
     })
     expect(JSON.stringify(records)).not.toContain('hunter2')
   })
+})
+
+it('a cluster member has 16 management requests in flight; a further one waits, and gets 503 after 10 s', async () => {
+  const { api } = await started('cluster member')
+  const pending = []
+  const manage = vi
+    .spyOn(ClusterBroker.prototype, 'manage')
+    .mockImplementation(() => new Promise((resolve, reject) => pending.push({ resolve, reject })))
+  const { acquire } = Semaphore.prototype
+  let waitMs = Number.POSITIVE_INFINITY
+  const waits = vi.spyOn(Semaphore.prototype, 'acquire').mockImplementation(function () {
+    return acquire.call(this, waitMs)
+  })
+  onTestFinished(() => void vi.restoreAllMocks())
+
+  const requests = Array.from({ length: 18 }, () => api('GET whoami'))
+  await expect.poll(() => waits.mock.calls).toEqual(Array(18).fill([10_000]))
+  expect(pending).toHaveLength(16)
+  waitMs = 1
+  expect(await api('GET whoami')).toMatchObject({
+    status: 503,
+    body: { reason: expect.stringContaining('too many management requests') },
+  })
+  // A failed request also gives its permit to one that waits.
+  pending.shift().reject(new Error('no leader'))
+  await expect.poll(() => manage.mock.calls.length).toBe(17)
+  const answer = JSON.stringify({ status: 200, body: '{}' })
+  manage.mockResolvedValue(answer)
+  for (const { resolve } of pending) resolve(answer)
+  const statuses = (await Promise.all(requests)).map(({ status }) => status)
+  expect(statuses.sort()).toEqual([...Array(17).fill(200), 503])
 })

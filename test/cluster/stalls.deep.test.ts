@@ -1,4 +1,4 @@
-// Needs an idle machine. The gate checks the same on virtual time, in test/consensus/raft/fail-over.sim.test.ts.
+// Needs an idle machine. The gate checks the same on virtual time, in test/consensus/fail-over.sim.test.ts.
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../src/kv/index.ts'
 import { lastingMs } from '../effort.ts'

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { Reconciler } from '../../src/cluster/peers/membership/reconciler.ts'
 import { DiskThread } from '../../src/host/disk/disk-thread.ts'
+import { connect } from '../../src/index.ts'
 import { BrokerStore } from '../../src/mq/server/broker-store.ts'
 import { fenbu } from '../cli/command-line.ts'
 import { freePort } from '../free-port.ts'
@@ -34,8 +35,18 @@ it('a follower that is low on disk space blocks publishers, unless it is down', 
   }
   await expect.poll(alarms, PATIENT).toMatchObject({ alarms: [{ resource: 'disk' }] })
   await expect.poll(() => readiness(other), PATIENT).toBe('ok\n')
+  const app = await connect(`fenbu://${cluster.addresses[other]}`, {
+    name: 'test',
+    timeoutMs: PATIENT.timeout,
+    registry: { cacheFolder: false },
+  })
+  onTestFinished(() => app.close())
+  const sent = app.queue('orders').send('order', { timeoutMs: 3 * PATIENT.timeout })
+  await expect.poll(() => app.status.mq, PATIENT).toMatchObject({ state: 'blocked' })
+  await (await app.lock('ledger')).close()
   await cluster.stopMember(follower)
   await expect.poll(alarms, PATIENT).toEqual({ status: 'ok' })
+  await sent
   spy.mockRestore()
   await cluster.startMember(follower)
 })
@@ -50,6 +61,10 @@ it('a restarted member is ready, and lets the next one stop, only when it has ca
     stdout: expect.stringContaining(`mq\t1\t2\t${cluster.addresses[2]} does not respond`),
     stderr: expect.stringContaining('CLI_QUORUM_AT_RISK'),
   })
+  const status = async () => (await command(0, 'status')).stdout
+  const row = (member, cell) => new RegExp(`\t${cluster.addresses[member]}\t.*(\t${cell}){4}`)
+  await expect.poll(status, PATIENT).toMatch(row(1, '\\w+, lag \\d+'))
+  await expect.poll(status, PATIENT).toMatch(row(2, 'voter, lag unknown'))
   expect((await command(0, 'check-stop', 'nobody')).exitCode).toBe(2)
 
   let release = () => undefined

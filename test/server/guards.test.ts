@@ -186,6 +186,33 @@ it('logs refused certificates with their client, on TCP and HTTP ports', async (
     }
 })
 
+it('logs at most ten refused certificates in a window of the log', async () => {
+  const tls = { ...pair('server'), ca: pem('ca.crt'), requireClientCertificate: true }
+  const server = await started({ tls })
+  const records = logged('login.refused')
+  const startedMs = performance.now()
+  for (let client = 0; client < 25; client++) {
+    const socket = connectTls({ host: '127.0.0.1', port: server.port, ca: tls.ca }).resume()
+    await once(socket, 'error')
+  }
+  await server.close()
+  // The first window may have begun in an earlier test.
+  const windows = 2 + Math.floor((performance.now() - startedMs) / 10_000)
+  expect(records.length).toBeGreaterThan(0)
+  expect(records.length).toBeLessThanOrEqual(10 * windows)
+})
+
+it('keeps its certificate when an expired one is reloaded', async () => {
+  const server = await started({ tls: pair('server') })
+  await expect(server.reloadTls({ cert: pem('expired.crt') })).rejects.toMatchObject({
+    code: 'HOST_TLS_INVALID',
+    message: expect.stringContaining('valid only from'),
+  })
+  const socket = connectTls({ host: '127.0.0.1', port: server.port, ca: pem('ca.crt') })
+  await once(socket, 'secureConnect')
+  socket.destroy()
+})
+
 it('warns of a start with an expired certificate', async () => {
   const warnings = logged('warning')
   await started({ tls: { cert: pem('expired.crt'), key: pem('server.key') } })
