@@ -1,0 +1,70 @@
+// Real servers with the default settings; needs an idle machine. The gate checks the protocols alone on virtual time, in
+// test/consensus/slow-conditions.sim.test.ts.
+import { resolve } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../src/index.ts'
+import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
+import { loopbackHosts } from '../cluster/processes/hosts.ts'
+import { proxiedHosts } from '../cluster/processes/proxied-hosts.ts'
+
+const PROTOCOLS = ['raft', 'zab', 'paxos']
+const timeoutMs = 90_000
+
+async function started(hosts, consensus) {
+  const cluster = await ClusterProcesses.start(hosts, ['--consensus', consensus])
+  onTestFinished(() => cluster.close())
+  return cluster
+}
+
+/** Publishes with confirms, consumes, takes a lock and writes to a CP data set. Returns the fencing token. */
+async function useMember(address, round) {
+  const app = await connect(`fenbu://${address}`, {
+    name: 'test',
+    timeoutMs,
+    registry: { cacheFolder: false },
+  })
+  try {
+    const queue = app.queue(round, { replicated: true })
+    const sent = Array.from({ length: 50 }, (_, number) => number)
+    await Promise.all(sent.map((number) => queue.send(number, { timeoutMs })))
+    const received = new Set()
+    await queue.consume(async (number) => void received.add(number), { concurrency: 25 })
+    await expect.poll(() => received, { timeout: timeoutMs }).toEqual(new Set(sent))
+    const lease = await app.lock('ledger')
+    await app.kv('rounds', { consistency: 'cp' }).put(round, true, { timeoutMs })
+    await lease.close()
+    return BigInt(lease.token.value)
+  } finally {
+    await app.close()
+  }
+}
+
+/** Uses a follower of the broker's group, which relays, before and after the leader is killed. */
+async function expectService(cluster) {
+  const leader = await cluster.leader('mq')
+  const follower = cluster.places.addresses[(leader + 1) % 3]
+  const before = await useMember(follower, 'before')
+  await cluster.kill(await cluster.leader('mq'))
+  await cluster.leader('mq')
+  const survivor = cluster.places.addresses.find((_, member) => cluster.isUp(member))
+  expect(await useMember(survivor, 'after')).toBeGreaterThan(before)
+}
+
+test.each(PROTOCOLS)('%s serves and fails over with one-way delays of 100 ms', async (consensus) => {
+  const cluster = await started(await proxiedHosts(3, 100), consensus)
+  const askedMs = performance.now()
+  await cluster.report(0)
+  expect(performance.now() - askedMs).toBeGreaterThan(190)
+  await expectService(cluster)
+})
+
+test.each([...PROTOCOLS.map((consensus) => [consensus, 300]), ['raft', 1_000]])(
+  '%s serves and fails over with syncs of %i ms, and warns of them',
+  async (consensus, syncMs) => {
+    const preload = `NODE_OPTIONS=--require "${resolve('test/cluster/fixtures/slow-syncs.cjs')}"`
+    const prefix = () => ['env', preload, `SYNC_DELAY_MS=${syncMs}`]
+    const cluster = await started({ ...(await loopbackHosts(3)), prefix }, consensus)
+    await expectService(cluster)
+    await expect.poll(() => cluster.said.join()).toContain('disk.slow')
+  },
+)
