@@ -19,11 +19,20 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client does not flag an original that follows its resend',
     file: 'src/mq/client/seen-messages.ts',
-    find: ' || this.#copies.has(name)',
+    find: ' || this.#copies.has(message)',
     replace: '',
     why: 'A handler takes an old message for the newest of its key.',
     tests: ORDER,
     title: 'arrives after its resend',
+  },
+  {
+    id: 'mq client flags a message because another one has its hash',
+    file: 'src/mq/client/seen-messages.ts',
+    find: 'other === undefined || isSameMessage(other, identity)',
+    replace: 'true',
+    why: 'A handler takes a new message for a repeat.',
+    tests: ['test/mq/client-seen-messages.test.ts'],
+    title: 'even if their hashes are equal',
   },
   {
     id: 'mq client takes a refused resend for a message that did not arrive',

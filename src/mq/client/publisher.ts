@@ -49,7 +49,7 @@ export class Publisher implements ConnectionListener {
     this.#pump()
   })
   /** Ids of messages that failed after they were written. Even one that was rejected may have reached some queues. */
-  readonly #inDoubt = new RecentSet(IN_DOUBT_MIN)
+  readonly #inDoubt = new RecentSet(IN_DOUBT_MIN, () => new Set<string>())
   #bytes = 0
   #messages = 0
   #channel: Channel | undefined
