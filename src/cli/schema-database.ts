@@ -4,6 +4,7 @@ import {
   engineError,
   isSocketError,
   mysqlRows,
+  mysqlSetup,
   mysqlStatement,
   openMysqlPool,
   openPostgres,
@@ -108,7 +109,7 @@ where relname = $1 and not attisdropped and ${schema === undefined ? inPlace : `
 }
 
 async function mysql(url: string): Promise<Connection> {
-  const pool = await openMysqlPool(url, { connectionLimit: 1 }, 'set autocommit = 1')
+  const pool = await openMysqlPool(url, { connectionLimit: 1 }, mysqlSetup(APPLY_MS))
   const text =
     'select column_name as name from information_schema.columns where table_schema = database() and table_name = $1'
   return {

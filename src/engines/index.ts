@@ -28,14 +28,14 @@ export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
 export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
-export { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
+export { mysqlQuery, mysqlSetup, openMysqlPool } from './mysql/mysql.ts'
 export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export { postgresFindings } from './postgres/findings.ts'
+export { openPostgresPool, openTimedPostgresPool } from './postgres/pool.ts'
 export {
   loadPostgresParsers,
   openPostgres,
-  openPostgresPool,
   POSTGRES_ON_DISK,
   type PostgresClient,
   type PostgresEngine,

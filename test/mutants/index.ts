@@ -6,6 +6,7 @@ import { COORDINATION_MUTANTS } from './coordination.ts'
 import { DAL_MUTANTS } from './dal.ts'
 import { DATA_SET_MUTANTS } from './data-sets.ts'
 import { DECISION_MUTANTS } from './decisions.ts'
+import { ENGINE_MUTANTS } from './engines.ts'
 import { GOVERNANCE_MUTANTS } from './governance.ts'
 import { ID_MUTANTS } from './id.ts'
 import { LOCK_MUTANTS } from './lock.ts'
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REGISTRY_MUTANTS,
   ...SERVER_MUTANTS,
   ...CHECKER_MUTANTS,
+  ...ENGINE_MUTANTS,
   ...LOCK_MUTANTS,
   ...ID_MUTANTS,
   ...MQ_MUTANTS,

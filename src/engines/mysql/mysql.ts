@@ -47,6 +47,18 @@ async function lacksTls(pool: MysqlPool): Promise<boolean> {
   }
 }
 
+/**
+ * A statement that turns on autocommit, and makes the server end statements that pass a time limit. The driver's `timeout` ends
+ * only the wait for the reply. MariaDB limits every statement. MySQL limits reads, and each wait for a lock in whole seconds.
+ */
+export function mysqlSetup(timeoutMs: number): string {
+  const ms = Math.ceil(timeoutMs)
+  const seconds = Math.max(1, Math.floor(ms / 1_000))
+  // Only MariaDB runs the first comment, and only MySQL the second.
+  return `set autocommit = 1, innodb_lock_wait_timeout = ${seconds}, lock_wait_timeout = ${seconds}
+/*M!100101 , max_statement_time = ${ms / 1_000} */ /*!50708 , max_execution_time = ${ms} */`
+}
+
 /** Options of one query that override the row shape set in the URL: rows are flat objects. */
 export function mysqlQuery(sql: string, timeoutMs: number): { sql: string; timeout: number } {
   const query = { sql, timeout: timeoutMs, rowsAsArray: false, nestTables: false }

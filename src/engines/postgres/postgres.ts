@@ -8,6 +8,7 @@ import { closedError, engineError } from '../errors.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
+import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
 const CALL_TIMEOUT_MS = 5_000
@@ -32,20 +33,18 @@ interface Notification {
   readonly channel?: string
 }
 
-interface PostgresPool {
-  on(event: 'connect', listener: (client: unknown) => void): unknown
-  connect(): Promise<unknown>
-  end(): Promise<void>
-}
-
 interface OwnClient extends PostgresClient {
-  query(text: string | Named, values?: unknown[]): ReturnType<PostgresClient['query']>
-  end(): Promise<void>
+  query(text: string | NamedStatement, values?: unknown[]): ReturnType<PostgresClient['query']>
+  /** Closes the connection. A running statement is cancelled, after a short wait unless it is overdue. */
+  end(isOverdue?: boolean): Promise<void>
 }
 
-interface Named {
-  readonly name: string
-  readonly text: string
+interface PostgresOptions {
+  /**
+   * Spares a timed-out commit that waits for a synchronous standby. Cancelling that wait makes the commit visible before it is
+   * replicated. For data that others act on after only reading it.
+   */
+  readonly keepsStandbyWait?: boolean
 }
 
 export interface PostgresEngine extends Engine {
@@ -64,14 +63,21 @@ export interface PostgresEngine extends Engine {
   subscribe(channel: string, listener: () => void): Promise<() => void>
 }
 
-/** One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A client that is handed in stays as it is. */
-export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
+/**
+ * One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A statement that times out is
+ * cancelled on the server. A client that is handed in stays as it is: a cancellation could hit the application's statement.
+ */
+export async function openPostgres(
+  to: string | PostgresClient,
+  { keepsStandbyWait }: PostgresOptions = {},
+): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
     const client = borrow(to)
     return new Postgres('postgres: a client that was handed in', async () => client, false)
   }
   const url = parsePostgresUrl(to)
   const pg = await loadPg()
+  const mayCancel = keepsStandbyWait ? () => hasNoStandbyWait(to) : undefined
   return new Postgres(
     withoutCredentials(to),
     async () => {
@@ -80,19 +86,35 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
       const stream = socket as unknown as () => Socket
       const client = new pg.Client({ ...(await postgresConfig(url, pg.Client)), stream })
       await client.connect()
+      const statements = new CancellableClient(client)
       return {
-        // Looked up on each call: instrumentation may wrap the driver after the connection was made.
-        query: (text, values) => client.query(text, values),
+        query: (text, values) => statements.query(text, values),
         on: client.on.bind(client),
-        // The driver waits for the server to close the socket, which a silent one never does.
-        end: () =>
-          withinTime(client.end(), { timeoutMs: END_TIMEOUT_MS, signal: undefined }).catch(
+        async end(isOverdue = false) {
+          if (isOverdue || !(await statements.isDone())) await statements.cancel(mayCancel)
+          // The driver waits for the server to close the socket, which a silent one never does.
+          await withinTime(client.end(), { timeoutMs: END_TIMEOUT_MS, signal: undefined }).catch(
             () => void socket.destroy(),
-          ),
+          )
+        },
       }
     },
     true,
   )
+}
+
+/** True if no commit of this role waits for a standby. Behind a pooler, the backend of a connection is unknown. */
+async function hasNoStandbyWait(url: string): Promise<boolean> {
+  const engine = await openPostgres(url)
+  const text = `select 1 from pg_stat_activity where wait_event = 'SyncRep'`
+  try {
+    const waiting = await engine.query(text, [], { signal: AbortSignal.timeout(END_TIMEOUT_MS) })
+    return waiting.length === 0
+  } catch {
+    return false
+  } finally {
+    void engine.close()
+  }
 }
 
 /** Wraps the application's client, without `end`. Warns once if a statement runs in a transaction of the application. */
@@ -121,15 +143,6 @@ export async function loadPostgresParsers(): Promise<(oid: number) => unknown> {
   return (oid) => pg.types.getTypeParser(oid)
 }
 
-/** A pool of connections to a PostgreSQL database. `settings` are options of the pool. */
-export async function openPostgresPool(url: string, settings: object = {}): Promise<PostgresPool> {
-  const pg = await loadPg()
-  const pool = new pg.Pool({ ...(await postgresConfig(parsePostgresUrl(url), pg.Client)), ...settings })
-  // The next query gets a new connection, or the error.
-  pool.on('error', () => {})
-  return pool
-}
-
 class Postgres implements PostgresEngine {
   readonly name = 'postgres'
   readonly url: string
@@ -141,6 +154,8 @@ class Postgres implements PostgresEngine {
   #last: Promise<unknown> = Promise.resolve()
   /** Settles when the connection is free. Only renewals and the first of the queued statements wait here. */
   #free: Promise<unknown> = Promise.resolve()
+  /** Settles when the connections that were replaced have ended. */
+  #ended: Promise<unknown> = Promise.resolve()
   #isClosed = false
   readonly #subscriptions = new Subscriptions({
     subscribe: (channel) => this.query(`listen "${channel}"`),
@@ -168,7 +183,7 @@ class Postgres implements PostgresEngine {
 
   /** The driver takes one statement at a time. */
   query<Row>(
-    text: string | Named,
+    text: string | NamedStatement,
     values: readonly unknown[] = [],
     options: EngineCallOptions = {},
   ): Promise<readonly Row[]> {
@@ -179,7 +194,7 @@ class Postgres implements PostgresEngine {
   }
 
   async #queryWithRetries<Row>(
-    text: string | Named,
+    text: string | NamedStatement,
     values: readonly unknown[],
     options: EngineCallOptions,
   ): Promise<readonly Row[]> {
@@ -202,26 +217,31 @@ class Postgres implements PostgresEngine {
   }
 
   async #query<Row>(
-    text: string | Named,
+    text: string | NamedStatement,
     values: readonly unknown[],
     options: EngineCallOptions,
   ): Promise<readonly Row[]> {
     const { timeoutMs = CALL_TIMEOUT_MS, signal } = options
-    // The caller may have given up while the statement was queued.
+    // The caller may give up while the statement is queued, or while the connection is opened.
     signal?.throwIfAborted()
     const client = await this.#connected()
+    signal?.throwIfAborted()
     try {
       // Without values the text may have several statements.
       const asked = values.length > 0 ? client.query(text, [...values]) : client.query(text)
-      return (await withinTime(asked, { timeoutMs, signal })).rows as readonly Row[]
+      // An abort releases only the caller. The statement keeps the connection until it ends or times out.
+      return (await withinTime(asked, { timeoutMs, signal: undefined })).rows as readonly Row[]
     } catch (cause) {
-      signal?.throwIfAborted()
       const { code, message } = cause as { readonly code?: string; readonly message: string }
       const isRefusal = isSqlRefusal('postgres', cause)
-      if (client.end && (!isRefusal || classifySqlError('postgres', cause) === 'read-only')) {
+      if (
+        client.end &&
+        !this.#isClosed &&
+        (!isRefusal || classifySqlError('postgres', cause) === 'read-only')
+      ) {
         this.#client = undefined
         this.#subscriptions.lost()
-        void client.end()
+        this.#ended = Promise.all([this.#ended, client.end(true)]).then(() => {})
       }
       if (isRefusal)
         throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})`, { cause })
@@ -252,7 +272,7 @@ class Postgres implements PostgresEngine {
     this.#subscriptions.close()
     const client = await this.#client?.catch(() => undefined)
     this.#client = undefined
-    await client?.end?.()
+    await Promise.all([this.#ended, client?.end?.()])
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -5,6 +5,7 @@ import {
   mysqlDiskFindings,
   mysqlQuery,
   mysqlRows,
+  mysqlSetup,
   mysqlStatement,
   openMysqlPool,
 } from '../../engines/index.ts'
@@ -23,7 +24,7 @@ export async function openMysqlStore(url: string, createsTable = true): Promise<
   const run = async (text: string, ...values: string[]): Promise<unknown> => {
     const connection = await pool.getConnection()
     try {
-      await connection.query(mysqlQuery('set autocommit = 1', CALL_MS))
+      await connection.query(mysqlQuery(mysqlSetup(CALL_MS), CALL_MS))
       const [result] = await connection.query(mysqlQuery(mysqlStatement(text, values), CALL_MS))
       connection.release()
       return result

@@ -3,6 +3,7 @@ import {
   classifySqlError,
   mysqlQuery,
   mysqlRows,
+  mysqlSetup,
   mysqlStatement,
   openMysqlPool,
   peerTimers,
@@ -21,7 +22,7 @@ export async function openMysqlBackend(
   url: string,
   { timeoutMs, createTables }: BackendOptions,
 ): Promise<Backend> {
-  const pool = await openMysqlPool(url, { connectTimeout: timeoutMs }, 'set autocommit = 1')
+  const pool = await openMysqlPool(url, { connectTimeout: timeoutMs }, mysqlSetup(timeoutMs))
   const connect = (): ReturnType<typeof pool.getConnection> => {
     const waiting = pool.getConnection()
     return withTimeout(peerTimers, timeoutMs, waiting, () => {

@@ -1,5 +1,5 @@
 import { withoutCredentials } from '../../base/index.ts'
-import { openPostgresPool, type PostgresClient } from '../../engines/index.ts'
+import { openTimedPostgresPool } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'
@@ -13,9 +13,7 @@ export async function openPostgresBackend(
   url: string,
   { timeoutMs, createTables }: BackendOptions,
 ): Promise<Backend> {
-  const opened = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs, query_timeout: timeoutMs })
-  // The pool discards a connection whose query fails, so the next one reaches a new primary.
-  const pool = opened as typeof opened & Pick<PostgresClient, 'query'>
+  const pool = await openTimedPostgresPool(url, timeoutMs)
   return sqlBackend({
     createTables,
     name: withoutCredentials(url),

@@ -1,0 +1,56 @@
+import { loadPg } from '../driver.ts'
+import { withinTime } from '../time-limit.ts'
+import { CancellableClient, type PostgresResult } from './cancellable-client.ts'
+import { parsePostgresUrl, postgresConfig } from './url.ts'
+
+interface PostgresPool {
+  on(event: 'connect', listener: (client: unknown) => void): unknown
+  connect(): Promise<unknown>
+  end(): Promise<void>
+}
+
+interface PooledClient {
+  on(event: 'error', listener: () => void): unknown
+  release(isDiscarded?: boolean): void
+}
+
+interface TimedPool {
+  /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
+  query(text: string, values?: unknown[]): Promise<PostgresResult>
+  end(): Promise<void>
+}
+
+/** A pool of connections to a PostgreSQL database. `settings` are options of the pool. */
+export async function openPostgresPool(url: string, settings: object = {}): Promise<PostgresPool> {
+  const pg = await loadPg()
+  const pool = new pg.Pool({ ...(await postgresConfig(parsePostgresUrl(url), pg.Client)), ...settings })
+  // The next query gets a new connection, or the error.
+  pool.on('error', () => {})
+  return pool
+}
+
+/**
+ * A pool with a time limit for connecting and for each statement. A statement that passes it is cancelled on the server, and
+ * keeps its place in the pool until then, so the size of the pool also bounds the server's backends.
+ */
+export async function openTimedPostgresPool(url: string, timeoutMs: number): Promise<TimedPool> {
+  const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs })
+  // The pool does not listen while a client is in use. The statement gets the error too.
+  pool.on('connect', (client) => (client as PooledClient).on('error', () => {}))
+  return {
+    async query(text, values) {
+      const pooled = (await pool.connect()) as PooledClient
+      const client = new CancellableClient(pooled)
+      try {
+        const result = await withinTime(client.query(text, values), { timeoutMs, signal: undefined })
+        pooled.release()
+        return result
+      } catch (error) {
+        // After a failover a new connection reaches the new primary.
+        void client.cancel().then(() => pooled.release(true))
+        throw error
+      }
+    },
+    end: () => pool.end(),
+  }
+}
