@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../src/index.ts'
+import { connect as connectMap } from '../../src/kv/index.ts'
 import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
 import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { proxiedHosts } from '../cluster/processes/proxied-hosts.ts'
@@ -58,13 +59,28 @@ test.each(PROTOCOLS)('%s serves and fails over with one-way delays of 100 ms', a
   await expectService(cluster)
 })
 
-test.each([...PROTOCOLS.map((consensus) => [consensus, 300]), ['raft', 1_000]])(
-  '%s serves and fails over with syncs of %i ms, and warns of them',
-  async (consensus, syncMs) => {
-    const preload = `NODE_OPTIONS=--require "${resolve('test/cluster/fixtures/slow-syncs.cjs')}"`
-    const prefix = () => ['env', preload, `SYNC_DELAY_MS=${syncMs}`]
-    const cluster = await started({ ...(await loopbackHosts(3)), prefix }, consensus)
+async function startedWithSlowSyncs(consensus, syncMs) {
+  const preload = `NODE_OPTIONS=--require "${resolve('test/cluster/fixtures/slow-syncs.cjs')}"`
+  const prefix = () => ['env', preload, `SYNC_DELAY_MS=${syncMs}`]
+  return await started({ ...(await loopbackHosts(3)), prefix }, consensus)
+}
+
+test.each(PROTOCOLS)(
+  '%s serves and fails over with syncs of 300 ms, and warns of them',
+  async (consensus) => {
+    const cluster = await startedWithSlowSyncs(consensus, 300)
     await expectService(cluster)
     await expect.poll(() => cluster.said.join()).toContain('disk.slow')
   },
 )
+
+// Without a lock: opening its session takes several commits, which can exceed the client's time limit.
+test('raft elects, commits and fails over with syncs of 1 s', async () => {
+  const cluster = await startedWithSlowSyncs('raft', 1_000)
+  const map = connectMap(`fenbu://${cluster.places.addresses.join()}`)
+  onTestFinished(() => map.close())
+  const put = (key) => map.put(key, new Uint8Array(1), { timeoutMs }).then(() => 'committed', String)
+  await expect.poll(() => put('before'), { timeout: timeoutMs }).toBe('committed')
+  await cluster.kill(await cluster.leader('kv'))
+  await expect.poll(() => put('after'), { timeout: timeoutMs }).toBe('committed')
+})
