@@ -21,8 +21,6 @@ export type MultiPaxosTypes = LogTypes<MultiPaxosMessage, MultiPaxosSettings>
 /** A run of Multi-Paxos. Its invariants see every vote when it becomes durable. */
 export class MultiPaxosCluster extends LogCluster<MultiPaxosMessage, MultiPaxos, MultiPaxosSettings> {
   readonly #invariants: MultiPaxosInvariants
-  /** Number of the last journal record that the invariants have seen, by node. */
-  readonly #seenRecords: number[]
   #lastDecided: Entry | undefined
   #leaderBallot: number
 
@@ -34,7 +32,6 @@ export class MultiPaxosCluster extends LogCluster<MultiPaxosMessage, MultiPaxos,
       run.nodes,
       original ? original.#invariants : undefined,
     )
-    this.#seenRecords = original ? original.#seenRecords.slice() : []
     this.#lastDecided = original ? original.#lastDecided : undefined
     this.#leaderBallot = original ? original.#leaderBallot : 0
   }
@@ -85,9 +82,7 @@ export class MultiPaxosCluster extends LogCluster<MultiPaxosMessage, MultiPaxos,
   }
 
   #readJournal(node: number): void {
-    const { journal, journalBase } = this.disks[node]!
-    for (let at = Math.max(0, (this.#seenRecords[node] ?? 0) - journalBase); at < journal.length; at++)
-      this.#invariants.voted(nodeId(node), decodeVoteRun(journal[at]!))
-    this.#seenRecords[node] = journalBase + journal.length
+    for (const record of this.disks[node]!.takeNewRecords())
+      this.#invariants.voted(nodeId(node), decodeVoteRun(record))
   }
 }

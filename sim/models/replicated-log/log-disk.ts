@@ -41,6 +41,8 @@ export class LogDisk implements ExploredDisk<LogUnit> {
   /** Number of the last discarded record of the journal, and the records after it. */
   journalBase = 0
   journal: readonly Uint8Array[] = []
+  /** Records that no checker has taken. The next write of the same sync may already discard them from the journal. */
+  #newRecords: readonly Uint8Array[] = []
 
   /** By default, the hard state is taken to contain no node ids. */
   constructor(fingerprintHardState: FingerprintHardState = (hardState, into) => into.bytes(hardState)) {
@@ -71,6 +73,13 @@ export class LogDisk implements ExploredDisk<LogUnit> {
     }
   }
 
+  /** The journal records that have become durable since the last call. */
+  takeNewRecords(): readonly Uint8Array[] {
+    const records = this.#newRecords
+    if (records.length > 0) this.#newRecords = []
+    return records
+  }
+
   /** The state that a node recovers from this disk. */
   recovered(): RecoveredState {
     const { entries, snapshot } = this
@@ -96,6 +105,7 @@ export class LogDisk implements ExploredDisk<LogUnit> {
     copy.entries = this.entries.slice()
     copy.journalBase = this.journalBase
     copy.journal = this.journal
+    copy.#newRecords = this.#newRecords
     return copy
   }
 
@@ -111,6 +121,7 @@ export class LogDisk implements ExploredDisk<LogUnit> {
       const base = journal.truncateUpTo ?? this.journalBase
       this.journal = [...this.journal, ...journal.records].slice(base - this.journalBase)
       this.journalBase = base
+      this.#newRecords = [...this.#newRecords, ...journal.records]
     }
     if (hardState) this.hardState = hardState
     if (truncateAfter !== undefined) this.entries.length = Math.max(0, truncateAfter - this.snapshot.index)
