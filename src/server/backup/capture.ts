@@ -14,15 +14,18 @@ import { type BackupSource, backupProtocol, type ServerParts, type SnapshotSourc
 /** Time for which a read barrier is retried, and for which another member's AP writes are awaited. It covers an election. */
 const WAIT_MS_MAX = 5_000
 const RETRY_MS = 100
+/** Share of the client's timeout for which another member is awaited, so that the client gets a warning instead. */
+const TIMEOUT_SHARE = 1 / 4
 
 /** The records of a new backup. The snapshots are released when the generator ends, also through `return`. */
-export async function* capture(source: BackupSource): AsyncGenerator<BackupRecord> {
+export async function* capture(source: BackupSource, clientTimeoutMs: number): AsyncGenerator<BackupRecord> {
   const createdAt = new Date(nodeClock.wallMs()).toISOString()
   const parts = await source.parts()
   const groups = groupsOf(parts)
   const ap = parts.dataSets?.ap
+  const waitMs = Math.min(WAIT_MS_MAX, Math.ceil(TIMEOUT_SHARE * clientTimeoutMs))
   const warnings = ap
-    ? await Promise.all((parts.otherMembers ?? []).map((one) => awaitApWrites(ap, one, source)))
+    ? await Promise.all((parts.otherMembers ?? []).map((one) => awaitApWrites(ap, one, source, waitMs)))
     : []
   // All at once, so that the groups are as close in time as possible.
   const opened = await Promise.allSettled(
@@ -73,7 +76,7 @@ function groupsOf({
 
 async function snapshotOf(name: GroupName, group: SnapshotSource): Promise<OpenSnapshot | undefined> {
   try {
-    return await retrying('CLUSTER_REJECTED', () => group.openSnapshot())
+    return await retrying('CLUSTER_REJECTED', WAIT_MS_MAX, () => group.openSnapshot())
   } catch (cause) {
     if (!isFenbuError(cause, 'CLUSTER_REJECTED')) throw cause
     const problem = `this member cannot confirm that its copy of ${name} is current (${cause.message})`
@@ -88,11 +91,12 @@ async function awaitApWrites(
   ap: ApReplica,
   address: string,
   { credentials }: BackupSource,
+  waitMs: number,
 ): Promise<string[]> {
   try {
-    const session = await openAdminSession(address, backupProtocol, { credentials, timeoutMs: WAIT_MS_MAX })
+    const session = await openAdminSession(address, backupProtocol, { credentials, timeoutMs: waitMs })
     const answer = await ask(session, address, REQUEST.AP_VECTOR).finally(session.close)
-    await retrying('KV_UNAVAILABLE', () => ap.include(JSON.parse(new TextDecoder().decode(answer))))
+    await retrying('KV_UNAVAILABLE', waitMs, () => ap.include(JSON.parse(new TextDecoder().decode(answer))))
     return []
   } catch (error) {
     if (!isFenbuError(error)) throw error
@@ -101,8 +105,12 @@ async function awaitApWrites(
   }
 }
 
-async function retrying<Result>(code: string, attempt: () => Promise<Result>): Promise<Result> {
-  const untilMs = nodeClock.monotonicMs() + WAIT_MS_MAX
+async function retrying<Result>(
+  code: string,
+  waitMs: number,
+  attempt: () => Promise<Result>,
+): Promise<Result> {
+  const untilMs = nodeClock.monotonicMs() + waitMs
   for (;;)
     try {
       return await attempt()

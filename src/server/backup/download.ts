@@ -133,15 +133,15 @@ async function receive(
 ): Promise<void> {
   const session = await openAdminSession(address, backupProtocol, admin)
   const forget = signal && onAbort(signal, session.close)
-  const request = (): Promise<Uint8Array> => {
-    const part = ask(session, address, REQUEST.READ)
+  const request = (argument = ''): Promise<Uint8Array> => {
+    const part = ask(session, address, REQUEST.READ, argument)
     // Only the first failure is awaited.
     part.catch(() => undefined)
     return part
   }
   try {
     signal?.throwIfAborted()
-    const parts = Array.from({ length: WINDOW }, request)
+    const parts = Array.from({ length: WINDOW }, (_, i) => request(i === 0 ? `${admin.timeoutMs}` : ''))
     for (let [doneBytes, syncedBytes] = [0, 0]; ; parts.push(request())) {
       const part = await parts.shift()!
       signal?.throwIfAborted()

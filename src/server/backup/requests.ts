@@ -4,7 +4,10 @@ import type { AdminSession } from '../../cluster/peers/index.ts'
 import { serverError } from '../errors.ts'
 
 export const REQUEST = {
-  /** The next bytes of this connection's backup file; none at its end. The first request takes the snapshots. */
+  /**
+   * The next bytes of this connection's backup file; none at its end. The first request takes the snapshots, and may be
+   * followed by the client's timeout in ms.
+   */
   READ: 1,
   /** The version vector of the server's AP data sets, as JSON. */
   AP_VECTOR: 2,

@@ -27,9 +27,9 @@ function acceptBackupSession(connection: Connection, source: BackupSource): Conn
   let createdAt = ''
   let work: Promise<unknown> = Promise.resolve()
 
-  const readPart = async (): Promise<void> => {
+  const readPart = async (clientTimeoutMs: number): Promise<void> => {
     if (records === undefined) log('backup.started', { client })
-    records ??= capture(source)
+    records ??= capture(source, clientTimeoutMs)
     while (writer.length < DATA_BYTES_MAX && !connection.closed) {
       const { done, value: record } = await records.next()
       if (done) return
@@ -47,13 +47,14 @@ function acceptBackupSession(connection: Connection, source: BackupSource): Conn
   }
   const serve = async (payload: Uint8Array): Promise<Uint8Array> => {
     const [request] = payload
+    const argument = new TextDecoder().decode(payload.subarray(1))
     writer.reset()
     writer.uint8(STATUS.OK)
     try {
-      if (request === REQUEST.READ) await readPart()
+      if (request === REQUEST.READ)
+        await readPart(Number(argument) > 0 ? Number(argument) : Number.POSITIVE_INFINITY)
       else if (request === REQUEST.AP_VECTOR) writeApVector()
-      else if (request === REQUEST.STORED)
-        await source.lastBackup.stored(new TextDecoder().decode(payload.subarray(1)))
+      else if (request === REQUEST.STORED) await source.lastBackup.stored(argument)
       else throw serverError('SERVER_BACKUP_FAILED', `the request ${request} is unknown; upgrade the server`)
     } catch (error) {
       if (request === REQUEST.READ) log('backup.failed', { client, error })
