@@ -136,6 +136,11 @@ export abstract class BaseServer implements FenbuServer {
     for (const listener of this.#openListeners) listener.setTls(tls)
   }
 
+  /** Called once all ports are open. A reload has missed those that were not open yet. */
+  protected useReloadedTls(): void {
+    if (this.#tls && this.#tls !== this.options.tls) this.useTls(this.#tls)
+  }
+
   /** Takes over the opened log, and starts to watch its disk. */
   protected async useLog(wal: WriteAheadLog): Promise<void> {
     this.log = wal
@@ -179,7 +184,8 @@ export abstract class BaseServer implements FenbuServer {
 
   /** Admission options, the same for every port. */
   protected get admission(): Omit<ListenerOptions, 'port' | 'services'> {
-    const { host, insecure, tls, maxConnections, maxConnectionsPerPeer } = this.options
+    const { host, insecure, maxConnections, maxConnectionsPerPeer } = this.options
+    const tls = this.#tls
     return {
       host,
       insecure,

@@ -133,6 +133,7 @@ export class ClusterServer extends BaseServer {
     this.listener = await Listener.open({ ...this.admission, port, services })
     await this.openZookeeperPort(tree)
     await this.#mq?.openPorts(this.admission)
+    this.useReloadedTls()
     if (isNew)
       await node.findCluster(async (found) => {
         const membership = { ...found, ...(consensus !== 'raft' && { consensus }) }

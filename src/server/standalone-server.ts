@@ -62,7 +62,6 @@ export class StandaloneServer extends BaseServer {
         'SERVER_ROLE_DIFFERS',
         `${this.data} belongs to a member of cluster ${clusterId}; start it with --cluster${consensus ? ` and --consensus ${consensus}` : ''}`,
       )
-    const { port, amqpPort, managementPort } = this.options
     const { files } = this.folder
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
     const onFailure = (error: FenbuError): void => this.die(error)
@@ -78,6 +77,12 @@ export class StandaloneServer extends BaseServer {
       (feature) => feature?.service() ?? [],
     )
     services.push(this.#backupService())
+    await this.#openPorts(services)
+    this.useReloadedTls()
+  }
+
+  async #openPorts(services: readonly Service[]): Promise<void> {
+    const { port, amqpPort, managementPort } = this.options
     this.listener = await Listener.open({ ...this.admission, port, services })
     if (this.#coordination) await this.openZookeeperPort(this.#coordination.service())
     if (this.#mq === undefined) return

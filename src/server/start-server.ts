@@ -1,3 +1,5 @@
+import { callListener } from '../async-context/index.ts'
+import type { BaseServer } from './base-server.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { openDataFolder } from './data-folder.ts'
 import type { FenbuServer } from './fenbu-server.ts'
@@ -10,30 +12,39 @@ import { type ResolvedServerOptions, resolveServerOptions, type ServerOptions } 
  * Fails with `SERVER_DATA_IN_USE`, `SERVER_DATA_FOREIGN`, `SERVER_DATA_UNUSABLE`, `SERVER_DATA_INCOMPLETE`,
  * `SERVER_IDENTITY_CORRUPT`, `HOST_ADDRESS_IN_USE`, `HOST_EXPOSED`, `STORAGE_…`, `CLUSTER_…` or `FILE_…`, after closing
  * everything that it opened. Aborting `signal` before it has resolved does the same, with the signal's reason.
+ *
+ * `onStarting` gets the server before it is ready, so that a member can replace a certificate that keeps it from joining.
  */
 export async function startServer(
   options: ServerOptions = {},
-  { signal }: { readonly signal?: AbortSignal } = {},
+  {
+    signal,
+    onStarting,
+  }: {
+    readonly signal?: AbortSignal
+    readonly onStarting?: (server: Pick<FenbuServer, 'reloadTls'>) => void
+  } = {},
 ): Promise<FenbuServer> {
   const resolved = resolveServerOptions(options)
-  if (resolved.cluster) return await startMember(resolved, resolved.cluster, signal)
+  const server = await (resolved.cluster ? newMember(resolved, resolved.cluster) : newStandalone(resolved))
+  if (onStarting) callListener(onStarting, server)
+  return await server.open(signal)
+}
+
+async function newStandalone(options: ResolvedServerOptions): Promise<BaseServer> {
   // Most of the server's code loads while the disk threads start and the folder is locked.
   const loading = import('./standalone-server.ts')
   // Awaited below. Until then its failure must not count as an unhandled rejection.
   loading.catch(() => undefined)
-  const folder = await openDataFolder(resolved.data)
+  const folder = await openDataFolder(options.data)
   const { StandaloneServer } = await loading.catch(async (error: unknown) => {
     await folder.close()
     throw error
   })
-  return await new StandaloneServer(resolved, folder).open(signal)
+  return new StandaloneServer(options, folder)
 }
 
-async function startMember(
-  options: ResolvedServerOptions,
-  cluster: ClusterOptions,
-  signal: AbortSignal | undefined,
-): Promise<FenbuServer> {
+async function newMember(options: ResolvedServerOptions, cluster: ClusterOptions): Promise<BaseServer> {
   const { resolveClusterOptions } = await import('./cluster-options.ts')
   const { ClusterServer } = await import('./cluster-server.ts')
   const resolved = resolveClusterOptions(
@@ -41,5 +52,5 @@ async function startMember(
     options,
     options.coordination.requireAuth !== undefined || options.mq.users !== undefined,
   )
-  return await new ClusterServer(options, resolved, await openDataFolder(options.data, true)).open(signal)
+  return new ClusterServer(options, resolved, await openDataFolder(options.data, true))
 }

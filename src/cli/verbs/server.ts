@@ -55,6 +55,8 @@ interface ServerFlags extends TlsFlags, LogFlags {
   readonly managementHost?: string
 }
 
+type StartingServer = Pick<FenbuServer, 'reloadTls'>
+
 const EXAMPLES = `
 Examples:
   fenbu server                              listen on 127.0.0.1:7430, with data in ./fenbu-data
@@ -86,7 +88,7 @@ export function serverCommand(): Command {
     .option('--insecure', 'allow a non-loopback address without authentication')
     .option(
       '--max-connections <count>',
-      'connection limit per port; further connections are closed immediately',
+      'connection limit per port; further clients are refused, but not members and fenbu cluster or backup',
       wholeNumber(1, 2 ** 31 - 1),
       10_000,
     )
@@ -208,6 +210,11 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
   const startedMs = performance.now()
   const exitSoon = (): void => void nodeUnrefTimers.after(ABORT_START_MS, () => process.exit(EXIT.OK))
   stopping.addEventListener('abort', exitSoon)
+  let onStarting!: (server: StartingServer) => void
+  const created = new Promise<StartingServer>((resolve) => {
+    onStarting = resolve
+  })
+  if (flags.tlsCert !== undefined) onHangUp(() => void reloadCertificates(created, flags))
   const { startServer } = (await import(
     mainModule('server/index').href
   )) as typeof import('../../server/index.ts')
@@ -240,9 +247,8 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
       }),
       ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
     },
-    { signal: stopping },
+    { signal: stopping, onStarting },
   )
-  if (tls) onHangUp(() => void reloadCertificates(starting, flags))
   const server = await starting.catch((error: unknown) => {
     if (stopping.aborted && error === stopping.reason) return undefined
     throw withUsersFile(error, flags.amqpUsers)
@@ -265,10 +271,10 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
   await server.close()
 }
 
-/** A signal that arrives during start-up takes effect once the server is ready. */
-async function reloadCertificates(starting: Promise<FenbuServer>, flags: ServerFlags): Promise<void> {
+/** Does not wait for readiness: a member with an expired certificate cannot join before it has a new one. */
+async function reloadCertificates(created: Promise<StartingServer>, flags: ServerFlags): Promise<void> {
   try {
-    await (await starting).reloadTls(readCertificates(flags)!)
+    await (await created).reloadTls(readCertificates(flags)!)
   } catch (error) {
     log('tls.rejected', { error })
   }
