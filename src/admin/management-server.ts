@@ -43,7 +43,7 @@ export class ManagementServer {
     const { host, port, tls } = options
     const listening = { host, port, authenticated: true, ...(tls && !isLoopback(host) && { tls }) }
     const receiving = { bytes: 0 }
-    const listener = await HttpListener.open(listening, (request, response) => {
+    const listener = await HttpListener.open({ ...listening, hasReserve: true }, (request, response) => {
       void respond(options, request, receiving)
         .catch((error: Error) => refused(503, 'service_unavailable', error.message))
         .then((reply) => send(request, response, reply))

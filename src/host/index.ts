@@ -16,6 +16,7 @@ export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'
 export type { ListenerStatistics } from './listening/acceptor.ts'
 /** @internal */
 export { Admission as SocketAdmission, peerShareOf } from './listening/admission.ts'
+export { hasFreeDescriptor } from './listening/descriptors.ts'
 export { HttpListener, type HttpListenerOptions } from './listening/http-listener.ts'
 export { Listener, type ListenerCloseOptions } from './listening/listener.ts'
 export { checkExposure, LISTENER_DEFAULTS, type ListenerOptions } from './listening/listener-options.ts'

@@ -7,7 +7,7 @@ import {
 } from '../admin/index.ts'
 import { type FenbuError, Semaphore, type World } from '../base/index.ts'
 import type { ClusterNode } from '../cluster/peers/index.ts'
-import { Listener, type ListenerOptions, type Service, type TlsOptions } from '../host/index.ts'
+import { Listener, type ListenerOptions, peerShareOf, type Service, type TlsOptions } from '../host/index.ts'
 import { ClusterBroker } from '../mq/server/internal.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
 import { MQ_FOLDER } from './data-folder.ts'
@@ -36,7 +36,13 @@ export class MemberBroker {
   #management: ManagementServer | undefined
 
   constructor(options: ResolvedServerOptions, setup: MemberBrokerSetup) {
-    const { mq, coordination, tls, maxConnections, maxConnectionsPerPeer = maxConnections / 4 } = options
+    const {
+      mq,
+      coordination,
+      tls,
+      maxConnections,
+      maxConnectionsPerPeer = peerShareOf(maxConnections),
+    } = options
     // An upgrade must not add the well-known login `guest` to a server that has required authentication so far.
     const isLocked =
       coordination.requireAuth !== undefined && mq.users === undefined && !tls?.requireClientCertificate
@@ -46,7 +52,7 @@ export class MemberBroker {
       ...setup,
       folder: MQ_FOLDER,
       options: mq,
-      maxRelays: Math.max(1, Math.floor(maxConnectionsPerPeer) - PEER_CONNECTIONS),
+      maxRelays: Math.max(1, maxConnectionsPerPeer - PEER_CONNECTIONS),
       manage: async (broker, request) =>
         JSON.stringify(await answerManagementRequest(broker, JSON.parse(request))),
       ...(isLocked && {

@@ -25,7 +25,7 @@ const ROUTES = new Map<string, (state: () => ServerState) => Reply>([
 /** Opens the port of `/metrics`, `/healthz` and `/readyz`: plain HTTP, read-only and without authentication. */
 export function openMonitoringPort(address: Address, state: () => ServerState): Promise<HttpListener> {
   const options = { ...address, insecure: true, maxConnections: CONNECTIONS_MAX }
-  return HttpListener.open(options, ({ method = '', url = '' }, response) => {
+  return HttpListener.open({ ...options, hasReserve: true }, ({ method = '', url = '' }, response) => {
     const { status, body, type = TEXT } = answer(method, url.split('?', 1)[0]!, state)
     response
       .writeHead(status, { 'content-type': type, 'cache-control': 'no-store', allow: 'GET, HEAD' })

@@ -36,6 +36,7 @@ export const LOG_EVENTS = {
   'member.connected': { level: 'info', message: 'a member is connected' },
   'member.disconnected': { level: 'warn', message: 'the connection to a member was lost' },
   'cluster.problem': { level: 'warn', message: 'the cluster reports a problem' },
+  'connections.limited': { level: 'warn', message: 'too many connections; a port refuses further clients' },
   'login.refused': { level: 'warn', message: 'a login was refused' },
   'management.changed': { level: 'info', message: 'a user made a change through the management API' },
   'disk.slow': { level: 'warn', message: 'syncs of the log are slow, which delays writes and elections' },

@@ -88,8 +88,10 @@ test('a second node under the identity of a living one is refused, and let in on
   const copy = await PeerNode.open('a')
   copy.group.members([host.member])
   await expect.poll(() => copy.problems.map(({ code }) => code)).toEqual(['CLUSTER_NODE_DUPLICATED'])
+  expect([first, copy].map(({ peers }) => peers.isRefusedAsDuplicate())).toEqual([false, true])
   await first.close()
   await expect.poll(() => copy.events).toContain('reachable host')
+  expect(copy.peers.isRefusedAsDuplicate()).toBe(false)
 })
 
 test('a node that restarts with older data is ordered to stop', async () => {

@@ -118,4 +118,13 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     tests: ['test/server/backup.long.test.ts'],
     title: 'outlives the restore',
   },
+  {
+    id: 'a member moves to a copy while it runs',
+    file: 'src/cluster/peers/membership/member-changes.ts',
+    find: 'await this.#checkHasLeft(newcomer, members)',
+    replace: '',
+    why: 'Two processes would share one identity, and neither would have a quorum.',
+    tests: ['test/server/member-access.long.test.ts'],
+    title: 'a copy of a running member',
+  },
 ]

@@ -46,6 +46,7 @@ export class Connection {
    */
   #state: 'open' | 'ending' | 'closed' = 'open'
   #closeReason: FenbuError | undefined
+  #isAuthenticated = false
 
   /** `silentEndAdvice` is added to the error if the peer closes without having sent a byte. */
   constructor(
@@ -117,7 +118,13 @@ export class Connection {
 
   /** For a protocol that authenticates, or needs no authentication, at another point than the end of its handshake. */
   authenticated(): void {
+    this.#isAuthenticated = true
     this.#receiver.setExtraShare(undefined)
+  }
+
+  /** True after `authenticated` or `established`. */
+  get isAuthenticated(): boolean {
+    return this.#isAuthenticated
   }
 
   /** Ends the handshake timeout, and optionally sets a new idle timeout. */

@@ -1,4 +1,4 @@
-import { isIP, type Socket } from 'node:net'
+import { isIP, Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { runDetached } from '../../async-context/index.ts'
 import {
@@ -14,6 +14,7 @@ import { Connection } from '../connection/connection.ts'
 import { type ConnectionOptions, resolveConnectionOptions } from '../connection/options.ts'
 import { Watchdog } from '../connection/watchdog.ts'
 import { hostError } from '../errors.ts'
+import { countSocket } from '../listening/descriptors.ts'
 import type { Protocol } from '../protocol.ts'
 import { clientTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls.ts'
 import { type DialWorld, nodeDialWorld } from '../world.ts'
@@ -71,6 +72,8 @@ export async function dial(
   const socket = runDetached(() =>
     tls === undefined ? world.connect(address) : openTls(address, tls, clientTlsMaterial(tls), verification),
   )
+  // A simulated stream has no descriptor.
+  if (socket instanceof Socket) countSocket(socket)
   const advice = silentEndAdvice(protocol, tls === undefined)
   return connected(socket, {
     world,

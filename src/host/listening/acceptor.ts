@@ -22,6 +22,9 @@ export interface ListenerStatistics {
   readonly ended: ReadonlyMap<string, number>
 }
 
+/** Sockets above the limits for services with `acceptReserved`: two links of each member, and operators' commands. */
+const RESERVED_SOCKETS = 64
+
 /** Turns accepted sockets into connections: admission control, TLS handshake and protocol detection. */
 export class Acceptor {
   readonly connections: Set<Connection> = new Set()
@@ -38,6 +41,12 @@ export class Acceptor {
     this.#options = options
     this.#admission = new Admission(options.maxConnections, options.maxConnectionsPerPeer)
     this.#tls = options.tls && this.#tlsServer(options.tls)
+  }
+
+  /** Called once the port listens. */
+  start(): void {
+    if (this.#options.services.some((service) => service.acceptReserved))
+      this.#admission.reserve.open(RESERVED_SOCKETS)
   }
 
   get statistics(): ListenerStatistics {
@@ -83,6 +92,7 @@ export class Acceptor {
   /** Refuses pending connections, and asks the established ones to finish their work. */
   drain(): void {
     this.#draining = true
+    this.#admission.reserve.close()
     for (const pending of this.#pending.values()) pending.refuse('HOST_CONNECTION_CLOSED')
     for (const connection of this.connections) connection.drain()
   }
@@ -126,7 +136,16 @@ export class Acceptor {
   #recognise(socket: Socket, pending: PendingConnection): void {
     recogniseService(socket, this.#options.services, {
       found: (service, firstBytes) => {
-        if (pending.promote()) this.#connect(socket, service, firstBytes)
+        const { reserve } = this.#admission
+        const { protocol, acceptReserved: accept } = service
+        if (pending.socket.destroyed) return
+        if (!reserve.has(pending.socket)) {
+          if (pending.promote()) this.#connect(socket, service, firstBytes)
+        } else if (accept === undefined) pending.refuse('HOST_TOO_MANY_CONNECTIONS')
+        else if (pending.promote()) {
+          const connection = this.#connect(socket, { protocol, accept }, firstBytes)
+          reserve.protect(pending.socket, () => connection.isAuthenticated)
+        }
       },
       unknown: (error) => {
         if (error !== undefined) process.emitWarning(error instanceof Error ? error : String(error))
@@ -135,7 +154,7 @@ export class Acceptor {
     })
   }
 
-  #connect(socket: ByteStream, service: Service, firstBytes: Uint8Array | undefined): void {
+  #connect(socket: ByteStream, service: Service, firstBytes: Uint8Array | undefined): Connection {
     const connection = new Connection(socket, service.protocol, this.#options.connection)
     connection.awaitAuthentication()
     this.connections.add(connection)
@@ -149,6 +168,7 @@ export class Acceptor {
     } catch (error) {
       connection.fail(error)
     }
+    return connection
   }
 
   #checkEmpty(): void {

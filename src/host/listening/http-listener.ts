@@ -25,9 +25,13 @@ export interface HttpListenerOptions {
   readonly insecure?: boolean
   /** Sockets above this are closed at once. Default 10 000. */
   readonly maxConnections?: number
+  /** True if a few sockets get in even while other listeners hold all descriptors, for operators. Default false. */
+  readonly hasReserve?: boolean
   /** Time after which an idle connection is closed, in ms. Default 5 000. */
   readonly keepAliveMs?: number
 }
+
+const RESERVED_SOCKETS = 8
 
 /** Limits that apply to a request before the handler gets it. Times are in ms. */
 const HTTP_LIMITS = {
@@ -107,6 +111,7 @@ export class HttpListener {
       if (!admission.admit(socket)) socket.destroy()
     })
     await listen(server as Server, options)
+    if (options.hasReserve) admission.reserve.open(RESERVED_SOCKETS)
     const bound = server.address()
     const port = bound !== null && typeof bound === 'object' ? bound.port : options.port
     return new HttpListener({ host: options.host, port }, server, admission)
@@ -129,6 +134,7 @@ export class HttpListener {
   }
 
   async #close(drainTimeoutMs: number): Promise<void> {
+    this.#admission.reserve.close()
     // The `close` of an HTTP server also calls `closeIdleConnections`; that of its base class only stops accepting.
     const closed = new Promise<boolean>((resolve) =>
       Server.prototype.close.call(this.#server, () => resolve(true)),

@@ -40,6 +40,7 @@ export class Listener {
     const acceptor = new Acceptor(resolved)
     const server = createServer({ noDelay: true }, acceptor.accept)
     await listen(server, resolved)
+    acceptor.start()
     const bound = server.address()
     const port = bound !== null && typeof bound === 'object' ? bound.port : resolved.port
     return new Listener({ host: resolved.host, port }, server, acceptor)

@@ -8,14 +8,15 @@ import { nodeDialWorld } from '../world.ts'
  * its protocol. It ends with exactly one call of `promote` or `refuse`.
  */
 export class PendingConnection {
-  readonly #socket: Socket
+  /** The TCP socket, also after a TLS handshake. */
+  readonly socket: Socket
   readonly #watchdog: Watchdog
   readonly #refused: (code: HostErrorCode) => void
   #ended = false
   #secured: boolean
 
   constructor(socket: Socket, tls: boolean, timeoutMs: number, refused: (code: HostErrorCode) => void) {
-    this.#socket = socket
+    this.socket = socket
     this.#secured = !tls
     this.#refused = refused
     this.#watchdog = Watchdog.ofHandshake(
@@ -43,7 +44,7 @@ export class PendingConnection {
   refuse(code: HostErrorCode): void {
     if (this.#ended) return
     this.#end()
-    this.#socket.destroy()
+    this.socket.destroy()
     this.#refused(code)
   }
 

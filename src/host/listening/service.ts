@@ -10,4 +10,9 @@ export interface Service {
    */
   recognises?(bytes: Uint8Array): boolean | undefined
   accept(connection: Connection): ConnectionHandler
+  /**
+   * Accepts a connection that arrived while the listener was at a limit. Only for the protocols of members and operators,
+   * which share a small reserve. Until the handler calls `established`, a newer socket may displace the connection.
+   */
+  acceptReserved?(connection: Connection): ConnectionHandler
 }

@@ -33,7 +33,7 @@ export interface ApReplicaSetup {
   readonly nodeId: string
   /** Absent on a standalone server. */
   readonly cluster?: {
-    readonly peers: Pick<Peers, 'group' | 'removedBy'>
+    readonly peers: Pick<Peers, 'group' | 'removedBy' | 'isRefusedAsDuplicate'>
     /** The members as far as this server knows them, which needs no quorum. */
     members(): readonly Member[]
     onProblem(problem: string): void
@@ -148,6 +148,11 @@ export class ApReplica {
       throw kvError(
         'KV_UNAVAILABLE',
         'this server is not a member of its cluster: it was removed, or is being added',
+      )
+    if (cluster.peers.isRefusedAsDuplicate())
+      throw kvError(
+        'KV_UNAVAILABLE',
+        'the members refuse this server, because another one runs on a copy of its data directory',
       )
     if (this.#antiEntropy.isRolledBack)
       throw kvError(

@@ -53,7 +53,7 @@ export const backupProtocol: PrefacedProtocol = {
 
 /** The backup protocol, for a listener. After its preface, a connection is paused until `load` has resolved. */
 export function backupService(load: () => Promise<Service['accept']>): Service {
-  return {
+  const service: Service = {
     protocol: backupProtocol,
     recognises: backupProtocol.recognises,
     accept(connection) {
@@ -81,4 +81,5 @@ export function backupService(load: () => Promise<Service['accept']>): Service {
       }
     },
   }
+  return { ...service, acceptReserved: service.accept }
 }

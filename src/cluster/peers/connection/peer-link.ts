@@ -34,6 +34,7 @@ export class PeerLink {
   #outbound: OutboundConnection | undefined
   #timer: Timer | undefined
   #wasOpen = false
+  #wasRefusedAsDuplicate = false
   #failures = 0
   #dropped = 0
   #problem: FenbuError | undefined
@@ -65,6 +66,11 @@ export class PeerLink {
   /** The last connection error. Undefined while connected. */
   get problem(): FenbuError | undefined {
     return this.#problem
+  }
+
+  /** True from the peer's refusal with `CLUSTER_NODE_DUPLICATED` until it accepts this node. */
+  get wasRefusedAsDuplicate(): boolean {
+    return this.#wasRefusedAsDuplicate
   }
 
   get isOpen(): boolean {
@@ -130,14 +136,17 @@ export class PeerLink {
         connection.destroy()
         return
       }
+      let isPeer = false
       const outbound = new OutboundConnection(connection, this.#kind, this.#local, {
         // Checked before this node authenticates: an impostor on the port could relay the handshake to another member.
         welcomed: (nodeId, clusterId) => {
           if (nodeId !== this.peer) throw this.#otherNode(nodeId, clusterId)
+          isPeer = true
         },
         opened: () => this.#opened(connection),
         closed: (reason) => {
           if (this.#wasOpen) this.#owner.lost(this.peer)
+          if (isPeer && reason.code === 'CLUSTER_NODE_DUPLICATED') this.#wasRefusedAsDuplicate = true
           this.#failed(reason)
         },
       })
@@ -152,6 +161,7 @@ export class PeerLink {
   #opened(connection: { established(idleTimeoutMs: number): void }): void {
     connection.established(this.#options.idleTimeoutMs)
     this.#wasOpen = true
+    this.#wasRefusedAsDuplicate = false
     this.#failures = 0
     this.#problem = undefined
     this.#ping()

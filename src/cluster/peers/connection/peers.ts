@@ -149,12 +149,9 @@ export class Peers implements AsyncClosable {
           this.#peerDisconnected(nodeId as NodeId)
       },
     }
-    return {
-      protocol: peerProtocol,
-      recognises: peerProtocol.recognises,
-      accept: (connection) =>
-        new InboundConnection(connection, this.#local, handler, this.#options.idleTimeoutMs),
-    }
+    const accept: Service['accept'] = (connection) =>
+      new InboundConnection(connection, this.#local, handler, this.#options.idleTimeoutMs)
+    return { protocol: peerProtocol, recognises: peerProtocol.recognises, accept, acceptReserved: accept }
   }
 
   group(name: string, listener: GroupListener): PeerGroup {
@@ -204,6 +201,19 @@ export class Peers implements AsyncClosable {
   removedBy(): NodeId[] {
     return [...this.#links].flatMap(([id, { log }]) =>
       log.problem?.code === 'CLUSTER_NODE_REMOVED' ? id : [],
+    )
+  }
+
+  /**
+   * True while a peer refuses this node because another process has its identity. If that peer becomes unreachable, its
+   * refusal holds until any peer accepts this node.
+   */
+  isRefusedAsDuplicate(): boolean {
+    const links = [...this.#links.values()].map(({ log }) => log)
+    const isAccepted = links.some(({ isOpen }) => isOpen)
+    return links.some(
+      (link) =>
+        link.wasRefusedAsDuplicate && (!isAccepted || link.problem?.code === 'CLUSTER_NODE_DUPLICATED'),
     )
   }
 

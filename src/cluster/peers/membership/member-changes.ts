@@ -68,7 +68,9 @@ export class MemberChanges {
     })
     this.#setup.checkNewcomer(address, report)
     const newcomer = { id: report.nodeId as NodeId, address }
-    checkAddress(newcomer, report, (await this.#configurations()).flatMap(membersOf), isMove)
+    const members = (await this.#configurations()).flatMap(membersOf)
+    checkAddress(newcomer, report, members, isMove)
+    await this.#checkHasLeft(newcomer, members)
     const isOther = ({ id }: Member): boolean => id !== newcomer.id
     await this.#change(
       ({ voters, learners }) =>
@@ -120,6 +122,20 @@ export class MemberChanges {
 
   #configurations(): Promise<Members[]> {
     return Promise.all(this.#groups.map(({ replica }) => this.#withRetries(() => newestMembers(replica))))
+  }
+
+  /** Throws if a second process with the id of `moved` answers at the member's old address. */
+  async #checkHasLeft(moved: Member, members: readonly Member[]): Promise<void> {
+    const former = members.filter(({ id, address }) => id === moved.id && address !== moved.address)
+    for (const address of new Set(former.map((member) => member.address))) {
+      const answer = await this.#setup.fetchReport(address)
+      // The old address may still lead to the moved server, which then reports the new one.
+      if (!(answer instanceof Error) && answer.nodeId === moved.id && answer.address !== moved.address)
+        throw clusterError(
+          'CLUSTER_REJECTED',
+          `member ${moved.id} still runs at ${address}, so ${moved.address} runs on a copy of its data directory; stop both, and move the directory from ${address}`,
+        )
+    }
   }
 
   async #change(

@@ -1,7 +1,12 @@
 import { BackgroundTask, type FenbuError, sleep } from '../../../base/index.ts'
 import type { ClusterNode, Tunnels } from '../../../cluster/peers/index.ts'
 import type { LogOptions, Member, Members } from '../../../consensus/index.ts'
-import type { Connection, ConnectionHandler, Service } from '../../../host/index.ts'
+import {
+  type Connection,
+  type ConnectionHandler,
+  hasFreeDescriptor,
+  type Service,
+} from '../../../host/index.ts'
 import { TaskLog } from '../../../telemetry/index.ts'
 import { mqError, type Peer, type ReplyErrorCode, resolveBrokerOptions } from '../../core/index.ts'
 import type { BrokerInstance } from '../broker-instance.ts'
@@ -79,11 +84,22 @@ export class ClusterBroker {
 
   /** The service for the other members' relays, for the listener at this member's address. */
   tunnelService(): Service {
-    return this.#tunnels.service((connection, bytes) => {
-      const header = decodeTunnelHeader(bytes)
-      if ('client' in header) return this.#accept(connection, header.client, true)
-      return answerThroughTunnel(connection, (request) => this.#manageHere(request))
-    })
+    const serviceWith = (
+      acceptClient: (connection: Connection, client: Peer) => ConnectionHandler,
+    ): Service =>
+      this.#tunnels.service((connection, bytes) => {
+        const header = decodeTunnelHeader(bytes)
+        if ('client' in header) return acceptClient(connection, header.client)
+        return answerThroughTunnel(connection, (request) => this.#manageHere(request))
+      })
+    return {
+      ...serviceWith((connection, client) => this.#accept(connection, client, true)),
+      // Management requests may use the listener's reserve. A relayed client may not, and waits at its member.
+      acceptReserved: serviceWith((connection) => {
+        connection.destroy()
+        return { frame: () => undefined, closed: () => undefined }
+      }).accept,
+    }
   }
 
   /** Opens the broker's group once all members support it. Returns at once. */
@@ -190,6 +206,8 @@ export class ClusterBroker {
     else if (leader === undefined || client.isTunnelled) return
     else if (this.#clients.size > maxRelays)
       client.refuse(forced(`this member relays ${maxRelays} clients already; raise maxConnectionsPerPeer`))
+    else if (!hasFreeDescriptor())
+      client.refuse(forced('this member has no file descriptor for a relay; raise its open-file limit'))
     else client.relayTo(leader, this.#tunnels)
   }
 
