@@ -31,4 +31,6 @@ export const zabDatagramsModel: ExploredModel<ZabTypes> = {
   name: 'zab-datagrams',
   about: 'zab with lost, duplicated and reordered messages',
   transport: 'datagrams',
+  // ZAB assumes FIFO channels. If each window is reordered, a follower gains about one PROPOSE per heartbeat.
+  recoveryMs: 60_000,
 }
