@@ -25,7 +25,7 @@ export interface Versioned {
 }
 
 /** Computes the next record from the current one. Returns `current` itself to write nothing. */
-type Transition = (
+export type Transition = (
   current: SessionRecord | undefined,
   nowMs: number,
 ) => SessionRecord | undefined | Promise<SessionRecord | undefined>

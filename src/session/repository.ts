@@ -22,7 +22,7 @@ import {
 import { storeKey } from './keys.ts'
 import { affectsUser, mayLackOwner, type ResolvedSessionsOptions, type UserId } from './options.ts'
 import type { Problems } from './problems.ts'
-import { type EndOptions, type Records, TOMBSTONE_MS, type Versioned } from './records.ts'
+import { type EndOptions, type Records, TOMBSTONE_MS, type Transition, type Versioned } from './records.ts'
 import type { LegacyStore } from './take-over.ts'
 import { Users } from './users.ts'
 
@@ -283,7 +283,7 @@ export class Repository {
     if (legacy === undefined) return undefined
     const snapshot = await legacy.parse()
     let isCopied = false
-    const stored = await this.#records.update(key, undefined, async (current, nowMs) => {
+    const copy: Transition = async (current, nowMs) => {
       isCopied = false
       if (current) return current
       const record = { ...newRecord(snapshot, nowMs, this.#options), retainUntilMs: nowMs + legacy.retainMs }
@@ -292,7 +292,9 @@ export class Repository {
         return tombstone(record.retainUntilMs)
       isCopied = true
       return { ...record, owner: ownerOf(record, userKey, nowMs) }
-    })
+    }
+    // The copies may be what has filled the store, and must not lock the remaining users out.
+    const stored = await this.#records.update(key, undefined, copy, 'force')
     if (!isCopied) return stored
     // A concurrent `destroyAllOf` may have listed the user's sessions before this one was written.
     if (await this.users.isRevoked(stored!.record.owner?.key, 0))

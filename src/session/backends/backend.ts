@@ -30,8 +30,8 @@ export interface Write {
   /** True for a tombstone: no write will follow. */
   readonly isFinal: boolean
   /**
-   * For a store at its memory limit that can still be made to write. `force` is for logouts and for writes that need no more
-   * room, and `skip` for a write that may be reported as done without being stored.
+   * For a store at its memory limit that can still be made to write. `force` is for logouts, take-overs and writes that need no
+   * more room, and `skip` for a write that may be reported as done without being stored.
    */
   readonly whenFull: 'refuse' | 'force' | 'skip'
 }
