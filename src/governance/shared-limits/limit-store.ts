@@ -1,5 +1,6 @@
 import {
   type AsyncClosable,
+  abortable,
   BackgroundTask,
   checkKnownOptions,
   invalidOption,
@@ -88,7 +89,7 @@ export class PermitSource implements LimitStore {
   /** Probes a store that is down, so that no call waits for it. */
   readonly #prober = new BackgroundTask(nodeTaskWorld, {
     run: async (signal) => {
-      await this.ready({ timeoutMs: PROBE_TIMEOUT_MS, signal })
+      await abortable((await this.#opened()).probe(PROBE_TIMEOUT_MS), signal)
       this.problem = undefined
     },
     timeoutMs: RUN_TIMEOUT_MS,

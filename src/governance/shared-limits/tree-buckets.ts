@@ -38,19 +38,26 @@ export class TreeBuckets implements BucketStore {
     return this.#engine.ready(options)
   }
 
+  async probe(timeoutMs: number): Promise<void> {
+    this.#clock = undefined
+    await this.#withinTime(timeoutMs, (call) => this.#readClock(call))
+  }
+
   take(request: PermitRequest, timeoutMs: number): Promise<Grant> {
     const endMs = performance.now() + timeoutMs / 2
-    const timedOut = (): Error =>
-      engineError('ENGINE_UNREACHABLE', `${this.#engine.url} did not answer within ${timeoutMs} ms`, {
-        outcome: 'unknown',
-      })
-    return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) =>
-      this.#take(request, endMs, { signal }),
-    )
+    return this.#withinTime(timeoutMs, (call) => this.#take(request, endMs, call))
   }
 
   close(): Promise<void> {
     return this.#engine.close()
+  }
+
+  #withinTime<Result>(timeoutMs: number, work: (call: Call) => Promise<Result>): Promise<Result> {
+    const timedOut = (): Error =>
+      engineError('ENGINE_UNREACHABLE', `${this.#engine.url} did not answer within ${timeoutMs} ms`, {
+        outcome: 'unknown',
+      })
+    return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) => work({ signal }))
   }
 
   /** Repeats the compare-and-set after a conflict, until `endMs`. */
