@@ -6,14 +6,17 @@ interface TransactionReply {
   readonly Errors?: readonly { readonly What: string }[] | null
 }
 
-/** Rules in Consul's key-value store, under the namespace and the znode paths. */
+/**
+ * Rules in Consul's key-value store, under the namespace and the znode paths. Reads are `consistent`: by default, a new leader
+ * answers before it has applied its log.
+ */
 export function consulBackend(engine: ConsulEngine, paths: RulePaths, call: EngineCallOptions): RuleBackend {
   const keyOf = (path: string): string => (engine.namespace ? engine.namespace + path : path.slice(1))
   const [current, history] = [keyOf(paths.current), `${keyOf(paths.history)}/`]
   const get = async (key: string, signal?: AbortSignal): Promise<StoredRules | undefined> => {
     type Entries = readonly { readonly Value: string | null; readonly ModifyIndex: number }[]
     const [found] =
-      (await engine.get<Entries>(`kv/${key}`, { ...call, ...(signal && { signal }) })).body ?? []
+      (await engine.get<Entries>(`kv/${key}?consistent`, { ...call, ...(signal && { signal }) })).body ?? []
     return found && { data: Buffer.from(found.Value ?? '', 'base64'), revision: String(found.ModifyIndex) }
   }
   let isWatching = false
@@ -21,7 +24,7 @@ export function consulBackend(engine: ConsulEngine, paths: RulePaths, call: Engi
     location: `${engine.url} at ${current}`,
     current: (signal) => get(current, signal),
     async versions() {
-      const { body: keys = [] } = await engine.get<readonly string[]>(`kv/${history}?keys`, call)
+      const { body: keys = [] } = await engine.get<readonly string[]>(`kv/${history}?keys&consistent`, call)
       return versionsOf(keys.map((key) => key.slice(history.length)))
     },
     read: async (version) => (await get(keyOf(paths.version(version))))?.data,
