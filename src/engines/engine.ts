@@ -12,6 +12,11 @@ export interface EngineCallOptions {
    * it on a separate connection; a PostgreSQL connection runs it ahead of its queued statements.
    */
   readonly isRenewal?: boolean
+  /**
+   * Marks a read whose reply can be large. On Redis without Cluster, etcd and Consul its time limit starts again while bytes
+   * arrive, so the caller bounds it with `signal`.
+   */
+  readonly isLarge?: boolean
 }
 
 export interface EngineHealth {

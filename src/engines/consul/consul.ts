@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http'
 import { type BackgroundTask, onAbort, withoutCredentials } from '../../base/index.ts'
 import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
@@ -7,6 +8,7 @@ import { closedError, engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
 import { HttpClient, readText } from '../http-client.ts'
 import { namespaceOf } from '../namespace.ts'
+import { idleTimers } from '../time-limit.ts'
 import { keepQuerying } from './blocking-query.ts'
 
 const CALL_TIMEOUT_MS = 5_000
@@ -137,21 +139,21 @@ class Consul implements ConsulEngine {
     method: 'GET' | 'PUT',
     path: string,
     body: object | undefined,
-    { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions = {},
+    { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge }: EngineCallOptions = {},
   ): Promise<ConsulReply<Body>> {
     if (this.#isClosed) throw closedError(this.url)
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
     const host = this.#hosts[at % this.#hosts.length]!
-    const timer = peerTimers.after(timeoutMs, () =>
-      limit.abort(new Error(`no answer within ${timeoutMs} ms`)),
-    )
+    let answer: IncomingMessage | undefined
+    const timers = isLarge ? idleTimers(() => answer?.socket?.bytesRead) : peerTimers
+    const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
     const removeListener = onAbort(signal, () => limit.abort())
     this.#inFlight.add(limit)
     let refusal: string
     try {
       const request = { method, host, path: `/v1/${path}`, headers: this.#headers, body }
-      const answer = await client.send({ ...request, signal: limit.signal })
+      answer = await client.send({ ...request, signal: limit.signal })
       const [text, status = 0] = [await readText(answer), answer.statusCode]
       const index = BigInt(String(answer.headers['x-consul-index'] ?? 0))
       if (status === 200 || status === 409)

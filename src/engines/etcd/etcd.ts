@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { isFenbuError, withoutCredentials } from '../../base/index.ts'
+import { isFenbuError, type Timers, withoutCredentials } from '../../base/index.ts'
 import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
@@ -8,6 +8,7 @@ import { closedError, engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
 import { HttpClient, readJson } from '../http-client.ts'
 import { namespaceOf } from '../namespace.ts'
+import { idleTimers } from '../time-limit.ts'
 import { prefixKeys, stripKeys } from './namespace.ts'
 import { type EtcdKeys, type EtcdListener, EtcdWatch, type WatchOptions, type WatchReply } from './watch.ts'
 
@@ -111,13 +112,17 @@ class Etcd implements EtcdEngine {
 
   call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
     const client = options.isRenewal ? this.#renewals : this.#gateway
-    return this.#withinTime(options, async (signal) => {
-      const reply = await this.#orUnreachable(readJson(await this.#send(path, request, signal, client)))
+    let answer: IncomingMessage | undefined
+    const exchange = async (signal: AbortSignal): Promise<Reply> => {
+      answer = await this.#send(path, request, signal, client)
+      const reply = await this.#orUnreachable(readJson(answer))
       // A streaming method, such as the renewal of a lease, reports its failure in the body.
       const { error } = reply as { readonly error?: GatewayError }
       if (error !== undefined) throw this.#unreachable(String(error.message))
       return (this.#prefix ? stripKeys(reply, this.#prefix) : reply) as Reply
-    })
+    }
+    const timers = options.isLarge ? idleTimers(() => answer?.socket?.bytesRead) : peerTimers
+    return this.#withinTime(options, exchange, timers)
   }
 
   watch(
@@ -211,11 +216,10 @@ class Etcd implements EtcdEngine {
   async #withinTime<Result>(
     { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions,
     exchange: (signal: AbortSignal) => Promise<Result>,
+    timers: Timers = peerTimers,
   ): Promise<Result> {
     const [limit, at] = [new AbortController(), this.#at]
-    const timer = peerTimers.after(timeoutMs, () =>
-      limit.abort(new Error(`no answer within ${timeoutMs} ms`)),
-    )
+    const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
     try {
       return await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
     } catch (error) {

@@ -65,6 +65,11 @@ export function checkRedisClient(where: string, client: unknown): RedisClient {
   )
 }
 
+/** The bytes that the client's current socket has read. Undefined for a `Cluster`, which has several. */
+export function bytesReceivedBy(client: RedisClient): number | undefined {
+  return (client as { readonly stream?: { readonly bytesRead?: number } }).stream?.bytesRead
+}
+
 /** True for a Sentinel client that stays with the old primary after a planned failover. */
 export function missesFailovers({ options }: RedisClient): boolean {
   const { sentinels, failoverDetector } = (options ?? {}) as {

@@ -4,9 +4,10 @@ import { keepAlive, type TlsOptions } from '../../host/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
-import { TimeLimitError, withinTime } from '../time-limit.ts'
+import { idleTimers, TimeLimitError, withinTime } from '../time-limit.ts'
 import { disconnectSilent, primariesOf } from './cluster.ts'
 import {
+  bytesReceivedBy,
   clientsOfUrl,
   duplicatesOf,
   missesFailovers,
@@ -111,6 +112,8 @@ class Redis implements RedisEngine {
   readonly #corker = new SocketCorker()
   /** Number of commands that await their reply. */
   #inFlight = 0
+  /** Those with `isLarge`. A command that times out while such a reply is arriving does not end the connection. */
+  #largeInFlight = 0
   #isClosed = false
   /** True if a duplicate cannot log in, because the application authenticated its client with a command. */
   #isDuplicateRefused = false
@@ -255,29 +258,34 @@ class Redis implements RedisEngine {
   async #send<Reply>(
     connection: RedisConnection,
     command: (client: RedisClient) => Promise<Reply>,
-    { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions = {},
+    options: EngineCallOptions = {},
   ): Promise<Reply> {
+    const { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge } = options
     if (this.#isClosed) throw closedError(this.url)
     const client = connection.client()
     // A lone command is written at once.
     if (this.#inFlight++ > 0) this.#corker.hold(client)
+    const timers = isLarge ? idleTimers(() => bytesReceivedBy(client)) : undefined
+    if (isLarge) this.#largeInFlight++
+    const received = this.#largeInFlight > 0 ? bytesReceivedBy(client) : undefined
     try {
-      return await withinTime(this.#inDatabase(client, command), { timeoutMs, signal })
+      return await withinTime(this.#inDatabase(client, command), { timeoutMs, signal }, timers)
     } catch (cause) {
       signal?.throwIfAborted()
       const { name, message } = cause as Error
       if (client === this.#borrowed && NOT_CONNECTED.test(message)) {
         connection.discard(client)
-        return await this.#send(connection, command, { timeoutMs, ...(signal && { signal }) })
+        return await this.#send(connection, command, options)
       }
       const isDuplicate = connection === this.#renewals || connection === this.#substitute
       if (isDuplicate && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
         this.#isDuplicateRefused = true
         connection.discard(client)
-        return await this.#send(this.#commands, command, { timeoutMs, ...(signal && { signal }) })
+        return await this.#send(this.#commands, command, options)
       }
+      const isBehindLargeReply = !isLarge && received !== undefined && received !== bytesReceivedBy(client)
       // The second kind of timeout is the `commandTimeout` of the application's client.
-      if (cause instanceof TimeLimitError || message === 'Command timed out')
+      if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
         this.#replaceSilent(connection, client, timeoutMs)
       if (isNotPrimary(cause)) connection.discard(client)
       if (name === 'ReplyError') {
@@ -294,6 +302,7 @@ class Redis implements RedisEngine {
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(reason)}`, details)
     } finally {
       this.#inFlight--
+      if (isLarge) this.#largeInFlight--
     }
   }
 

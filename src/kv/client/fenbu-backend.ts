@@ -23,6 +23,8 @@ import { DataClient } from './data-client.ts'
 
 /** Timeout of a poll for changes, in ms. A server answers it within about two seconds. */
 const POLL_TIMEOUT_MS = 10_000
+/** After a poll has timed out the next gets twice the time, up to this, so that a large page crosses a slow link. */
+const POLL_TIMEOUT_MS_MAX = 160_000
 const NO_DOTS: Uint8Array = new Uint8Array(0)
 
 /** CP and AP data sets on fenbu servers. */
@@ -76,6 +78,7 @@ export class FenbuBackend implements DataBackend, ApBackend {
     { signal }: Call,
   ): AsyncIterable<readonly DataRecord[]> {
     let version = afterVersion
+    let timeoutMs = POLL_TIMEOUT_MS
     for (;;)
       try {
         signal?.throwIfAborted()
@@ -85,13 +88,13 @@ export class FenbuBackend implements DataBackend, ApBackend {
           prefix,
           afterVersion: version,
         } as const
-        const page = this.#saw(
-          await this.#client.call(request, 'page', { timeoutMs: POLL_TIMEOUT_MS, signal }),
-        )
+        const page = this.#saw(await this.#client.call(request, 'page', { timeoutMs, signal }))
         version = page.version
+        timeoutMs = POLL_TIMEOUT_MS
         yield decodeRecords(page.records)
       } catch (error) {
         if (signal?.aborted || !isFenbuError(error, 'KV_UNAVAILABLE')) throw error
+        if (isFenbuError(error.cause, 'KV_TIMEOUT')) timeoutMs = Math.min(2 * timeoutMs, POLL_TIMEOUT_MS_MAX)
       }
   }
 

@@ -17,7 +17,7 @@ export class ChangeReader implements ListReader {
   }
 
   async read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]> {
-    const call = { signal }
+    const call = { signal, isLarge: true }
     const complete = this.#isStale || decisive
     this.#isStale = false
     const changes = await this.#readChanges(complete, call)
