@@ -36,6 +36,9 @@ const IN_PROCESS = [
 /** Run after all others: they create network interfaces, which makes Chromium abort its page loads. */
 const NETWORK_NAMESPACES = 'test/cluster/cluster.deep.test.ts'
 
+/** Their tests mostly wait, so more of them run at once. A process fixes its concurrency when it runs its first file. */
+const CONDITIONS = 'test/engines/conditions/conditions.*.test.ts'
+
 /** Only a test that hangs takes this long, also on a busy machine. */
 const TIMEOUT_MS = 240_000
 
@@ -63,7 +66,7 @@ export default defineConfig({
           name: 'shared',
           include: [
             `test/!(${ISOLATED})/**/*.test.ts`,
-            ...[NETWORK_NAMESPACES, ...FAKE_TIMERS].map((path) => `!${path}`),
+            ...[NETWORK_NAMESPACES, CONDITIONS, ...FAKE_TIMERS].map((path) => `!${path}`),
           ],
           isolate: false,
         },
@@ -84,6 +87,7 @@ export default defineConfig({
           provide: { inProcess: true },
         },
       },
+      { extends: true, test: { name: 'conditions', include: [CONDITIONS], maxConcurrency: 9 } },
       {
         extends: true,
         test: { name: 'namespaces', include: [NETWORK_NAMESPACES], sequence: { groupOrder: 1 } },

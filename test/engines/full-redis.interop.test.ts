@@ -1,21 +1,18 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { openRedis } from '../../src/engines/index.ts'
-import { govern, openLimitStore, openRuleStore } from '../../src/governance/index.ts'
-import { connect as connectIds } from '../../src/id/index.ts'
 import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
-import { connect as connectLocks } from '../../src/lock/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { type RealRedis, startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
 
 const timeoutMs = 60_000
 
+// Renewals are background work. The calls of the modules are in `conditions/`.
 describe('a Redis that has reached maxmemory', () => {
   let redis: RealRedis
   const limitMemory = (bytes) => command(redis.port, 'config', 'set', 'maxmemory', bytes)
   beforeAll(async () => {
-    redis = await startRealRedis(['--appendonly', 'yes', '--appendfsync', 'always'])
-    await command(redis.port, 'hset', 'fenbu:id', 'format', '1')
+    redis = await startRealRedis()
   })
   beforeEach(async () => void (await limitMemory(0)))
   afterAll(() => redis.stop())
@@ -32,26 +29,10 @@ describe('a Redis that has reached maxmemory', () => {
     expect(await session.list('job')).toEqual([])
   })
 
-  it('refuses a new lock with the reason, and grants it once there is room', async () => {
-    await using locks = connectLocks(redis.url)
-    await limitMemory(1)
-    const error = await locks.lock('new', { timeoutMs: 0 }).catch((error) => error)
-    expect(`${error.code} ${error.message} ${error.cause}`).toMatch(/^LOCK_.*OOM/)
-    await limitMemory(0)
-    await (await locks.lock('new', { timeoutMs })).close()
-  })
-
-  it('gives ids', async () => {
-    await using sources = connectIds(redis.url)
-    await limitMemory(1)
-    const ids = sources.strict('order')
-    expect([await ids.take(), await ids.take()]).toEqual([1n, 2n])
-  })
-
-  it('renews, updates, lists and removes an instance, and refuses a new one', async () => {
+  it('renews the lease of an instance', async () => {
     await using registry = await openRegistry(redis.url, { verifyMs: 100 })
     const instance = { service: 'order', host: '127.0.0.1', port: 1 }
-    const registration = await registry.register(instance, { timeoutMs })
+    await registry.register(instance, { timeoutMs })
     await limitMemory(1)
     const deadline = async () =>
       Number(
@@ -61,34 +42,5 @@ describe('a Redis that has reached maxmemory', () => {
       )
     const before = await deadline()
     await expect.poll(deadline, { timeout: timeoutMs }).toBeGreaterThan(before)
-    await registration.update({ weight: 7 }, { timeoutMs })
-    expect((await registry.watch('order').ready({ timeoutMs })).instances).toMatchObject([{ weight: 7 }])
-    await expect(registry.register({ ...instance, port: 2 }, { timeoutMs })).rejects.toMatchObject({
-      code: 'REGISTRY_REFUSED',
-    })
-    await registration.deregister()
-    expect(await registry.services()).toEqual([])
-  })
-
-  it('serves the stored rules, and refuses a change', async () => {
-    await using store = await openRuleStore(redis.url, { timeoutMs })
-    await store.set({ format: 1, rules: [] })
-    await limitMemory(1)
-    await expect(store.set({ format: 1, rules: [] })).rejects.toMatchObject({ code: 'ENGINE_REFUSED' })
-    expect(await store.get()).toMatchObject({ version: 1 })
-  })
-
-  it('enforces a shared limit', async () => {
-    await using limitStore = openLimitStore(redis.url, { timeoutMs })
-    const limit = {
-      type: 'token-bucket',
-      perSecond: 0.0001,
-      burst: 1,
-      shared: { name: 'sms', whenStoreDown: 'allow' },
-    }
-    const guard = govern({ limit, limitStore })
-    await limitMemory(1)
-    await guard.run(() => {})
-    await expect(guard.run(() => {})).rejects.toMatchObject({ code: 'GOVERNANCE_LIMITED' })
   })
 })

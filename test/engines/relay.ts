@@ -1,20 +1,43 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const SLICES_PER_SECOND = 10
 
 /** A TCP relay on the loopback in front of the engine of a URL. Its own `url` is that URL with the relay's port. */
 export async function startRelay(url: string) {
   const links = new Set()
   let target = Number(new URL(url).port)
   let silencesNew = false
+  let refusesNew = false
+  let bytesPerSecond = Number.POSITIVE_INFINITY
+  let lostReplies = 0
   const server = createServer((near) => {
+    if (refusesNew) return void near.destroy()
     const far = connect(target, '127.0.0.1')
-    const link = { sockets: [near, far], isSilent: silencesNew }
+    const link = { sockets: [near, far], isSilent: silencesNew, repliesLeft: Number.POSITIVE_INFINITY }
     links.add(link)
+    /** Settles when the bytes that are delayed have been sent. */
+    let delayed: Promise<void> | undefined
+    const reply = (bytes: Buffer) => {
+      if (--link.repliesLeft === 0) {
+        lostReplies++
+        for (const socket of link.sockets) socket.destroy()
+      } else if (delayed === undefined && bytes.length * SLICES_PER_SECOND <= bytesPerSecond)
+        near.write(bytes)
+      else {
+        const sending = Promise.resolve(delayed).then(async () => {
+          await writeSlowly(near, bytes, () => bytesPerSecond)
+          if (delayed === sending) delayed = undefined
+        })
+        delayed = sending
+      }
+    }
     for (const [from, to] of [link.sockets, link.sockets.toReversed()]) {
       from.allowHalfOpen = true
       from.setNoDelay()
-      from.on('data', (bytes) => link.isSilent || to.write(bytes))
-      from.on('end', () => link.isSilent || to.end())
+      from.on('data', (bytes) => link.isSilent || (to === near ? reply(bytes) : to.write(bytes)))
+      from.on('end', () => link.isSilent || Promise.resolve(delayed).then(() => to.end()))
       from.on('error', () => link.isSilent || to.destroy())
     }
   })
@@ -40,10 +63,38 @@ export async function startRelay(url: string) {
       silencesNew = true
       silenceConnections()
     },
+    /** Closes all connections, and each new one at once. */
+    refuseConnections() {
+      refusesNew = true
+      dropConnections()
+    },
+    /** New connections work again. Silent ones stay silent. */
+    acceptConnections() {
+      silencesNew = false
+      refusesNew = false
+    },
+    /** Each existing connection is closed when its `nth` reply from now arrives, which is not forwarded. */
+    loseReply(nth: number) {
+      for (const link of links) link.repliesLeft = nth
+    },
+    lostReplies: () => lostReplies,
+    /** Limits the rate at which each connection delivers large replies. */
+    throttle(rate: number) {
+      bytesPerSecond = rate
+    },
     dropConnections,
     async close() {
       dropConnections()
       await new Promise((resolve) => server.close(resolve))
     },
+  }
+}
+
+async function writeSlowly(socket, bytes: Buffer, bytesPerSecond: () => number) {
+  for (let sent = 0; sent < bytes.length && socket.writable; ) {
+    const slice = bytes.subarray(sent, sent + bytesPerSecond() / SLICES_PER_SECOND)
+    await sleep((1_000 * slice.length) / bytesPerSecond())
+    socket.write(slice)
+    sent += slice.length
   }
 }

@@ -39,9 +39,7 @@ export async function startRealEtcd(tls?: {
     'initial-cluster': `default=${peer}`,
     ...(tls && { 'cert-file': tls.cert, 'key-file': tls.key }),
   }
-  const args = Object.entries(options).map(([name, value]) => `--${name}=${value}`)
-  const start = () =>
-    startEngine(PROGRAM, args, (output) => /serving (insecure )?client requests/.test(output))
+  const start = () => startEtcd(options)
   let running = await start()
   return {
     url: `etcd://127.0.0.1:${port}`,
@@ -60,6 +58,40 @@ export async function startRealEtcd(tls?: {
       await rm(folder, { recursive: true, force: true })
     },
   }
+}
+
+/** A cluster of three members. */
+export async function startRealEtcdCluster() {
+  const folder = await mkdtemp(join(tmpdir(), 'fenbu-etcd-'))
+  const address = async () => `127.0.0.1:${await freePort()}`
+  const members = await Promise.all(
+    ['a', 'b', 'c'].map(async (name) => ({ name, host: await address(), peer: `http://${await address()}` })),
+  )
+  const start = async ({ name, host, peer }) => {
+    const options = {
+      name,
+      'data-dir': join(folder, name),
+      'listen-client-urls': `http://${host}`,
+      'advertise-client-urls': `http://${host}`,
+      'listen-peer-urls': peer,
+      'initial-advertise-peer-urls': peer,
+      'initial-cluster': members.map((member) => `${member.name}=${member.peer}`).join(),
+    }
+    return { host, kill: (await startEtcd(options)).end }
+  }
+  const running = await Promise.all(members.map(start))
+  return {
+    members: running,
+    async stop() {
+      await Promise.all(running.map((member) => member.kill()))
+      await rm(folder, { recursive: true, force: true })
+    },
+  }
+}
+
+function startEtcd(options: Record<string, string>) {
+  const args = Object.entries(options).map(([name, value]) => `--${name}=${value}`)
+  return startEngine(PROGRAM, args, (output) => /serving (insecure )?client requests/.test(output))
 }
 
 /**

@@ -15,6 +15,8 @@ export interface RealMariaDb {
   readonly url: string
   /** Kills it with -9 and starts it again. */
   restart(): Promise<void>
+  kill(): Promise<void>
+  start(): Promise<void>
   stop(): Promise<void>
 }
 
@@ -44,6 +46,10 @@ export async function startRealMariaDb(
     url: `mysql://root@127.0.0.1:${port}/mysql`,
     async restart() {
       await running.end()
+      running = await start()
+    },
+    kill: () => running.end(),
+    async start() {
       running = await start()
     },
     async stop() {

@@ -1,8 +1,9 @@
-import { execFileSync } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { chown, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
 
@@ -16,6 +17,8 @@ export interface RealPostgres {
   readonly url: string
   /** Kills it with -9 and starts it again. */
   restart(): Promise<void>
+  kill(): Promise<void>
+  start(): Promise<void>
   stop(): Promise<void>
 }
 
@@ -41,10 +44,9 @@ async function startFrom(
   const port = await freePort()
   const user = process.getuid?.() === 0 ? systemUser() : undefined
   if (user) await chown(folder, user.uid, user.gid)
-  execFileSync(join(FOLDER, program), ['--pgdata', folder, ...programArgs], {
+  await promisify(execFile)(join(FOLDER, program), ['--pgdata', folder, ...programArgs], {
     ...user,
     cwd: '/',
-    stdio: 'ignore',
   })
   const args = ['-D', folder, '-p', String(port), '-h', '127.0.0.1', '-k', folder]
   args.push(...settings.flatMap((setting) => ['-c', setting]))
@@ -52,20 +54,22 @@ async function startFrom(
     /database system is ready to accept (?:read.only )?connections/.test(output)
   const start = (): Promise<EngineProcess> => startEngine(join(FOLDER, 'postgres'), args, isReady, user)
   let running = await start()
+  const startAgain = async (): Promise<void> => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        running = await start()
+        return
+      } catch (error) {
+        if (attempt === RESTARTS_MAX) throw error
+        await new Promise((resolve) => setTimeout(resolve, 1_000))
+      }
+    }
+  }
   return {
     url: `postgres://postgres@127.0.0.1:${port}/postgres`,
-    async restart() {
-      await running.end()
-      for (let attempt = 1; ; attempt++) {
-        try {
-          running = await start()
-          return
-        } catch (error) {
-          if (attempt === RESTARTS_MAX) throw error
-          await new Promise((resolve) => setTimeout(resolve, 1_000))
-        }
-      }
-    },
+    restart: () => running.end().then(startAgain),
+    kill: () => running.end(),
+    start: startAgain,
     async stop() {
       await running.end()
       await rm(folder, { recursive: true, force: true })

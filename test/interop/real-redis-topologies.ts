@@ -17,7 +17,7 @@ export function command(port: number, ...[name, ...args]) {
   return client.call(name, ...args).finally(() => client.disconnect())
 }
 
-function untilReply(port: number, args, pattern: RegExp) {
+export function untilReply(port: number, args, pattern: RegExp) {
   const matches = async () => pattern.test(String(await command(port, ...args)))
   return vi.waitUntil(matches, { timeout: 60_000, interval: 100 })
 }
@@ -60,10 +60,10 @@ export async function startRealSentinel() {
 }
 
 /** A Redis Cluster of three primaries, each with a replica if asked. `client` holds the arguments of an ioredis `Cluster`. */
-export async function startRealRedisCluster({ replicas = false } = {}) {
+export async function startRealRedisCluster({ replicas = false, settings = [] as string[] } = {}) {
   const start = async () => {
     const bus = await freePort()
-    const settings = [
+    const clustered = [
       '--cluster-enabled',
       'yes',
       '--cluster-port',
@@ -71,7 +71,7 @@ export async function startRealRedisCluster({ replicas = false } = {}) {
       '--cluster-node-timeout',
       '3000',
     ]
-    return { bus, ...(await startRealRedis([...SYNC_AT_ONCE, ...settings], 'debian')) }
+    return { bus, ...(await startRealRedis([...SYNC_AT_ONCE, ...clustered, ...settings], 'debian')) }
   }
   const servers = []
   while (servers.length < (replicas ? 6 : 3)) servers.push(await start())
@@ -91,6 +91,9 @@ export async function startRealRedisCluster({ replicas = false } = {}) {
   }
   return {
     url: servers[0].url,
+    /** The primaries, and then their replicas. */
+    servers,
+    ports: servers.map(({ port }) => port),
     client: { nodes: primaries.map(({ port }) => ({ host, port })) },
     async primaryOf(key: string) {
       const slot = await command(servers[0].port, 'cluster', 'keyslot', key)

@@ -4,6 +4,15 @@ const ON_SQLITE = ['test/session/sqlite.test.ts']
 
 export const SESSION_MUTANTS: readonly Mutant[] = [
   {
+    id: 'session: a new session that a full Redis refuses is acknowledged',
+    file: 'src/session/backends/redis.ts',
+    find: "if (whenFull === 'refuse' || !isFull(error)) throw error",
+    replace: "if (!isFull(error)) throw error; if (whenFull === 'refuse') return version",
+    why: 'The user would get a cookie for a session that does not exist.',
+    tests: ['test/engines/conditions/conditions.interop.test.ts'],
+    title: 'Redis: full store',
+  },
+  {
     id: 'session: a save after a conflict writes all fields',
     file: 'src/session/core/update.ts',
     find: 'body === before.body ? joinFields(after.fields)',

@@ -1,0 +1,6 @@
+import { ETCD } from './engines/etcd.ts'
+import { POSTGRES } from './engines/postgres.ts'
+import { REDIS } from './engines/redis.ts'
+import { describeConditions } from './suite.ts'
+
+describeConditions([REDIS, POSTGRES, ETCD], { concurrent: true })

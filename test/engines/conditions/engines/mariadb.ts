@@ -1,0 +1,54 @@
+import { createConnection } from 'mysql2/promise'
+import { startRealMariaDb } from '../../../interop/real-mariadb.ts'
+import { commonConditions, type EngineTable } from '../suite.ts'
+
+async function start(own) {
+  const server = own(await startRealMariaDb())
+  await run(server.url, 'create database shop')
+  return { ...server, url: server.url.replace(/mysql$/, 'shop') }
+}
+
+/** A user with the documented rights. Unlike root, it cannot write while `read_only` is on. */
+async function startWithUser(own) {
+  const { url } = await start(own)
+  await run(
+    url,
+    `create user shop@'127.0.0.1'`,
+    `grant select, insert, update, delete on shop.* to shop@'127.0.0.1'`,
+  )
+  return { url: url.replace('//root@', '//shop@'), adminUrl: url }
+}
+
+export const MARIADB: EngineTable = {
+  name: 'MariaDB',
+  modules: ['sessions', 'ids'],
+  conditions: {
+    ...commonConditions(start),
+    'full store': 'Not tested. It has no quota, and a full disk needs a file system of its own.',
+    'read-only store': {
+      reason: /read-only/,
+      async start(own) {
+        const urls = await startWithUser(own)
+        const setReadOnly = (value) => run(urls.adminUrl, `set global read_only = ${value}`)
+        return { ...urls, begin: () => setReadOnly(1), end: () => setReadOnly(0) }
+      },
+    },
+    'planned fail-over': 'Not tested. It needs a replica, and a proxy that switches.',
+    compaction: {
+      async start(own) {
+        const { url } = await start(own)
+        return { url, compact: () => run(url, 'optimize table fenbu_session, fenbu_id') }
+      },
+    },
+    'documented rights': { start: startWithUser },
+  },
+}
+
+async function run(url, ...statements) {
+  const connection = await createConnection(url)
+  try {
+    for (const statement of statements) await connection.query(statement)
+  } finally {
+    await connection.end()
+  }
+}

@@ -1,0 +1,84 @@
+import pg from 'pg'
+import { startRealPostgres, startRealPostgresReplica } from '../../../interop/real-postgres.ts'
+import { behindRelay, commonConditions, type EngineTable } from '../suite.ts'
+import { eventually, notYetUnless } from '../waiting.ts'
+
+/** Only processes are killed here, so what the server has written survives without a sync. */
+const start = async (own) => own(await startRealPostgres(['fsync=off', 'shared_buffers=16MB']))
+
+export const POSTGRES: EngineTable = {
+  name: 'PostgreSQL',
+  modules: ['sessions', 'locks', 'ids'],
+  conditions: {
+    ...commonConditions(start),
+    'full store': 'It has no quota. With a full disk it stops, or its operator makes it read-only.',
+    'read-only store': {
+      reason: /read-only transaction/,
+      async start(own) {
+        const { url } = await start(own)
+        return { url, begin: () => setReadOnly(url, 'on'), end: () => setReadOnly(url, 'off') }
+      },
+    },
+    'planned fail-over': {
+      async start(own) {
+        const primary = await start(own)
+        const replica = own(await startRealPostgresReplica(primary))
+        const { url, relay } = await behindRelay(own, primary)
+        return {
+          url,
+          /** A switchover: the old primary ends its sessions, and the replica catches up before it is promoted. */
+          async failOver() {
+            relay.refuseConnections()
+            const others = `from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()`
+            await until(primary.url, `select count(pg_terminate_backend(pid)) = 0 ${others}`)
+            const position = await firstValue(primary.url, 'select pg_current_wal_flush_lsn()')
+            await until(replica.url, `select pg_last_wal_replay_lsn() >= '${position}'`)
+            await firstValue(replica.url, 'select pg_promote(true, 120)')
+            await primary.kill()
+            relay.moveTo(replica.url)
+            relay.acceptConnections()
+          },
+        }
+      },
+    },
+    compaction: {
+      async start(own) {
+        const { url } = await start(own)
+        return {
+          url,
+          compact: () => firstValue(url, 'vacuum full fenbu_session, fenbu_lock, fenbu_lock_record'),
+        }
+      },
+    },
+    'documented rights': {
+      async start(own) {
+        const { url } = await start(own)
+        const rights = `create role shop login; revoke all on schema public from public; grant usage on schema public to shop;
+          grant select, insert, update, delete on all tables in schema public to shop`
+        return {
+          url: url.replace('//postgres@', '//shop@'),
+          adminUrl: url,
+          grant: () => firstValue(url, rights),
+        }
+      },
+    },
+  },
+}
+
+/** Runs a statement over a connection of its own, and returns its first value. */
+async function firstValue(url, text) {
+  const client = new pg.Client(url)
+  await client.connect()
+  const { rows } = await client.query({ text, rowMode: 'array' }).finally(() => client.end())
+  return rows?.[0]?.[0]
+}
+
+function until(url, text) {
+  return eventually(text, async () => notYetUnless(await firstValue(url, text), 'false'))
+}
+
+async function setReadOnly(url, value) {
+  await firstValue(url, `alter system set default_transaction_read_only = ${value}`)
+  await firstValue(url, 'select pg_reload_conf()')
+  await until(url, `select current_setting('default_transaction_read_only') = '${value}'`)
+}
