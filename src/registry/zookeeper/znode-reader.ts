@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { TIMER_MS_MAX } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import { allDone } from '../all-done.ts'
 import { byId, type DecodedRecord, decodeInstance, decodeName, type Instance } from '../core/index.ts'
@@ -79,6 +80,8 @@ export class ZnodeReader implements ListReader {
     const node = await unlessMissing(
       this.#client.get(`${this.#path}/${name}`, {
         ...(isWatched && { watch: this.#onRecord }),
+        // A reply waits behind those of the other records. The signal bounds the whole read.
+        timeoutMs: TIMER_MS_MAX,
         signal,
       }),
     )
