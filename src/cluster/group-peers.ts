@@ -84,6 +84,10 @@ export interface GroupPeers {
   members(members: readonly Member[]): void
   /** True if the connection to the peer is believed to be up. */
   isReachable(peer: NodeId): boolean
+  /** Tells the other members that a sync of this node has not returned. Called at every tick while that lasts. */
+  announceStall(): void
+  /** True while the peer announces a stall. */
+  isStalled(peer: NodeId): boolean
   /** Sends a message, which may be lost. The replicated log retransmits. */
   sendNow(to: NodeId, message: Message): void
   /** Sends once the write is durable. */

@@ -225,6 +225,10 @@ export class Proposals {
       ended({ type: 'committed', index: this.#owner.applied.value })
       return
     }
+    if (this.#peers?.isStalled(to)) {
+      ended({ type: 'rejected', reason: `the disk of ${to} hangs` })
+      return
+    }
     this.#transfer?.ended({ type: 'unknown', reason: 'another leadership transfer was requested' })
     this.#requestTransfer(to, { to, epoch, untilMs: this.#clock.monotonicMs() + TRANSFER_MS_MAX, ended })
   }

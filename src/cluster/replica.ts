@@ -44,6 +44,7 @@ import { recoverGroup } from './recovery.ts'
 import { type ReplicaOptions, resolveReplicaOptions } from './replica-options.ts'
 import { SnapshotInstaller } from './snapshot-installer.ts'
 import { Snapshotter } from './snapshotter.ts'
+import { Withdrawal } from './withdrawal.ts'
 
 /** Bytes read from the log at a time, small enough that a replay does not block the event loop for long. */
 const READ_BYTES = 256 * 1024
@@ -100,6 +101,7 @@ export class Replica<Output> implements AsyncClosable {
   readonly #writes: LogWriter
   readonly #snapshotter: Snapshotter
   readonly #peers: GroupPeers | undefined
+  readonly #withdrawal: Withdrawal | undefined
   readonly #inputs: LogInput<Message>[] = []
   readonly #proposals: Proposals
   readonly #installer: SnapshotInstaller
@@ -140,7 +142,7 @@ export class Replica<Output> implements AsyncClosable {
       world,
       importSnapshot: setup.importSnapshot,
       owner: {
-        input: (input) => this.#input(input),
+        input: (input) => this.#onPeerInput(input),
         request: (request, ended) => this.#onPeerRequest(request, ended),
         snapshotArrived: (snapshot) => void this.#snapshotArrived(snapshot),
         leader: () => this.status().leader,
@@ -148,6 +150,7 @@ export class Replica<Output> implements AsyncClosable {
         fail,
       },
     })
+    this.#withdrawal = this.#peers && new Withdrawal(this.#peers)
     const { clock } = world
     const nextRequest = (): RequestId => this.#nextRequest++ as RequestId
     const input = (next: LogInput<Message>): void => this.#input(next)
@@ -303,8 +306,11 @@ export class Replica<Output> implements AsyncClosable {
   /** Transfers the leadership away, if this node has it, to save the others an election timeout. */
   async resign(): Promise<void> {
     const { role, leader, members, epoch } = this.#log.status()
-    if (role !== 'leader' || !this.#peers || this.#failure) return
-    const successor = members.voters.find(({ id }) => id !== leader && this.#peers!.isReachable(id))
+    const peers = this.#peers
+    if (role !== 'leader' || !peers || this.#failure) return
+    const successor = members.voters.find(
+      ({ id }) => id !== leader && peers.isReachable(id) && !peers.isStalled(id),
+    )
     if (!successor) return
     const request = { type: 'transfer', to: successor.id, epoch } as const
     await new Promise<void>((resolve) => this.#proposals.askHere(request, () => resolve()))
@@ -338,6 +344,7 @@ export class Replica<Output> implements AsyncClosable {
       })
     if (this.#closing) return clusterError('CLUSTER_CLOSED', 'the replica was closed by this process')
     if (bytes === 0) return undefined
+    if (this.#withdrawal?.isActive) return clusterError('CLUSTER_REJECTED', 'the disk of this node hangs')
     const { maxUnwrittenBytes } = this.#options
     if (this.#writes.bytes + bytes > maxUnwrittenBytes)
       return clusterError(
@@ -366,6 +373,11 @@ export class Replica<Output> implements AsyncClosable {
     const refusal = this.#refusal(0)
     if (refusal) throw refusal
     this.#proposals.ask(request, ended)
+  }
+
+  #onPeerInput(input: LogInput<Message>): void {
+    if (input.type === 'message' && this.#withdrawal?.isActive) this.#out.dropped('the disk hangs')
+    else this.#input(input)
   }
 
   /** Handles a request from a peer that believes this node to be the leader. */
@@ -399,6 +411,7 @@ export class Replica<Output> implements AsyncClosable {
   #tickNow(): void {
     this.#writes.retry()
     this.#snapshotter.retry()
+    this.#withdrawal?.tick(this.#setup.wal.pendingSyncMs, () => this.status().members)
     this.#input({ type: 'tick', now: this.#now() })
     this.#proposals.tick()
     this.#applied.expire(this.#now().monotonicMs, (index) =>
@@ -454,8 +467,12 @@ export class Replica<Output> implements AsyncClosable {
       answerRead: (id, index) => this.#answerRead(id, index),
       readRejected: (id, reason) => this.#rejectRead(id, clusterError('CLUSTER_REJECTED', reason)),
       readLog: (from, to) => void this.#readLog(from, to),
-      sendNow: (to, message) => this.#requiredPeers.sendNow(to, message),
-      sendAfter: (write, to, ack) => this.#requiredPeers.sendAfter(write, to, ack),
+      sendNow: (to, message) => {
+        if (!this.#withdrawal?.isActive) this.#requiredPeers.sendNow(to, message)
+      },
+      sendAfter: (write, to, ack) => {
+        if (!this.#withdrawal?.isActive) this.#requiredPeers.sendAfter(write, to, ack)
+      },
       sendSnapshot: (to, offer) => {
         this.#snapshotter.sent()
         this.#requiredPeers.sendSnapshot(to, offer)

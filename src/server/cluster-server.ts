@@ -14,6 +14,7 @@ import {
 import { mapService, ReplicatedMap } from '../kv/server/index.ts'
 import { DATA_GROUP } from '../kv/server/internal.ts'
 import { MQ_STREAM } from '../mq/server/internal.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
 import { BaseServer } from './base-server.ts'
 import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
@@ -108,7 +109,7 @@ export class ClusterServer extends BaseServer {
     const log = await openServerLog(world, this.folder, this.options.minFreeBytes)
     log.onFailure = onFailure
     await this.useLog(log)
-    const node = this.#openNode(() => log.status().batches, onFailure)
+    const node = this.#openNode(log, onFailure)
     this.#node = node
     const { port, coordination } = this.options
     const tree = CoordinationServer.serviceOf(() => this.#coordination)
@@ -205,7 +206,7 @@ export class ClusterServer extends BaseServer {
     })
   }
 
-  #openNode(written: () => number, onFailure: (error: FenbuError) => void): ClusterNode {
+  #openNode(log: WriteAheadLog, onFailure: (error: FenbuError) => void): ClusterNode {
     const { nodeId, incarnation, clusterId, founders, restoreId } = this.#identity
     const { members, consensus, address, onProblem } = this.#cluster
     return new ClusterNode({
@@ -228,7 +229,8 @@ export class ClusterServer extends BaseServer {
         ],
         files: this.folder.files,
       },
-      written,
+      written: () => log.status().batches,
+      pendingSyncMs: () => log.pendingSyncMs,
       onGroup: (name, replica) => this.#catchUp.add(name, replica),
       onProblem,
       onFailure,

@@ -1,6 +1,7 @@
 import { shownError } from '../base/index.ts'
 import type { NodeReport } from '../cluster/peers/index.ts'
 import { type Address, HttpListener } from '../host/index.ts'
+import { HUNG_SYNC_MS } from '../storage/internal.ts'
 import { expose, log } from '../telemetry/index.ts'
 import { serverMetrics } from './server-metrics.ts'
 import type { ServerState } from './server-state.ts'
@@ -73,6 +74,9 @@ function whyNotReady(state: ServerState): readonly string[] {
   }
   if (disk && alarmsOf(state)['disk'])
     reasons.push(`disk: ${disk.freeBytes} bytes are free, and ${disk.reserveBytes} are needed`)
+  const pendingSyncMs = state.log?.pendingSyncMs ?? 0
+  if (pendingSyncMs >= HUNG_SYNC_MS)
+    reasons.push(`sync: a sync of the log has not returned for ${Math.round(pendingSyncMs)} ms`)
   return reasons
 }
 

@@ -85,7 +85,12 @@ function* diskMetrics({ disk, log }: ServerState): Generator<MetricFamily> {
   yield family('fenbu_log_batches_total', 'Batches written to the log, with one sync each.', batches)
   yield family('fenbu_log_syncs_total', 'Syncs of the log.', syncs.count)
   yield family('fenbu_log_sync_seconds_total', 'Time that those syncs took.', syncs.totalMs / 1000)
-  yield family('fenbu_log_slow_syncs_total', 'Syncs that took 100 ms or more.', syncs.slow)
+  yield family('fenbu_log_slow_syncs_total', 'Syncs that took 100 ms or more, or have so far.', syncs.slow)
+  yield family(
+    'fenbu_log_pending_sync_seconds',
+    'Age of the sync that has not returned.',
+    syncs.pendingMs / 1000,
+  )
 }
 
 function* clusterMetrics({ groups, peers, refused = {} }: NodeReport): Generator<MetricFamily> {

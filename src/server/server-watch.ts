@@ -1,7 +1,8 @@
-import { abortable, BackgroundTask, type TaskWorld } from '../base/index.ts'
+import { BackgroundTask, type TaskWorld, withTimeout } from '../base/index.ts'
 import type { GroupReport, NodeReport } from '../cluster/peers/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
-import type { SyncStatistics } from '../storage/index.ts'
+import type { SyncStatistics, WriteAheadLog } from '../storage/index.ts'
+import { HUNG_SYNC_MS } from '../storage/internal.ts'
 import { log, TaskLog } from '../telemetry/index.ts'
 import type { ServerState } from './server-state.ts'
 
@@ -10,6 +11,8 @@ const POLL_TIMEOUT_MS = 10_000
 /** Slow syncs in a row that cause a warning. Fewer may be due to a pause of this process. */
 const SLOW_SYNCS_MIN = 5
 const SLOW_DISK_WARNING_GAP_MS = 60_000
+/** Time without a sync after which a cluster member probes its disk, because the others count on its vote. */
+const PROBE_AFTER_MS = 2_000
 
 /** The resources of a server, each with true if it is exhausted. */
 export function alarmsOf({ disk, coordination, dataSets }: ServerState): Readonly<Record<string, boolean>> {
@@ -27,7 +30,7 @@ export function alarmsOf({ disk, coordination, dataSets }: ServerState): Readonl
 export class ServerWatch {
   /** The last measurement. */
   disk: DiskSpace | undefined
-  readonly #clock: TaskWorld['clock']
+  readonly #world: TaskWorld
   readonly #state: () => ServerState
   readonly #measure: () => Promise<DiskSpace>
   /** The last logged value of each subject. */
@@ -37,9 +40,11 @@ export class ServerWatch {
   #isClosed = false
   /** The time of the last warning of a slow disk, and the number of slow syncs until then. */
   #slowDisk = { warnedMs: Number.NEGATIVE_INFINITY, slow: 0 }
+  /** The number of syncs, and the time at which it was first seen. */
+  #synced = { count: 0, atMs: 0 }
 
   constructor(world: TaskWorld, state: () => ServerState, measure: () => Promise<DiskSpace>) {
-    this.#clock = world.clock
+    this.#world = world
     this.#state = state
     this.#measure = measure
     this.#task = new BackgroundTask(world, {
@@ -69,11 +74,14 @@ export class ServerWatch {
     this.#measuring ??= this.#measureDisk().finally(() => {
       this.#measuring = undefined
     })
-    try {
-      await abortable(this.#measuring, signal)
-    } finally {
-      if (!this.#isClosed) this.#logChanges()
-    }
+    const measured = this.#measuring.then(() => true)
+    // The measurement waits for a hung disk too, which must not delay the warning.
+    for (let isMeasured = false; !isMeasured; )
+      try {
+        isMeasured = await withTimeout(this.#world.timers, POLL_MS, measured, () => false, signal)
+      } finally {
+        if (!this.#isClosed) this.#inspect()
+      }
   }
 
   async #measureDisk(): Promise<void> {
@@ -85,22 +93,33 @@ export class ServerWatch {
     }
   }
 
-  #logChanges(): void {
+  #inspect(): void {
     const state = this.#state()
     for (const [resource, isRaised] of Object.entries(alarmsOf(state)))
       if (this.#changed(`alarm ${resource}`, isRaised, false))
         log(isRaised ? 'alarm.raised' : 'alarm.cleared', { resource, ...(resource === 'disk' && state.disk) })
     if (state.log) this.#logSlowDisk(state.log.status().syncs)
+    if (state.log && state.cluster) this.#probeIfIdle(state.log)
     if (state.cluster) this.#logCluster(state.cluster)
   }
 
-  #logSlowDisk({ slow, slowInARow, lastMs }: SyncStatistics): void {
-    const nowMs = this.#clock.monotonicMs()
+  #probeIfIdle(wal: WriteAheadLog): void {
+    const { count, pendingMs } = wal.status().syncs
+    const nowMs = this.#world.clock.monotonicMs()
+    if (count !== this.#synced.count) this.#synced = { count, atMs: nowMs }
+    else if (pendingMs === 0 && nowMs - this.#synced.atMs >= PROBE_AFTER_MS) wal.probe()
+  }
+
+  #logSlowDisk({ slow, slowInARow, lastMs, pendingMs }: SyncStatistics): void {
+    const nowMs = this.#world.clock.monotonicMs()
     const slowSyncs = slow - this.#slowDisk.slow
     const isDue = nowMs - this.#slowDisk.warnedMs >= SLOW_DISK_WARNING_GAP_MS
-    if (!isDue || slowInARow < SLOW_SYNCS_MIN || slowSyncs === 0) return
+    const isHung = pendingMs >= HUNG_SYNC_MS
+    const isNewlyHung = this.#changed('hung disk', isHung, false) && isHung
+    const staysSlow = slowInARow >= SLOW_SYNCS_MIN && slowSyncs > 0
+    if (!isNewlyHung && !(isDue && (isHung || staysSlow))) return
     this.#slowDisk = { warnedMs: nowMs, slow }
-    log('disk.slow', { syncMs: Math.round(lastMs), slowSyncs })
+    log('disk.slow', { syncMs: Math.round(isHung ? pendingMs : lastMs), slowSyncs, pending: isHung })
   }
 
   #logCluster({ groups, peers }: NodeReport): void {

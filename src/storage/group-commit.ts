@@ -284,7 +284,9 @@ export class GroupCommit {
       !active.isFresh || active.bytes < this.#segments.segmentBytes,
       `${active.path} is empty, but no pending write fits into it`,
     )
+    this.syncTimes.started()
     const shortage = await this.#segments.roll(!this.#queue.addsRecords)
+    this.syncTimes.rolled()
     if (!shortage) return
     const refused = this.#queue.takeAll()
     this.#events.refused(refused)

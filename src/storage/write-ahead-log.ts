@@ -147,6 +147,16 @@ export class WriteAheadLog implements AsyncClosable {
     return this.#commit.failure
   }
 
+  /** Age of the sync that has not returned yet, or 0. */
+  get pendingSyncMs(): number {
+    return this.#commit.syncTimes.pendingMs
+  }
+
+  /** Rewrites and syncs the sync marker, so that a hung disk shows in `pendingSyncMs` while there are no writes. */
+  probe(): void {
+    if (!this.#closing) this.#commit.announce()
+  }
+
   status(): WriteAheadLogStatus {
     return {
       segments: this.#segments.all.length,

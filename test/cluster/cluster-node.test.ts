@@ -26,6 +26,7 @@ async function started(id: string, ...groups: readonly Group[]): Promise<Member>
     seeds: [],
     initialMembers: [],
     written: () => 1,
+    pendingSyncMs: () => (id === 'hung' ? 7_500 : 0),
     peers: { idleTimeoutMs: IDLE_MS },
   })
   for (const [at, group] of groups.entries()) node.addGroup(`group${at}`, group)
@@ -90,6 +91,17 @@ test.each([
     message: expect.stringContaining('dead at 127.0.0.1:'),
   })
   await remove(server, DEAD.id)
+  expect(group.changes).toEqual(['a,b'])
+})
+
+test('a member whose disk hangs counts for no majority, takes no change, and shows in the status', async () => {
+  const hung = await started('hung', groupWith([]))
+  const group = groupWith([await started('b'), hung])
+  const server = await started('a', group)
+  await expect(remove(server, 'b')).rejects.toThrow('no majority without hung')
+  await expect(remove(hung, 'a')).rejects.toThrow('hangs; send the request to another member')
+  expect((await status(server)).stdout).toMatch(/^hung\t.*\tdisk hung for 7 s\t/m)
+  await remove(server, 'hung')
   expect(group.changes).toEqual(['a,b'])
 })
 

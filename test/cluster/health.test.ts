@@ -48,6 +48,7 @@ test.each([
   ['lags by 1 entries', (reports) => Object.assign(mqOf(reports, 'c'), { appliedIndex: 99 })],
   ['knows no leader', (reports) => Object.assign(mqOf(reports, 'c'), { leader: undefined })],
   ['has not opened the group', (reports) => reports.get('c').groups.pop()],
+  ['has a hung disk', (reports) => Object.assign(reports.get('c'), { diskHungMs: 5_000 })],
   ['does not respond', (reports) => reports.delete('c')],
 ])('of three members, only the one that %s can stop', (problem, spoil) => {
   const reports = reportsOf('abc')

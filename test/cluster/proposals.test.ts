@@ -32,6 +32,7 @@ function node(leader: string | undefined, epoch = 3) {
     {
       self: 'a' as NodeId,
       isReachable: () => true,
+      isStalled: () => false,
       forward: (_leader: NodeId, _request: unknown, ended: (end: ProposalEnd) => void) =>
         asked.push(ended) > 0,
     } as unknown as GroupPeers,

@@ -86,6 +86,52 @@ it('a disk whose syncs stay slow is logged once a minute, and one slow sync is n
   await watch.close()
 })
 
+it.each([
+  ['an idle member', { groups: [] }, 0],
+  ['a standalone server that writes', undefined, 1],
+  ['a standalone server that waits for a new segment', undefined, 600],
+])('the hung disk of %s is logged and counted while the sync is pending', async (_, cluster, records) => {
+  const warnings = []
+  const record = (_message, fields) => fields.event === 'disk.slow' && warnings.push(fields)
+  onTestFinished(useLogger({ info: record, warn: record, error: record }))
+  const time = new VirtualTime()
+  const disk = new VirtualDisk(time, seededRandom('disk'))
+  const { world } = new VirtualProcess(time, disk, seededRandom('watch'))
+  const runFor = (ms) => {
+    const endMs = time.nowMs + ms
+    time.after(ms, () => {})
+    return time.run(
+      () => new Promise(setImmediate),
+      10_000,
+      () => time.nowMs >= endMs,
+    )
+  }
+  const limits = { segmentBytes: 64 * 1024, maxBatchBytes: 1024, minFreeBytes: 0 }
+  const [log] = await Promise.all([WriteAheadLog.open(world, 'log', limits), runFor(100)])
+  const held = []
+  const complete = disk.complete.bind(disk)
+  const hold = (work) => new Promise((resolve) => held.push(() => resolve(work())))
+  const { freeBytes } = world.files
+  if (records > 1) world.files.freeBytes = (path) => hold(() => freeBytes.call(world.files, path))
+  else disk.complete = (mounted, finish) => hold(() => complete(mounted, finish))
+  const measure = () => world.files.freeBytes('log').then(() => FREE)
+  const watch = new ServerWatch(world, () => ({ log, cluster }), measure)
+  void watch.start()
+  for (let count = 0; count < records; count++) void log.stream('s').append([new Uint8Array(300)])
+  await runFor(4_900)
+  expect([warnings, log.status().syncs.slow]).toEqual([[], 1])
+  await runFor(3_500)
+  expect(warnings).toMatchObject([{ pending: true, syncMs: expect.toSatisfy((ms) => ms >= 5_000) }])
+  disk.complete = complete
+  world.files.freeBytes = freeBytes
+  for (const resume of held) resume()
+  await runFor(1_000)
+  expect(log.status().syncs).toMatchObject({ slow: 1, pendingMs: 0 })
+  await Promise.all([watch.close(), log.close(), runFor(100)])
+  const [reopened] = await Promise.all([WriteAheadLog.open(world, 'log', limits), runFor(1_000)])
+  expect(reopened.stream('s').lastIndex).toBe(records)
+})
+
 it('an alarm is logged while the measurement of disk space hangs', async () => {
   const events = []
   const record = (_message, { event }) => events.push(event)

@@ -1,6 +1,8 @@
 // Real servers with the default settings; needs an idle machine. The gate checks the protocols alone on virtual time, in
 // test/consensus/slow-conditions.sim.test.ts.
-import { resolve } from 'node:path'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { connect as connectMap } from '../../src/kv/index.ts'
@@ -10,9 +12,10 @@ import { proxiedHosts } from '../cluster/processes/proxied-hosts.ts'
 
 const PROTOCOLS = ['raft', 'zab', 'paxos']
 const timeoutMs = 90_000
+const preload = `NODE_OPTIONS=--require "${resolve('test/cluster/fixtures/slow-syncs.cjs')}"`
 
-async function started(hosts, consensus) {
-  const cluster = await ClusterProcesses.start(hosts, ['--consensus', consensus])
+async function started(hosts, consensus, flags = []) {
+  const cluster = await ClusterProcesses.start(hosts, ['--consensus', consensus, ...flags])
   onTestFinished(() => cluster.close())
   return cluster
 }
@@ -60,7 +63,6 @@ test.each(PROTOCOLS)('%s serves and fails over with one-way delays of 100 ms', a
 })
 
 async function startedWithSlowSyncs(consensus, syncMs) {
-  const preload = `NODE_OPTIONS=--require "${resolve('test/cluster/fixtures/slow-syncs.cjs')}"`
   const prefix = () => ['env', preload, `SYNC_DELAY_MS=${syncMs}`]
   return await started({ ...(await loopbackHosts(3)), prefix }, consensus)
 }
@@ -83,4 +85,44 @@ test('raft elects, commits and fails over with syncs of 1 s', async () => {
   await expect.poll(() => put('before'), { timeout: timeoutMs }).toBe('committed')
   await cluster.kill(await cluster.leader('kv'))
   await expect.poll(() => put('after'), { timeout: timeoutMs }).toBe('committed')
+})
+
+test('an idle leader whose disk hangs is replaced and not ready, recovers, and stops once its disk returns', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'fenbu-hung-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const hangFile = (member) => join(folder, `${member}`)
+  const prefix = (member) => ['env', preload, `SYNC_HANG_FILE=${hangFile(member)}`]
+  const cluster = await started({ ...(await loopbackHosts(3)), prefix }, 'raft', ['--monitoring', '0'])
+  const eventually = (read) => expect.poll(read, { timeout: timeoutMs })
+  const hung = await cluster.leader('mq')
+  const [address, other] = [hung, (hung + 1) % 3].map((member) => cluster.places.addresses[member])
+  await eventually(() => cluster.said[hung]).toContain('server.ready')
+  const [, port] = /monitoringPort\D+(\d+)/.exec(cluster.said[hung])
+  const page = async (path) => (await fetch(`http://127.0.0.1:${port}/${path}`)).text()
+  await useMember(other, 'before')
+  const app = await connect(`fenbu://${address}`, { name: 'test', registry: { cacheFolder: false } })
+  const flags = app.kv('flags', { consistency: 'ap' })
+  await flags.put('flag', 1)
+
+  await writeFile(hangFile(hung), '')
+  await eventually(() => page('readyz')).toMatch(/^quorum: .*\nsync: /)
+  await eventually(() => cluster.said[hung]).toContain('disk.slow')
+  expect(await page('metrics')).toMatch(/^fenbu_log_slow_syncs_total [1-9]/m)
+  await expect(flags.put('flag', 2, { timeoutMs: 1_000 })).rejects.toMatchObject({ outcome: 'not-executed' })
+  await useMember(other, 'meanwhile')
+  expect(await cluster.leader('mq')).not.toBe(hung)
+
+  await rm(hangFile(hung))
+  await eventually(() => page('readyz')).toBe('ok\n')
+  await useMember(address, 'after')
+  await app.close()
+
+  await writeFile(hangFile(hung), '')
+  await eventually(() => page('readyz')).toContain('sync: ')
+  cluster.signal(hung, 'SIGTERM')
+  await eventually(() => page('readyz')).toContain('stopping: ')
+  await useMember(other, 'stopping')
+  await rm(hangFile(hung))
+  expect(await cluster.ended(hung)).toBe(true)
+  await cluster.start(hung)
 })

@@ -226,7 +226,8 @@ function groupStateOf({ role, lag }: MemberHealth['groups'][string]): string {
 }
 
 /** Each replication group has its own leader. */
-function stateOf({ id }: NodeName, { groups, nodeId, peers }: NodeReport): string {
+function stateOf({ id, diskHungMs }: MemberHealth, { groups, nodeId, peers }: NodeReport): string {
+  if (diskHungMs !== undefined) return `disk hung for ${Math.floor(diskHungMs / 1000)} s`
   const led = groups.filter(({ leader }) => leader === id).map(({ name }) => name)
   if (led.length > 0) return `leader of ${led.join(', ')}`
   if (id !== nodeId && !peers.some((peer) => peer.id === id && peer.connected)) return 'unreachable'

@@ -32,6 +32,8 @@ export interface NodeReport {
   /** Number of peer connections refused since the server started, by error code. */
   readonly refused?: Readonly<Record<string, number>>
   readonly optionalGroups?: OptionalGroupsReport
+  /** Age of the pending sync of the server's log. Present only while its disk counts as hung. */
+  readonly diskHungMs?: number
 }
 
 /** The optional groups of one server, as its report announces them. Absent in the report of the first release. */

@@ -10,6 +10,7 @@ import {
 } from '../../base/index.ts'
 import type { Member, Members, NodeId } from '../../consensus/index.ts'
 import type { DialWorld, Service } from '../../host/index.ts'
+import { HUNG_SYNC_MS } from '../../storage/internal.ts'
 import { clusterError } from '../errors.ts'
 import {
   type AdminRequest,
@@ -49,6 +50,8 @@ export interface ClusterNodeSetup {
   readonly credentials?: PeerCredentials
   /** Total number of writes that the disk has made durable. */
   readonly written: () => number
+  /** Age of the sync of the server's log that has not returned yet, or 0. */
+  readonly pendingSyncMs?: () => number
   /** Reports a problem that an operator should look at. Repeats of the last one are suppressed. */
   readonly onProblem?: (problem: string) => void
   /** Reports a failure after which the server must stop. */
@@ -194,6 +197,7 @@ export class ClusterNode implements AsyncClosable {
 
   report(): NodeReport {
     const { clusterId, nodeId } = this.peers.identity
+    const diskHungMs = this.#diskHungMs
     return {
       clusterId,
       nodeId,
@@ -206,6 +210,7 @@ export class ClusterNode implements AsyncClosable {
       peers: this.peers.status(),
       refused: Object.fromEntries(this.peers.refused),
       ...(this.#optional && { optionalGroups: this.#optional.report() }),
+      ...(diskHungMs !== undefined && { diskHungMs }),
     }
   }
 
@@ -218,6 +223,11 @@ export class ClusterNode implements AsyncClosable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  get #diskHungMs(): number | undefined {
+    const pendingMs = this.#setup.pendingSyncMs?.() ?? 0
+    return pendingMs >= HUNG_SYNC_MS ? Math.round(pendingMs) : undefined
   }
 
   /** Includes every group, because a member that has left the first may still be needed in another. */
@@ -311,6 +321,11 @@ export class ClusterNode implements AsyncClosable {
   }
 
   async #execute(request: Exclude<AdminRequest, { readonly ask: 'report' }>): Promise<void> {
+    if (this.#diskHungMs !== undefined)
+      throw clusterError(
+        'CLUSTER_REJECTED',
+        `the disk of ${this.#setup.address} hangs; send the request to another member`,
+      )
     await this.requireAllGroups()
     if ('address' in request) await this.#changes.add(request.address, request.ask === 'move')
     else if (request.ask === 'remove') await this.#changes.remove(request.node as NodeId)

@@ -11,6 +11,8 @@ type GroupRole = 'voter' | 'leaving' | 'learner' | 'absent'
 export interface MemberHealth extends NodeName {
   /** `yes` for a voter of every group, `partial` for one of some. `leaving` is a removed member that a group still has. */
   readonly vote: 'yes' | 'partial' | 'leaving' | 'no'
+  /** Age of the member's pending sync. Present only while its disk hangs. */
+  readonly diskHungMs?: number
   /** `lag` counts the committed entries that the member has not applied. It is null if the member did not report the group. */
   readonly groups: Readonly<Record<string, { readonly role: GroupRole; readonly lag: number | null }>>
 }
@@ -74,9 +76,11 @@ export function membersHealth(reports: MemberReports): readonly MemberHealth[] {
       const lag = own ? Math.max(0, group.commitIndex - own.appliedIndex) : null
       return [group.name, { role: roleOf(id, group), lag }] as const
     })
+    const diskHungMs = reports.get(id)?.diskHungMs
     return {
       id,
       address,
+      ...(diskHungMs !== undefined && { diskHungMs }),
       vote: voteOf(states.map(([, { role }]) => role)),
       groups: Object.fromEntries(states),
     }
@@ -118,6 +122,7 @@ export function quorumsWithout(
 function problemOf(reports: MemberReports, id: string, group: GroupReport, goal: number): string | undefined {
   const own = viewOf(reports, id, group)
   if (!own) return reports.has(id) ? 'has not opened the group' : 'does not respond'
+  if (reports.get(id)?.diskHungMs !== undefined) return 'has a hung disk'
   if (own.leader === undefined) return 'knows no leader'
   return own.appliedIndex < goal ? `lags by ${goal - own.appliedIndex} entries` : undefined
 }

@@ -3,7 +3,7 @@ import { clusterError, loadSnapshot, Replica } from '../../cluster/index.ts'
 import type { Peers } from '../../cluster/peers/index.ts'
 import type { Member, NodeId } from '../../consensus/index.ts'
 import { SnapshotStore, type WriteAheadLog } from '../../storage/index.ts'
-import { LocalLog } from '../../storage/internal.ts'
+import { HUNG_SYNC_MS, LocalLog } from '../../storage/internal.ts'
 import {
   AntiEntropy,
   type AntiEntropyOutput,
@@ -177,6 +177,8 @@ export class ApReplica {
     if (!this.#antiEntropy.isDiskConfirmed)
       await this.#waiters.wait(CONFIRMED, this.#openedMs + CONFIRMATION_WAIT_MS - this.#nowMs)
     this.checkServing()
+    if (this.#setup.cluster && this.#setup.wal.pendingSyncMs >= HUNG_SYNC_MS)
+      throw kvError('KV_UNAVAILABLE', 'the disk of this server hangs')
     const replica = this.#antiEntropy.replicaId
     const wallMs = this.#setup.world.clock.wallMs()
     const result = await this.#execute({ ...write, type: 'update', replica, wallMs })

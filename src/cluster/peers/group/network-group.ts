@@ -6,6 +6,7 @@ import { DIGEST_EVERY, DigestComparison } from './digest-comparison.ts'
 import { decodeGroupFrame, ENDS, encodeGroupFrame, type GroupFrame, refusal } from './group-frames.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
+import { StallNotices } from './stall-notices.ts'
 
 /** Codec for the messages of a replicated log. `decode` throws a typed error, and may keep the bytes. */
 export interface MessageCodec<M extends Message = Message> {
@@ -33,6 +34,7 @@ class NetworkGroup implements GroupPeers {
   readonly #sender: SnapshotSender
   readonly #receiver: SnapshotReceiver
   readonly #digests: DigestComparison
+  readonly #stalls: StallNotices
   /** Acknowledgements that wait for their write to become durable, oldest first. */
   readonly #deferred: { readonly write: WriteId; readonly to: NodeId; readonly ack: Message }[] = []
   #written = 0
@@ -51,6 +53,7 @@ class NetworkGroup implements GroupPeers {
     this.self = network.identity.nodeId
     this.#owner = owner
     this.#digests = new DigestComparison(world.clock)
+    this.#stalls = new StallNotices(network, name, world.clock)
     this.#log = network.group(name, {
       message: (from, payload) => this.#message(from, payload),
       request: () => undefined,
@@ -90,10 +93,19 @@ class NetworkGroup implements GroupPeers {
     return this.#reachable.has(peer)
   }
 
+  announceStall(): void {
+    this.#stalls.announce()
+  }
+
+  isStalled(peer: NodeId): boolean {
+    return this.#stalls.isStalled(peer)
+  }
+
   members(members: Parameters<PeerGroup['members']>[0]): void {
     this.#others = members.map(({ id }) => id).filter((id) => id !== this.self)
     this.#log.members(members)
     this.#hosts.members(members)
+    this.#stalls.members(this.#others)
     for (const peer of this.#others) this.#sendLevel(peer, 1)
   }
 
@@ -147,6 +159,7 @@ class NetworkGroup implements GroupPeers {
     this.#sender.stop()
     this.#log.close()
     this.#hosts.close()
+    this.#stalls.close()
     await this.#receiver.stop()
   }
 

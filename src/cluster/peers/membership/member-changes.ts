@@ -201,7 +201,8 @@ export class MemberChanges {
     await Promise.all(
       others.map(async ({ id, address }) => {
         const answer = await fetchReport(address)
-        if (!(answer instanceof Error) && answer.nodeId === id) responding.add(id)
+        if (!(answer instanceof Error) && answer.nodeId === id && answer.diskHungMs === undefined)
+          responding.add(id)
       }),
     )
     return responding

@@ -17,7 +17,7 @@ export interface ReconcilerSetup {
   readonly replica: GroupReplica
   /** The cluster's first group, whose configuration defines the members. It may be `replica` itself. */
   readonly first: GroupReplica
-  /** Polls these members, and returns the ids of those that respond. */
+  /** Polls these members, and returns the ids of those that respond and whose disk does not hang. */
   poll(members: readonly Member[]): Promise<ReadonlySet<NodeId>>
   warn(problem: string): void
 }
@@ -160,7 +160,7 @@ export function requireMajority(voters: readonly Member[], responding: ReadonlyS
     throw clusterError(
       'CLUSTER_REJECTED',
       `the ${voters.length} voters after this change would have no majority without ${namesOf(absent)}; ` +
-        'first start or remove the servers that do not respond',
+        'first start or remove the servers that do not respond or whose disk hangs',
     )
 }
 
