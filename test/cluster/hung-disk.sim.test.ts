@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { networkPeers } from '../../src/cluster/peers/index.ts'
 import { MapNode } from './simulation/map-node.ts'
 import { VirtualCluster } from './simulation/virtual-cluster.ts'
 
@@ -32,6 +33,15 @@ function deferred() {
   })
   return { promise, resolve }
 }
+
+test('a group that opens later than the connections knows which members it can reach', async () => {
+  const cluster = new VirtualCluster(MapNode, 'late', ['a', 'b', 'c'])
+  const [a, b] = cluster.nodes
+  for (const node of [a, b]) node.start()
+  await cluster.until(() => cluster.leader !== undefined)
+  const late = networkPeers(a.peers, {}).join({ name: 'late', world: cluster.time, owner: {} })
+  expect(['b', 'c'].map((id) => late.isReachable(id))).toEqual([true, false])
+})
 
 describe.each(['raft', 'zab', 'paxos'])('a hung disk on %s', (consensus) => {
   async function started() {

@@ -101,7 +101,7 @@ test('an idle leader whose disk hangs is replaced and not ready, recovers, and s
   const page = async (path) => (await fetch(`http://127.0.0.1:${port}/${path}`)).text()
   await useMember(other, 'before')
   const app = await connect(`fenbu://${address}`, { name: 'test', registry: { cacheFolder: false } })
-  const flags = app.kv('flags', { consistency: 'ap' })
+  const flags = app.kv('flags', { consistency: 'ap', type: 'map' })
   await flags.put('flag', 1)
 
   await writeFile(hangFile(hung), '')

@@ -23,6 +23,7 @@ export function networkPeers(network: Peers, codec: MessageCodec): ReplicaPeers 
 /** One group's traffic: log messages, requests to the leader, snapshots and digests. */
 class NetworkGroup implements GroupPeers {
   readonly #world: GroupSetup['world']
+  readonly #network: Peers
   readonly #codec: MessageCodec
   /** Reused for payloads that the connection copies at once. Allocating for each message causes GC pauses. */
   readonly #scratch = new ByteWriter()
@@ -41,13 +42,13 @@ class NetworkGroup implements GroupPeers {
   #others: readonly NodeId[] = []
   readonly #level: number
   readonly #levels = new Map<NodeId, number>()
-  readonly #reachable = new Set<NodeId>()
   /** The member that most recently forwarded a proposal to this node. */
   #proposer: NodeId | undefined
 
   constructor(network: Peers, codec: MessageCodec, setup: GroupSetup) {
     const { name, level, snapshots, world, owner, importSnapshot } = setup
     this.#world = world
+    this.#network = network
     this.#codec = codec
     this.#level = level
     this.self = network.identity.nodeId
@@ -57,14 +58,8 @@ class NetworkGroup implements GroupPeers {
     this.#log = network.group(name, {
       message: (from, payload) => this.#message(from, payload),
       request: () => undefined,
-      reachable: (peer) => {
-        this.#reachable.add(peer)
-        this.#sendLevel(peer, 1)
-      },
-      lost: (peer) => {
-        this.#reachable.delete(peer)
-        owner.input({ type: 'unreachable', peer })
-      },
+      reachable: (peer) => this.#sendLevel(peer, 1),
+      lost: (peer) => owner.input({ type: 'unreachable', peer }),
       // All its messages have been delivered, so its followers need not wait for the election timeout.
       disconnected: (peer) => owner.input({ type: 'unreachable', peer }),
     })
@@ -89,8 +84,9 @@ class NetworkGroup implements GroupPeers {
     )
   }
 
+  /** Asks the connections, because they may be older than this group. */
   isReachable(peer: NodeId): boolean {
-    return this.#reachable.has(peer)
+    return this.#network.status().some(({ id, connected }) => id === peer && connected)
   }
 
   announceStall(): void {
