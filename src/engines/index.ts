@@ -42,14 +42,8 @@ export {
 } from './postgres/postgres.ts'
 export { checkRedisClient, type RedisClient } from './redis/connection.ts'
 export { redisSetting } from './redis/findings.ts'
-export {
-  allowWhenFull,
-  openRedis,
-  openRedisDatabase,
-  type RedisEngine,
-  type RedisScript,
-  redisScript,
-} from './redis/redis.ts'
+export { openRedis, openRedisDatabase, type RedisEngine } from './redis/redis.ts'
+export { allowWhenFull, type RedisScript, redisScript, slotScript } from './redis/scripts.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,

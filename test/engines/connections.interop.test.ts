@@ -13,6 +13,8 @@ import {
 } from '../../src/engines/index.ts'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/lock/index.ts'
+import { freePort } from '../free-port.ts'
+import { enableEtcdAuth, startRealEtcd } from '../interop/real-etcd.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import {
   sharedConsul,
@@ -86,6 +88,32 @@ describe('Redis', () => {
     const primary = closing(new Redis(`${next.url}/3`), 'disconnect')
     expect(await primary.exists('shop:fenbu:{lock:job}:places')).toBe(1)
     expect(await client.client('ID')).toBe(id)
+  })
+
+  it('serves reads on a replica, with a backoff between new connections, and leaves it for a primary', async () => {
+    const { old, next, relay } = await startPair()
+    const admin = closing(new Redis(old.url), 'disconnect')
+    const engine = closing(await openRedis(relay.url))
+    const run = (text) => engine.run(redisScript(text), ['key'], [], { timeoutMs: 30_000 })
+    const write = () => run(`return redis.call('set', KEYS[1], 'value')`).catch(({ code }) => code)
+    const connections = async () =>
+      Number(/total_connections_received:(\d+)/.exec(await admin.info('stats'))[1])
+    await write()
+    // This primary never answers, so the replica keeps its data.
+    await admin.replicaof('127.0.0.1', await freePort())
+    const before = await connections()
+    let nowMs = performance.now()
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+    onTestFinished(() => clock.mockRestore())
+    for (let round = 0; round < 10; round++) {
+      // A script that the server does not know needs a second command, after the write has been refused.
+      const read = () => run(`return redis.call('get', KEYS[1]) -- ${round}`)
+      expect(await Promise.all([write(), read()])).toEqual(['ENGINE_REFUSED', 'value'])
+    }
+    expect((await connections()) - before).toBe(1)
+    relay.moveTo(next.url)
+    nowMs += 1_000
+    expect(await write()).toBe('OK')
   })
 
   it('gives ids again once the address has left a server that became a replica', async () => {
@@ -168,6 +196,20 @@ describe('PostgreSQL', () => {
 })
 
 describe('etcd', () => {
+  it('authenticates again for a watch whose token is stale', async () => {
+    const server = closing(await startRealEtcd(), 'stop')
+    const url = await enableEtcdAuth(server.url)
+    const [watcher, writer] = [closing(openEtcd(url)), closing(openEtcd(url))]
+    const [key, { listener, next }] = [btoa('fenbu/key'), listening()]
+    const patient = { timeoutMs: 60_000 }
+    const { header } = await watcher.call('kv/put', { key }, patient)
+    // A change of the password revokes the user's tokens.
+    const root = closing(openEtcd(url.replace('shop', 'root')))
+    await root.call('auth/user/changepw', { name: 'shop', password: 'secret' }, patient)
+    watcher.watch({ key }, BigInt(header.revision) + 1n, listener)
+    await Promise.all([next(), writer.call('kv/put', { key }, patient)])
+  }, 120_000)
+
   it('moves its calls and watches off a silent member, however many calls fail together', async () => {
     const { url } = await sharedEtcd()
     const relay = closing(await startRelay(url))

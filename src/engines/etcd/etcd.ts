@@ -20,6 +20,8 @@ const UNCERTAIN: readonly unknown[] = [2, 4, 14]
 /** An auth token expires over time, on a server restart and when permissions change. The request did not run. */
 const UNAUTHENTICATED = 16
 const OLD_AUTH_REVISION = 'revision of auth store is old'
+/** A stream reports a stale token in its body. For a watch, some versions of etcd give only "permission denied". */
+const STREAM_AUTH_FAILURE = new RegExp(`invalid auth token|permission denied|${OLD_AUTH_REVISION}`)
 
 /** etcd 3.4 or later, through the JSON gateway of its servers. Needs no driver. */
 export interface EtcdEngine extends Engine {
@@ -118,6 +120,7 @@ class Etcd implements EtcdEngine {
       const reply = await this.#orUnreachable(readJson(answer))
       // A streaming method, such as the renewal of a lease, reports its failure in the body.
       const { error } = reply as { readonly error?: GatewayError }
+      this.#forgetTokenIfRefused(error?.message)
       if (error !== undefined) throw this.#unreachable(String(error.message))
       return (this.#prefix ? stripKeys(reply, this.#prefix) : reply) as Reply
     }
@@ -203,6 +206,7 @@ class Etcd implements EtcdEngine {
         if (lines.length === 0) yield undefined
         for (const line of lines) {
           const reply = JSON.parse(line) as WatchReply
+          this.#forgetTokenIfRefused(reply.result?.cancel_reason ?? reply.error?.message)
           if (reply.result === undefined) this.#failOverFrom(at)
           yield this.#prefix ? stripKeys(reply, this.#prefix) : reply
         }
@@ -257,6 +261,11 @@ class Etcd implements EtcdEngine {
       'ENGINE_REFUSED',
       `${this.url} refuses ${path}: it rejects the auth token that it has just issued`,
     )
+  }
+
+  /** The caller's next attempt authenticates again. */
+  #forgetTokenIfRefused(reason: string | undefined): void {
+    if (reason !== undefined && STREAM_AUTH_FAILURE.test(reason)) this.#token = undefined
   }
 
   async #tokenOf(user: User | undefined, signal: AbortSignal): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 import { runDetached } from '../../async-context/index.ts'
-import { optionError, withoutCredentials } from '../../base/index.ts'
+import { backoffMs, optionError, withoutCredentials } from '../../base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
@@ -24,7 +24,7 @@ export interface RedisClient {
   subscribe(channel: string): Promise<unknown>
   unsubscribe(channel: string): Promise<unknown>
   on(event: 'message', listener: (channel: string, message: string) => void): unknown
-  on(event: 'error' | 'ready' | 'close' | 'end', listener: (error?: unknown) => void): unknown
+  on(event: 'error' | 'connect' | 'ready' | 'close' | 'end', listener: (error?: unknown) => void): unknown
   off?(event: 'end', listener: () => void): unknown
   disconnect(): void
 }
@@ -49,6 +49,11 @@ const SENTINEL_TIMEOUT_MS = 500
  * the driver subscribes to the Sentinels' announcements and reconnects. By default it would resubscribe only after a minute.
  */
 const FAILOVER_OPTIONS = { failoverDetector: true, sentinelReconnectStrategy: () => 500 } as const
+
+/** Backoff between replacements of a client that leads to a replica, in ms. It starts again after a quiet period. */
+const REPLICA_BACKOFF_MS = 100
+const REPLICA_BACKOFF_MS_MAX = 1_000
+const REPLICA_QUIET_MS = 5_000
 
 /** Throws `OPTION_INVALID` unless the value is an `ioredis` client. */
 export function checkRedisClient(where: string, client: unknown): RedisClient {
@@ -143,6 +148,13 @@ export class RedisConnection {
   readonly #borrowed: RedisClient | undefined
   readonly #onDiscard: () => void
   #client: RedisClient | undefined
+  /** Number of commands in flight on each client. */
+  readonly #inFlight = new WeakMap<RedisClient, number>()
+  /** Replaced clients that are disconnected after their last reply. */
+  readonly #draining = new Set<RedisClient>()
+  /** Replicas that were left in a row, and the monotonic time before which the next one is kept. */
+  #replicasLeft = 0
+  #keepsReplicaUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(create: RedisClientFactory, onDiscard: () => void, borrowed?: RedisClient) {
     this.#create = create
@@ -164,12 +176,49 @@ export class RedisConnection {
     return client
   }
 
+  has(client: RedisClient | undefined): boolean {
+    return client === this.#client
+  }
+
+  /** Counts a command as in flight until `end`. */
+  begin(client: RedisClient): void {
+    this.#inFlight.set(client, (this.#inFlight.get(client) ?? 0) + 1)
+  }
+
+  end(client: RedisClient): void {
+    const left = this.#inFlight.get(client)! - 1
+    this.#inFlight.set(client, left)
+    if (left === 0 && this.#draining.delete(client)) client.disconnect()
+  }
+
   /** Makes the next command use a new client, unless this one has been replaced already. */
   discard(client: RedisClient | undefined = this.#client): void {
     if (client === undefined || client !== this.#client) return
     this.#client = undefined
-    if (client !== this.#borrowed) client.disconnect()
+    if (client !== this.#borrowed && !this.#draining.has(client)) client.disconnect()
     this.#onDiscard()
+  }
+
+  /**
+   * Like `discard`, but the commands in flight get their replies. If the address keeps leading to a replica, the client is kept
+   * for a backoff period, since it still serves reads.
+   */
+  leaveReplica(client: RedisClient): void {
+    const sinceMs = performance.now() - this.#keepsReplicaUntilMs
+    if (client !== this.#client || sinceMs < 0) return
+    if (sinceMs > REPLICA_QUIET_MS) this.#replicasLeft = 0
+    this.#keepsReplicaUntilMs =
+      performance.now() +
+      backoffMs(REPLICA_BACKOFF_MS, REPLICA_BACKOFF_MS_MAX, this.#replicasLeft++, Math.random())
+    if (client !== this.#borrowed && this.#inFlight.get(client)) this.#draining.add(client)
+    this.discard(client)
+  }
+
+  /** Disconnects every client of its own at once. */
+  close(): void {
+    this.discard()
+    for (const client of this.#draining) client.disconnect()
+    this.#draining.clear()
   }
 }
 

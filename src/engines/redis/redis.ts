@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { withoutCredentials } from '../../base/index.ts'
 import { keepAlive, type TlsOptions } from '../../host/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
@@ -17,6 +16,8 @@ import {
   warnIfSelectFailed,
 } from './connection.ts'
 import { redisSetting } from './findings.ts'
+import type { RedisScript } from './scripts.ts'
+import { ignoreOtherPrimaries } from './sentinel.ts'
 import { SocketCorker } from './socket-corker.ts'
 import { checkRedisDatabase } from './url.ts'
 
@@ -30,25 +31,10 @@ const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
 const NOT_CONNECTED = /enableOfflineQueue/
 const NOT_AUTHENTICATED = /\b(NOAUTH|WRONGPASS)\b/
 const REDIRECTED = /^(MOVED|ASK) /
-
-/** A Lua script, which the server runs atomically. */
-export interface RedisScript {
-  readonly text: string
-  readonly sha1: string
-}
-
-export function redisScript(text: string): RedisScript {
-  return { text, sha1: createHash('sha1').update(text).digest('hex') }
-}
-
-/**
- * A Lua statement after which the script may write on a server that has reached `maxmemory`. Redis refuses a command that can
- * use memory only if it is the script's first write, and this is a write that changes nothing. The key must be a sorted set
- * or a hash without an empty member, or absent. For scripts that renew or release, and add little or nothing.
- */
-export function allowWhenFull(type: 'sorted set' | 'hash', key: string): string {
-  return `redis.pcall('${type === 'hash' ? 'hdel' : 'zrem'}', ${key}, '')`
-}
+/** A `slotScript` has removed its keys on the old node of a migrating slot. */
+const KEY_NOT_LOCAL = /non local key/
+/** A `Cluster` has given up after these replies. */
+const SLOT_MIGRATING = /Too many Cluster redirections.*\b(TRYAGAIN|ASK|MOVED)\b/
 
 export interface RedisEngine extends Engine {
   /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
@@ -131,6 +117,7 @@ class Redis implements RedisEngine {
     this.#requiresDatabase = requiresDatabase
     const create = (forRenewals?: boolean): RedisClient => {
       const client = factory(forRenewals)
+      ignoreOtherPrimaries(client)
       // Without a listener, the driver prints the error.
       client.on('error', (error) => {
         this.#socketErrors.set(client, error)
@@ -168,22 +155,26 @@ class Redis implements RedisEngine {
   }
 
   async run(
-    { text, sha1 }: RedisScript,
+    script: RedisScript,
     keys: readonly string[],
     args: readonly string[],
     options?: EngineCallOptions,
   ): Promise<unknown> {
-    const evaluate = (client: RedisClient): Promise<unknown> =>
-      client.evalsha(sha1, keys.length, ...keys, ...args).catch((error: unknown) => {
-        if (!String(error).includes('NOSCRIPT')) throw error
-        return client.eval(text, keys.length, ...keys, ...args)
-      })
+    let used: RedisClient | undefined
+    const evaluate = (client: RedisClient): Promise<unknown> => {
+      used = client
+      if (!client.isCluster || !script.onCluster) return evaluateOn(client, script, keys, args)
+      const undeclared = keys.slice(1).map((key) => this.#keyPrefix + key)
+      return evaluateOn(client, script.onCluster, keys.slice(0, 1), [...args, ...undeclared])
+    }
     const connection = this.#connectionFor(options)
     try {
       return await this.#send(connection, evaluate, options)
     } catch (error) {
-      if (!isNotPrimary((error as Error | undefined)?.cause)) throw error
-      // After a failover the address leads to the new primary.
+      const cause = (error as Error | undefined)?.cause
+      // After a failover the address leads to the new primary, and so does a new client.
+      const mayReachPrimary = isNotPrimary(cause) && !connection.has(used)
+      if (!mayReachPrimary && !(script.onCluster && KEY_NOT_LOCAL.test(String(cause)))) throw error
       return await this.#send(connection, evaluate, options)
     }
   }
@@ -209,7 +200,7 @@ class Redis implements RedisEngine {
     const connection = this.#connectionFor()
     const ask = async (client: RedisClient): Promise<string> => {
       const info = await client.info('default')
-      if (!client.isCluster && redisSetting(info, 'role') === 'slave') connection.discard(client)
+      if (!client.isCluster && redisSetting(info, 'role') === 'slave') connection.leaveReplica(client)
       return info
     }
     return this.#send(connection, ask, options)
@@ -229,9 +220,9 @@ class Redis implements RedisEngine {
     this.#isClosed = true
     this.#subscriptions.close()
     this.#subscriber.discard()
-    this.#renewals.discard()
-    this.#substitute?.discard()
-    this.#commands.discard()
+    this.#renewals.close()
+    this.#substitute?.close()
+    this.#commands.close()
     this.#stopKeepAlive?.()
     this.#stopKeepAlive = undefined
   }
@@ -263,6 +254,7 @@ class Redis implements RedisEngine {
     const { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge } = options
     if (this.#isClosed) throw closedError(this.url)
     const client = connection.client()
+    connection.begin(client)
     // A lone command is written at once.
     if (this.#inFlight++ > 0) this.#corker.hold(client)
     const timers = isLarge ? idleTimers(() => bytesReceivedBy(client)) : undefined
@@ -287,7 +279,7 @@ class Redis implements RedisEngine {
       // The second kind of timeout is the `commandTimeout` of the application's client.
       if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
         this.#replaceSilent(connection, client, timeoutMs)
-      if (isNotPrimary(cause)) connection.discard(client)
+      if (isNotPrimary(cause)) connection.leaveReplica(client)
       if (name === 'ReplyError') {
         const remedy = REDIRECTED.test(message)
           ? '; for Redis Cluster pass { redis: new Cluster(nodes) }'
@@ -295,12 +287,21 @@ class Redis implements RedisEngine {
         throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message}${remedy}`, { cause })
       }
       const details = { cause, outcome: 'unknown' } as const
+      if (SLOT_MIGRATING.test(message)) {
+        const remedy = 'finish the migration, or run redis-cli --cluster fix'
+        throw engineError(
+          'ENGINE_UNREACHABLE',
+          `${this.url} is migrating the slot of the key; ${remedy}`,
+          details,
+        )
+      }
       const reason =
         name === 'MaxRetriesPerRequestError'
           ? (this.#socketErrors.get(client) ?? 'the connection was closed')
           : cause
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(reason)}`, details)
     } finally {
+      connection.end(client)
       this.#inFlight--
       if (isLarge) this.#largeInFlight--
     }
@@ -314,6 +315,18 @@ class Redis implements RedisEngine {
       return command(client)
     })
   }
+}
+
+function evaluateOn(
+  client: RedisClient,
+  { text, sha1 }: RedisScript,
+  keys: readonly string[],
+  args: readonly string[],
+): Promise<unknown> {
+  return client.evalsha(sha1, keys.length, ...keys, ...args).catch((error: unknown) => {
+    if (!String(error).includes('NOSCRIPT')) throw error
+    return client.eval(text, keys.length, ...keys, ...args)
+  })
 }
 
 /** A `Cluster` is usable if any shard answers. Its own `ping` asks a random one. */

@@ -82,6 +82,7 @@ async function enqueue(
         waitLimit.timeoutMs === 0 && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
       if (!isFenbuError(cause) || cause.outcome !== 'unknown' || isOverdue)
         throw lockError('LOCK_UNREACHABLE', `${what}: the engine did not take the request`, { cause })
+      waitLimit.lastFailure = cause
       await waitLimit.await(sleep(world.timers, RETRY_MS))
     }
   }

@@ -4,6 +4,7 @@ import {
   checkOptions,
   invalidOption,
   LinkedList,
+  shownError,
   wholeNumberOption,
 } from '../../base/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
@@ -229,11 +230,16 @@ export class QueueLocks implements Locks<FencedLease> {
     const signals = [signal, call?.signal].filter((each) => each !== undefined)
     const leftMs = Math.max(1, call?.remainingMs() ?? timeoutMs)
     const limitMs = Math.min(timeoutMs, leftMs)
-    return new WaitLimit(this.#world, limitMs, this.#closed, signals, (queued) =>
-      queued
-        ? lockError('LOCK_TIMEOUT', `${what}: others held it for ${limitMs} ms`)
-        : lockError('LOCK_UNREACHABLE', `${what}: ${this.#engine.url} did not answer within ${limitMs} ms`),
-    )
+    return new WaitLimit(this.#world, limitMs, this.#closed, signals, ({ queued, lastFailure: cause }) => {
+      if (queued) return lockError('LOCK_TIMEOUT', `${what}: others held it for ${limitMs} ms`)
+      if (cause === undefined)
+        return lockError(
+          'LOCK_UNREACHABLE',
+          `${what}: ${this.#engine.url} did not answer within ${limitMs} ms`,
+        )
+      const message = `${what}: the engine did not take the request within ${limitMs} ms: ${shownError(cause)}`
+      return lockError('LOCK_UNREACHABLE', message, { cause })
+    })
   }
 
   #leaseWithin(spec: LockSpec, options: ResolvedLockOptions, waitLimit: WaitLimit): Promise<FencedLease> {

@@ -8,6 +8,8 @@ export class WaitLimit {
   readonly timeoutMs: number
   /** True once the request waits behind others. A timeout then means contention, not an unreachable engine. */
   queued = false
+  /** The error of the latest attempt to enqueue. */
+  lastFailure: unknown
   readonly #end: () => void
 
   /**
@@ -18,13 +20,13 @@ export class WaitLimit {
     timeoutMs: number,
     closed: CancellationToken,
     signals: readonly AbortSignal[],
-    timeoutError: (queued: boolean) => Error,
+    timeoutError: (limit: WaitLimit) => Error,
   ) {
     const cancel = (reason: unknown): void => this.cancellation.cancel(() => reason)
     const removers = [closed.onCancel(cancel), ...signals.map((signal) => onAbort(signal, cancel))]
     const timer =
       timeoutMs > 0 && Number.isFinite(timeoutMs)
-        ? world.timers.after(timeoutMs, () => cancel(timeoutError(this.queued)))
+        ? world.timers.after(timeoutMs, () => cancel(timeoutError(this)))
         : undefined
     this.timeoutMs = timeoutMs
     this.#end = () => {

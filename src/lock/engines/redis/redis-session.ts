@@ -29,7 +29,8 @@ export class RedisLockSession implements LockSession {
       String(this.ttlMs),
     ])) as readonly string[]
     const remainingMs = async (): Promise<number> =>
-      Number(endsMs) - Number(await this.#engine.run(CLOCK, keysOf(queue), [], renewalLimit(this.ttlMs)))
+      Number(endsMs) -
+      Number(await this.#engine.run(CLOCK, keysOf(queue).slice(0, 1), [], renewalLimit(this.ttlMs)))
     return { entries: members.length === 1 ? [entry] : entriesOf(members), token: undefined, remainingMs }
   }
 

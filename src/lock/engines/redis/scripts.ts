@@ -1,10 +1,13 @@
-import { allowWhenFull, type RedisScript, redisScript } from '../../../engines/index.ts'
+import { allowWhenFull, type RedisScript, redisScript, slotScript } from '../../../engines/index.ts'
 
 /**
  * A queue is three keys: `places` (entries by arrival), `ends` (entries by expiry time, in ms since 1970 by the
  * server's clock) and `passed` (entries marked as granted). The keys expire with the last entry. Each script first
  * removes expired entries, and notifies waiters on the entry's channel. The message is only a hint, so an ACL that
  * forbids the channel does not fail the script. A full server refuses only `ENQUEUE`.
+ *
+ * `passed` is a hint too, and usually absent. While the slot migrates, a node refuses access to an absent key, and creating it
+ * could collide with a copy on the other node. So the scripts use `pcall` for it, and do not add to it then.
  */
 const NOW = `
 local places, ends, passed = KEYS[1], KEYS[2], KEYS[3]
@@ -14,20 +17,25 @@ const SWEEP = `
 local function drop(place)
   redis.call('ZREM', places, place)
   redis.call('ZREM', ends, place)
-  redis.call('SREM', passed, place)
+  redis.pcall('SREM', passed, place)
   redis.pcall('PUBLISH', places .. ':' .. place, 'left')
 end
 local function keep()
   local last = redis.call('ZRANGE', ends, -1, -1, 'WITHSCORES')[2]
-  if last then for _, key in ipairs(KEYS) do redis.call('PEXPIREAT', key, last) end end
+  if not last then return end
+  redis.call('PEXPIREAT', places, last)
+  redis.call('PEXPIREAT', ends, last)
+  redis.pcall('PEXPIREAT', passed, last)
 end
 for _, dead in ipairs(redis.call('ZRANGEBYSCORE', ends, '-inf', now)) do drop(dead) end
 `
 const BEGIN = `${NOW}${SWEEP}`
 
+const queueScript = (text: string): RedisScript => slotScript(text, 2)
+
 /** Arguments: entry, TTL in ms. Returns the entry's expiry time, then the queue in FIFO order. An uncontended lock takes a fast path. */
-export const ENQUEUE: RedisScript = redisScript(`${NOW}
-if redis.call('EXISTS', places, ends) == 0 then
+export const ENQUEUE: RedisScript = queueScript(`${NOW}
+if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
   redis.call('ZADD', places, '1', ARGV[1])
   local expiry = string.format('%.0f', now + ARGV[2])
   redis.call('ZADD', ends, expiry, ARGV[1])
@@ -45,15 +53,15 @@ local reply = redis.call('ZRANGE', places, 0, -1)
 table.insert(reply, 1, now + ARGV[2])
 return reply`)
 
-/** Returns the time of the server that stores the queue. */
+/** Takes one key of a queue. Returns the time of the server that stores it. */
 export const CLOCK: RedisScript = redisScript(`${NOW}
 return now`)
 
-export const LIST: RedisScript = redisScript(`${BEGIN}
+export const LIST: RedisScript = queueScript(`${BEGIN}
 return redis.call('ZRANGE', places, 0, -1)`)
 
 /** Arguments: TTL in ms, entries. Returns the entries that no longer exist. */
-export const RENEW: RedisScript = redisScript(`${BEGIN}
+export const RENEW: RedisScript = queueScript(`${BEGIN}
 ${allowWhenFull('sorted set', 'ends')}
 local gone = {}
 for at = 2, #ARGV do
@@ -64,22 +72,22 @@ keep()
 return gone`)
 
 /** Argument: entry. The only entry of a queue has no waiter to notify. */
-export const DEQUEUE: RedisScript = redisScript(`
+export const DEQUEUE: RedisScript = queueScript(`
 local first = redis.call('ZRANGE', KEYS[1], '0', '1')
-if #first == 1 and first[1] == ARGV[1] then return redis.call('DEL', unpack(KEYS)) end${BEGIN}
+if not isMigrating and #first == 1 and first[1] == ARGV[1] then return redis.call('DEL', unpack(KEYS)) end${BEGIN}
 drop(ARGV[1])`)
 
 /** Argument: entry. */
-export const MARK_GRANTED: RedisScript = redisScript(`${BEGIN}
+export const MARK_GRANTED: RedisScript = queueScript(`${BEGIN}
 if redis.call('ZSCORE', places, ARGV[1]) then
   ${allowWhenFull('sorted set', 'ends')}
-  redis.call('SADD', passed, ARGV[1])
+  if not isMigrating then redis.call('SADD', passed, ARGV[1]) end
   redis.pcall('PUBLISH', places .. ':' .. ARGV[1], 'passed')
   keep()
 end`)
 
 /** Argument: entry. Returns its remaining TTL in ms, 0 if it is gone, or -1 if it was marked as granted. */
-export const STATE: RedisScript = redisScript(`${BEGIN}
-if redis.call('SISMEMBER', passed, ARGV[1]) == 1 then return -1 end
+export const STATE: RedisScript = queueScript(`${BEGIN}
+if redis.pcall('SISMEMBER', passed, ARGV[1]) == 1 then return -1 end
 local last = redis.call('ZSCORE', ends, ARGV[1])
 return last and last - now or 0`)
