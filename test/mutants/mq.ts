@@ -337,7 +337,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq takes a relayed client for the relaying member',
     file: 'src/mq/server/cluster/cluster-broker.ts',
-    find: 'this.#accept(connection, header.client, true)',
+    find: 'this.#accept(connection, client, true)',
     replace: 'this.#accept(connection, peerOf(connection), true)',
     why: 'A remote client logs in as guest, or with the certificate of a member.',
     tests: ['test/mq/cluster.long.test.ts'],
