@@ -1,6 +1,15 @@
 import { EventEmitter } from 'node:events'
 import { checkRecord, invalidOption } from '../base/index.ts'
-import { isLibraryRecord, type OnLoss, parseBody, serializeFields } from './core/index.ts'
+import {
+  GENERATION_PROPERTY,
+  generationIn,
+  generationOf,
+  isLibraryRecord,
+  type OnLoss,
+  parseBody,
+  type Snapshot,
+  serializeFields,
+} from './core/index.ts'
 import { restoreCookie, withCookie } from './framework-cookie.ts'
 import type { Problems } from './problems.ts'
 import { type Checkout, type Repository, seenBy } from './repository.ts'
@@ -9,6 +18,9 @@ import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
 /** The reserved property. It is enumerable, because @fastify/session copies only such keys into its session object. */
 const LOADED = '__fenbu'
 const NOT_FIELDS = [LOADED, 'cookie']
+const NOT_FIELDS_OF_FIRST_GENERATION = [...NOT_FIELDS, GENERATION_PROPERTY]
+/** The code by which @fastify/session knows that a session has ended. */
+const ENDED = 'ENOENT'
 
 /** A request or session of a framework, whose types fenbu does not depend on. */
 // biome-ignore lint/suspicious/noExplicitAny: it must be assignable to and from the types of both frameworks.
@@ -73,6 +85,7 @@ export class SessionStore extends Emitter {
   get(id: string, callback: Callback): void
   get(id: string): Promise<Foreign>
   get(id: string, callback?: Callback): Promise<Foreign> | undefined {
+    checkCallback('get', callback)
     const loading = this.#run(async (repository) => {
       const checkout = isSessionId(id) ? await repository.load(id) : undefined
       if (checkout === undefined) return null
@@ -94,13 +107,41 @@ export class SessionStore extends Emitter {
   set(id: string, session: Foreign, callback: Callback | undefined): void
   set(id: string, session: Foreign): Promise<void>
   set(id: string, session: Foreign, callback?: Callback): Promise<void> | undefined {
+    checkCallback('set', callback)
     const saving = this.#run(async (repository) => {
       checkArguments('set', id, session)
-      const checkout = this.#checkoutToSave(repository, id, session)
-      Reflect.defineProperty(session, this.#saved, { value: checkout, configurable: true })
-      // Middleware relies on `JSON.stringify`, as other stores use it: connect-flash, for one, is given errors.
-      const fields = serializeFields(session, NOT_FIELDS, session.cookie ? this.#onLoss : undefined)
-      await repository.save(checkout, withCookie(fields, session.cookie, seenBy(checkout)))
+      await this.#save(repository, this.#checkoutToSave(repository, id, session), session)
+    })
+    return this.#settleWrite('save', saving, callback)
+  }
+
+  /**
+   * For @fastify/session 11.2: saves the changes to a session, or replaces it if `session` is of a new generation. Fails with the
+   * code `ENOENT` if it finds that the session has ended or is not of the generation `expected`.
+   */
+  compareAndSet(id: string, expected: string, session: Foreign, callback: Callback | undefined): void
+  compareAndSet(id: string, expected: string, session: Foreign): Promise<void>
+  compareAndSet(
+    id: string,
+    expected: string,
+    session: Foreign,
+    callback?: Callback,
+  ): Promise<void> | undefined {
+    checkCallback('compareAndSet', callback)
+    const saving = this.#run(async (repository) => {
+      checkArguments('compareAndSet', id, session)
+      if (generationOf(session, id) === expected) {
+        const known = this.#checkoutOf(id, session)
+        const checkout = known?.stored ? known : await repository.load(id)
+        const isExpected = checkout && (generationIn(checkout.stored!.record.body) ?? id) === expected
+        if (isExpected && (await this.#save(repository, checkout, session))) return
+      } else {
+        const checkout = await repository.replaceGeneration(id, expected, this.#snapshotOf(id, session))
+        if (checkout) return this.#remember(session, checkout)
+      }
+      throw Object.assign(new Error('the session has ended, or another request has regenerated it'), {
+        code: ENDED,
+      })
     })
     return this.#settleWrite('save', saving, callback)
   }
@@ -109,6 +150,7 @@ export class SessionStore extends Emitter {
   touch(id: string, session: Foreign, callback: Callback | undefined): void
   touch(id: string, session: Foreign): Promise<void>
   touch(id: string, session: Foreign, callback?: Callback): Promise<void> | undefined {
+    checkCallback('touch', callback)
     const touching = this.#run(async (repository) => {
       checkArguments('touch', id, session)
       const checkout = this.#checkoutOf(id, session) ?? (await repository.load(id))
@@ -121,6 +163,7 @@ export class SessionStore extends Emitter {
   destroy(id: string, callback: Callback | undefined): void
   destroy(id: string): Promise<void>
   destroy(id: string, callback?: Callback): Promise<void> | undefined {
+    checkCallback('destroy', callback)
     const destroying = this.#run(async (repository) => {
       if (isSessionId(id)) await repository.destroyEntry(id)
     })
@@ -129,15 +172,24 @@ export class SessionStore extends Emitter {
 
   /** For express-session: destroys the request's session and starts a new one. */
   regenerate(request: Foreign, callback?: Callback): void {
-    this.destroy(request.sessionID, (error) => {
+    checkCallback('regenerate', callback)
+    let successor: ((id: string) => Checkout) | undefined
+    const destroying = this.#run(async (repository) => {
+      const device =
+        isSessionId(request.sessionID) && (await repository.destroyPredecessor(request.sessionID))
+      if (device) successor = (id) => ({ ...repository.checkout(id), device })
+    })
+    this.#settleWrite('destroy', destroying, (error) => {
       // Also after a failure: a login that ignores the error must not go on under the old id.
       this.#generate(request)
+      if (successor) this.#remember(request.session, successor(request.sessionID))
       callback?.(error)
     })
   }
 
   /** For express-session: loads a session with its methods, outside a request. */
   load(id: string, callback: Callback): void {
+    checkCallback('load', callback)
     const request = { sessionID: id, sessionStore: this, headers: {} }
     settle(
       this.get(id).then((data) => (data ? this.createSession(request, data) : undefined)),
@@ -190,11 +242,27 @@ export class SessionStore extends Emitter {
     callback: Callback | undefined,
   ): Promise<void> | undefined {
     const onFailure = (error: unknown): void => {
-      this.#problems.report(problem, error)
+      if ((error as Foreign)?.code !== ENDED) this.#problems.report(problem, error)
       callback?.(error)
     }
     writing.then(() => callback?.(null), onFailure)
-    return callback === undefined ? writing : undefined
+    return callback ? undefined : writing
+  }
+
+  #save(repository: Repository, checkout: Checkout, session: Foreign): Promise<boolean> {
+    this.#remember(session, checkout)
+    return repository.save(checkout, this.#snapshotOf(checkout.id, session, seenBy(checkout)))
+  }
+
+  #remember(session: Foreign, checkout: Checkout): void {
+    Reflect.defineProperty(session, this.#saved, { value: checkout, configurable: true })
+  }
+
+  #snapshotOf(id: string, session: Foreign, seen?: Snapshot): Snapshot {
+    const skipped = generationOf(session, id) === id ? NOT_FIELDS_OF_FIRST_GENERATION : NOT_FIELDS
+    // Middleware relies on `JSON.stringify`, as other stores use it: connect-flash, for one, is given errors.
+    const fields = serializeFields(session, skipped, session.cookie ? this.#onLoss : undefined)
+    return withCookie(fields, session.cookie, seen)
   }
 
   #checkoutToSave(repository: Repository, id: string, session: Foreign): Checkout {
@@ -221,12 +289,19 @@ function checkArguments(method: string, id: unknown, session: unknown): void {
   checkRecord(`store.${method}`, 'the session', session, 'an object')
 }
 
+/** koa-session passes `maxAge` or its options in the place of the callback. */
+function checkCallback(method: string, callback: unknown): void {
+  if (callback === undefined || callback === null || typeof callback === 'function') return
+  const allowed = 'a function; the store is for express-session and @fastify/session, not for koa-session'
+  throw invalidOption(`store.${method}`, 'the type of the callback', typeof callback, allowed)
+}
+
 /** Passes the result to the callback, or returns the promise if there is none. */
 function settle<Result>(
   promise: Promise<Result>,
   callback: Callback | undefined,
 ): Promise<Result> | undefined {
-  if (callback === undefined) return promise
+  if (!callback) return promise
   promise.then((result) => callback(null, result), callback)
   return undefined
 }

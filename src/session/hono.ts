@@ -49,10 +49,18 @@ export function honoMiddleware(
     const session = await open(cookieValue(context.req.header('cookie'), name), cookie)
     const loadedId = session.isStored ? session.id : undefined
     context.set('session', session)
-    await next()
+    try {
+      await next()
+      // Visitors who store nothing get no session.
+      if (session.isStored || Object.keys(session.data).length > 0) await session.save()
+    } finally {
+      // Also after a failure: once `regenerate` has destroyed the old id, the browser needs the new one.
+      updateCookie(context, session, loadedId)
+    }
+  }
+
+  function updateCookie(context: HonoContext, session: Session<object>, loadedId: string | undefined): void {
     const isDestroyed = loadedId !== undefined && session.isDestroyed
-    // Visitors who store nothing get no session.
-    if (session.isStored || Object.keys(session.data).length > 0) await session.save()
     // A slow response must not replace or clear the cookie that a login has set in the meantime.
     const isNew = session.isStored && session.id !== loadedId
     if (!isNew && !isDestroyed) return

@@ -9,7 +9,7 @@ import {
 import type { TlsOptions } from '../engines/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import type { RedisTarget } from './backends/open-backend.ts'
-import type { Patch, Timeouts } from './core/index.ts'
+import type { Patch, SessionRecord, Timeouts } from './core/index.ts'
 
 /** Fields of a session whose type the application has not declared. */
 // biome-ignore lint/suspicious/noExplicitAny: like the result of JSON.parse.
@@ -90,6 +90,8 @@ export const SESSIONS_DEFAULTS: ResolvedSessionsOptions = {
   takeOver: undefined,
 }
 
+const DEFAULT_USER_FIELD = /(?:^\{|\n)"(?:userId|passport|user)":/
+
 /** A hundred years. */
 export const LIFETIME_MS_MAX: number = 100 * 365 * 86_400_000
 /** As a hexadecimal literal it still fits into MariaDB's default `max_allowed_packet`. */
@@ -137,9 +139,12 @@ export function affectsUser(patch: Patch, { userOf }: ResolvedSessionsOptions): 
   )
 }
 
-/** True if a record without an owner may name a user all the same: release cb9c403 did not know @fastify/passport. */
-export function mayLackOwner(body: string, { userOf }: ResolvedSessionsOptions): boolean {
-  return userOf === SESSIONS_DEFAULTS.userOf && body.includes('"passport":')
+/**
+ * True if the data of a record may name a user who is not its owner. It may have been written with another `userOf`, or by
+ * release cb9c403, which did not know @fastify/passport.
+ */
+export function mayLackOwner({ owner, body }: SessionRecord, { userOf }: ResolvedSessionsOptions): boolean {
+  return userOf !== SESSIONS_DEFAULTS.userOf || (owner === undefined && DEFAULT_USER_FIELD.test(body))
 }
 
 export function isUserId(value: unknown): value is UserId {

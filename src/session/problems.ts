@@ -1,4 +1,4 @@
-import { shownError } from '../base/index.ts'
+import { isFenbuError, shownError } from '../base/index.ts'
 import { warn } from '../telemetry/index.ts'
 
 /** The same problem tends to occur in every request. */
@@ -8,6 +8,8 @@ const MESSAGES = {
   save: 'a session could not be saved',
   destroy: 'a session could not be destroyed, and may still be valid',
   touch: 'a session could not be extended, and ends at its earlier expiry unless a later request extends it',
+  takeOver:
+    'the key of an ended session could not be deleted from connect-redis, whose instances may still accept it',
   value: 'a session was saved without the content of a value',
 } as const
 
@@ -21,5 +23,12 @@ export class Problems {
     if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return
     this.#reportedAtMs.set(kind, nowMs)
     warn(`${MESSAGES[problem]}: ${shownError(error)}`, { type: 'FenbuSessionWarning' })
+  }
+
+  /** Returns `loaded` after a failed touch: a store that refuses writes still serves the requests that change nothing. */
+  withoutTouch<Loaded>(loaded: Loaded, error: unknown): Loaded {
+    if (!isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) throw error
+    this.report('touch', error)
+    return loaded
   }
 }

@@ -1,12 +1,14 @@
-import { isFenbuError } from '../base/index.ts'
+import { Adoption } from './adoption.ts'
 import {
   applyPatch,
   diffFields,
   EMPTY_BODY,
   type Ending,
   endingOf,
+  generationIn,
   isLibraryRecord,
   isLive,
+  joinFields,
   newRecord,
   originOf,
   ownerOf,
@@ -22,8 +24,8 @@ import {
 import { storeKey } from './keys.ts'
 import { affectsUser, mayLackOwner, type ResolvedSessionsOptions, type UserId } from './options.ts'
 import type { Problems } from './problems.ts'
-import { type EndOptions, type Records, TOMBSTONE_MS, type Transition, type Versioned } from './records.ts'
-import type { LegacyStore } from './take-over.ts'
+import { type EndOptions, type Records, TOMBSTONE_MS, type Versioned } from './records.ts'
+import { LEGACY_LIFETIME_MS_MAX, type LegacyStore } from './take-over.ts'
 import { Users } from './users.ts'
 
 /** The state of one request's copy of a session. Each save advances it. */
@@ -36,17 +38,24 @@ export interface Checkout {
   seen: Snapshot | undefined
   /** True for a copy without a version that is known to be based on a stored record. */
   readonly isDerived?: boolean
+  /** Set if a framework has regenerated this copy from a session of that device. */
+  readonly device?: Device
+}
+
+interface Device {
+  readonly userKey: string
+  readonly origin: string
 }
 
 /** The life cycle of sessions, the same on every back end: load, save as a patch, regenerate and destroy. */
 export class Repository {
   readonly users: Users
+  readonly adoption: Adoption
   readonly #records: Records
   readonly #legacy: LegacyStore | undefined
   readonly #options: ResolvedSessionsOptions
   readonly #problems: Problems
   discardedSaves = 0
-  takenOver = 0
 
   constructor(
     records: Records,
@@ -55,6 +64,7 @@ export class Repository {
     problems: Problems,
   ) {
     this.users = new Users(records, options)
+    this.adoption = new Adoption(records, this.users, options, problems)
     this.#records = records
     this.#legacy = legacy
     this.#options = options
@@ -74,11 +84,10 @@ export class Repository {
   async load(id: string): Promise<(Checkout & { stored: Versioned }) | undefined> {
     const key = this.keyOf(id)
     let stored = await this.#records.read(key)
-    if (stored === undefined && this.#legacy) stored = await this.#takeOver(this.#legacy, id, key)
+    if (stored === undefined && this.#legacy) stored = await this.adoption.takeOver(this.#legacy, id, key)
     const nowMs = Date.now()
     if (stored === undefined || !isLive(stored.record, nowMs)) return undefined
-    if (stored.record.owner === undefined && mayLackOwner(stored.record.body, this.#options))
-      stored = await this.#adopt(key, stored)
+    if (mayLackOwner(stored.record, this.#options)) stored = await this.adoption.adopt(key, stored)
     if (stored && updateRecord(stored.record, undefined, nowMs, this.#options) !== stored.record) {
       const loaded = stored
       stored = await this.#records
@@ -87,7 +96,7 @@ export class Repository {
             ? this.#finish(current, updateRecord(current, undefined, atMs, this.#options), atMs)
             : current,
         )
-        .catch((error) => this.#withoutTouch(loaded, error))
+        .catch((error) => this.#problems.withoutTouch(loaded, error))
     }
     return stored && isLive(stored.record, Date.now()) ? { id, key, stored, seen: undefined } : undefined
   }
@@ -111,11 +120,12 @@ export class Repository {
 
   /**
    * Moves the latest fields of a session, with the copy's changes, to the new id, in the steps that `Users` describes. Returns
-   * undefined if the session has ended. After a failure it can be called again with the same id.
+   * undefined if the session has ended, and `superseded` if another request has done what this one was to do. After a failure it
+   * can be called again with the same id.
    */
-  async regenerate(old: Checkout, id: string, after: Snapshot): Promise<Checkout | undefined> {
-    const key = this.keyOf(id)
-    const patch = diffFields(seenBy(old)!.fields, after.fields)
+  async regenerate(old: Checkout, id: string, after: Snapshot): Promise<Checkout | 'superseded' | undefined> {
+    const [key, before] = [this.keyOf(id), seenBy(old)!]
+    const patch = diffFields(before.fields, after.fields)
     let stored: Versioned | undefined
     let hasMoved = false
     const storeSuccessor = async (current: SessionRecord | undefined, nowMs: number): Promise<Ending> => {
@@ -127,7 +137,8 @@ export class Repository {
       stored = await this.#records.update(key, stored, async (existing, atMs) => {
         const source = isRepeated ? existing : current
         if (source === undefined || (existing && !isLive(existing, atMs))) return existing
-        const fields = splitFields(applyPatch(source.body, patch))
+        const isRenewal = this.#renewsLogin(before, patch, source.body)
+        const fields = splitFields(isRenewal ? source.body : applyPatch(source.body, patch))
         const snapshot = { fields, cookieExpiresAtMs: after.cookieExpiresAtMs }
         const next = await this.#finish(undefined, newRecord(snapshot, atMs, this.#options), atMs)
         if (next.owner === undefined || next.owner.key !== source.owner?.key) return next
@@ -138,7 +149,16 @@ export class Repository {
       const origin = stored?.record.owner?.origin
       return hasMoved ? { successor: key, ...(origin && { origin }) } : {}
     }
-    await this.#end(old.id, storeSuccessor)
+    const { successor = key, origin } = endingOf(await this.#end(old.id, storeSuccessor))
+    if (successor !== key) {
+      if (stored) await this.#records.end(key)
+      const userKey = this.#userIn(before)
+      // Without a known user, any change may be a login or a logout.
+      if (userKey === undefined ? patch.size === 0 : this.#userIn(after) === userKey) return 'superseded'
+      // This request has removed or replaced the user, who must not stay logged in under the other successor.
+      if (userKey !== undefined && origin !== undefined) await this.users.revokeDevice(userKey, old.key)
+      return undefined
+    }
     if (stored === undefined) return undefined
     const { owner } = stored.record
     if (!hasMoved || (owner?.origin !== undefined && (await this.users.isFenced(owner.key, owner.origin))))
@@ -148,12 +168,45 @@ export class Repository {
   }
 
   /**
+   * Replaces a session of the generation `expected` by a new one under the same id. Returns undefined if there is no such session.
+   * The new one has a later creation time, so that no earlier copy can patch it.
+   */
+  async replaceGeneration(id: string, expected: string, after: Snapshot): Promise<Checkout | undefined> {
+    const key = this.keyOf(id)
+    let isReplaced = false
+    const replace = async (current: SessionRecord | undefined, nowMs: number) => {
+      isReplaced = false
+      if (!current || !isLive(current, nowMs) || (generationIn(current.body) ?? id) !== expected)
+        return current
+      const createdAtMs = Math.max(nowMs, current.createdAtMs + 1)
+      const record = {
+        ...newRecord(after, nowMs, this.#options),
+        createdAtMs,
+        retainUntilMs: current.retainUntilMs,
+      }
+      const next = await this.#finish(undefined, record, nowMs)
+      // The tombstone lets the handle of the old generation name the device.
+      if (current.owner && expected !== id)
+        await this.#records.end(this.keyOf(expected), { ending: () => ({ origin: key }) })
+      isReplaced = true
+      return next
+    }
+    const stored = await this.#records.inOrder(key, async () =>
+      this.#records.update(key, await this.#records.read(key), replace),
+    )
+    if (!isReplaced) return undefined
+    if (stored!.record.retainUntilMs > 0) await this.#deleteLegacy(id)
+    await this.users.enforceLimit(stored!.record)
+    return { id, key, stored, seen: after }
+  }
+
+  /**
    * Returns the fields for the successor of a session that has ended: those that the copy changed. None if they name the same
    * user, because a change inside `user` must not renew a revoked login.
    */
   changesOf(old: Checkout, after: Snapshot): Snapshot {
     const body = applyPatch(EMPTY_BODY, diffFields(seenBy(old)!.fields, after.fields))
-    const userKey = old.stored!.record.owner?.key
+    const userKey = this.#userIn(seenBy(old)!)
     const isRenewal = userKey !== undefined && this.users.keyIn(body) === userKey
     return { fields: splitFields(isRenewal ? EMPTY_BODY : body), cookieExpiresAtMs: after.cookieExpiresAtMs }
   }
@@ -173,7 +226,15 @@ export class Repository {
 
   /** Like `destroy`, but a library can use the id of its own record again. */
   async destroyEntry(id: string): Promise<void> {
-    await this.#end(id, (current) => (!current || isLibraryRecord(current) ? { isReusable: true } : {}))
+    await this.#end(id, reusableEnding)
+  }
+
+  /** Like `destroyEntry`, for a session that a framework regenerates. Returns its device, if it has a user. */
+  async destroyPredecessor(id: string): Promise<Device | undefined> {
+    const last = await this.#end(id, (current) =>
+      current?.owner?.origin ? { origin: current.owner.origin } : reusableEnding(current),
+    )
+    return last?.owner && { userKey: last.owner.key, origin: originOf(this.keyOf(id), last) }
   }
 
   async destroyAllOf(user: UserId, exceptId: string | undefined): Promise<number> {
@@ -193,7 +254,9 @@ export class Repository {
     let stored: Versioned | undefined
     try {
       stored = await this.#records.update(checkout.key, expected, (current, nowMs) => {
-        hasEnded = !isSameSession(current, loaded.record, nowMs)
+        hasEnded =
+          !isSameSession(current, loaded.record, nowMs) ||
+          this.#renewsLogin(before, change.patch, current!.body)
         if (hasEnded) return current
         const next = updateRecord(current!, change, nowMs, this.#options)
         isTouch = change.patch.size === 0 && next.expiresAtMs >= current!.expiresAtMs
@@ -201,13 +264,13 @@ export class Repository {
       })
     } catch (error) {
       if (!isTouch) throw error
-      return this.#withoutTouch(loaded, error)
+      return this.#problems.withoutTouch(loaded, error)
     }
     return hasEnded ? undefined : stored
   }
 
   /** Creates a session, or replaces all fields of a live one. */
-  async #put({ key, isDerived }: Checkout, after: Snapshot): Promise<Versioned | undefined> {
+  async #put({ key, isDerived, device }: Checkout, after: Snapshot): Promise<Versioned | undefined> {
     let hasEnded = false
     const stored = await this.#records.update(key, undefined, async (current, nowMs) => {
       hasEnded = false
@@ -222,16 +285,31 @@ export class Repository {
       const record = { ...newRecord(after, nowMs, this.#options), retainUntilMs }
       const next = await this.#finish(undefined, record, nowMs)
       hasEnded = retainUntilMs > 0 && !isLibraryRecord(next)
-      return hasEnded ? current : next
+      if (hasEnded) return current
+      const { owner } = next
+      return owner && owner.key === device?.userKey
+        ? { ...next, owner: { ...owner, origin: device.origin } }
+        : next
     })
     return hasEnded ? undefined : stored
   }
 
-  /** A store that refuses writes still serves the requests that change nothing. */
-  #withoutTouch(loaded: Versioned, error: unknown): Versioned {
-    if (!isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) throw error
-    this.#problems.report('touch', error)
-    return loaded
+  /**
+   * True if a copy's changes would bring back the user that it loaded, whom another request has removed or replaced since. A
+   * change inside `user`, such as a refreshed token, is no login.
+   */
+  #renewsLogin(before: Snapshot, patch: Patch, body: string): boolean {
+    if (body === before.body || patch.size === 0 || !affectsUser(patch, this.#options)) return false
+    const userKey = this.#userIn(before)
+    return (
+      userKey !== undefined &&
+      this.users.keyIn(body) !== userKey &&
+      this.users.keyIn(applyPatch(body, patch)) === userKey
+    )
+  }
+
+  #userIn({ fields }: Snapshot): string | undefined {
+    return this.users.keyIn(joinFields(fields))
   }
 
   /** Checks the size of the next record and sets its owner. A record that has expired becomes a tombstone. */
@@ -271,61 +349,20 @@ export class Repository {
   /** Returns the record that the tombstone replaced. */
   async #end(id: string, ending?: EndOptions['ending']): Promise<SessionRecord | undefined> {
     // The tombstone outlasts the key of connect-redis, which a slow request of an old instance may write again.
-    const legacy = await this.#legacy?.read(id)
+    let isUnreachable = false
+    const legacy = await this.#legacy?.read(id).catch((error) => {
+      this.#problems.report('takeOver', error)
+      isUnreachable = true
+      return { retainMs: LEGACY_LIFETIME_MS_MAX }
+    })
     const last = await this.#records.end(this.keyOf(id), { retainMs: legacy?.retainMs, ending })
-    if (legacy) await this.#legacy!.delete(id)
+    if (legacy && !isUnreachable) await this.#deleteLegacy(id)
     return last
   }
 
-  /** Copies a session of connect-redis. The record outlasts the original, even as a tombstone, so it is copied only once. */
-  async #takeOver(store: LegacyStore, id: string, key: string): Promise<Versioned | undefined> {
-    const legacy = await store.read(id)
-    if (legacy === undefined) return undefined
-    const snapshot = await legacy.parse()
-    let isCopied = false
-    const copy: Transition = async (current, nowMs) => {
-      isCopied = false
-      if (current) return current
-      const record = { ...newRecord(snapshot, nowMs, this.#options), retainUntilMs: nowMs + legacy.retainMs }
-      const userKey = this.users.keyIn(record.body)
-      if (!isLive(record, nowMs) || (await this.users.isRevoked(userKey, 0)))
-        return tombstone(record.retainUntilMs)
-      isCopied = true
-      return { ...record, owner: ownerOf(record, userKey, nowMs) }
-    }
-    // The copies may be what has filled the store, and must not lock the remaining users out.
-    const stored = await this.#records.update(key, undefined, copy, 'force')
-    if (!isCopied) return stored
-    // A concurrent `destroyAllOf` may have listed the user's sessions before this one was written.
-    if (await this.users.isRevoked(stored!.record.owner?.key, 0))
-      return this.#refuse(key, stored!.record.owner!.key)
-    this.takenOver++
-    await this.users.enforceLimit(stored!.record)
-    return stored
-  }
-
-  /** Adds a session that names a user, and has no owner, to that user's index, unless the user was logged out everywhere. */
-  async #adopt(key: string, loaded: Versioned): Promise<Versioned | undefined> {
-    const { body, createdAtMs } = loaded.record
-    const userKey = this.users.keyIn(body)
-    if (userKey === undefined) return loaded
-    if (await this.users.isRevoked(userKey, createdAtMs)) return this.#refuse(key, userKey)
-    const stored = await this.#records
-      .update(key, loaded, (current, nowMs) => {
-        if (!current || !isLive(current, nowMs) || current.owner) return current
-        const owner = ownerOf(current, this.users.keyIn(current.body), nowMs)
-        return owner ? { ...current, owner: { ...owner, sinceMs: createdAtMs } } : current
-      })
-      .catch((error) => this.#withoutTouch(loaded, error))
-    if (await this.users.isRevoked(userKey, createdAtMs)) return this.#refuse(key, userKey)
-    return stored && isLive(stored.record, Date.now()) ? stored : undefined
-  }
-
-  /** Ends a session that a revocation could not find in the index. Another request may be regenerating it. */
-  async #refuse(key: string, userKey: string): Promise<undefined> {
-    if (endingOf(await this.#records.end(key)).origin !== undefined)
-      await this.users.revokeDevice(userKey, key)
-    return undefined
+  /** The session has ended in the store, so an outage of the old Redis is only a warning. */
+  async #deleteLegacy(id: string): Promise<void> {
+    await this.#legacy?.delete(id).catch((error) => this.#problems.report('takeOver', error))
   }
 
   /** A session that is over the limit already may still shrink. */
@@ -346,6 +383,10 @@ export class Repository {
 export function seenBy(checkout: Checkout): Snapshot | undefined {
   checkout.seen ??= checkout.stored && snapshotOf(checkout.stored.record)
   return checkout.seen
+}
+
+function reusableEnding(current: SessionRecord | undefined): Ending {
+  return !current || isLibraryRecord(current) ? { isReusable: true } : {}
 }
 
 /** True if `current` is live, and not another session that was created under the same id since `loaded` was read. */

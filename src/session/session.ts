@@ -59,7 +59,7 @@ export class Session<Data extends object = SessionData> {
    */
   async save(): Promise<boolean> {
     if (this.#hasEnded) return false
-    if (this.#pendingId !== undefined) return this.regenerate().then(() => true)
+    if (this.#pendingId !== undefined) return this.regenerate()
     const [checkout, snapshot] = [this.#checkout, this.#snapshot()]
     const isSaved = await this.#run((repository) => repository.save(checkout, snapshot))
     if (!isSaved && checkout === this.#checkout) this.#hasEnded = true
@@ -70,24 +70,35 @@ export class Session<Data extends object = SessionData> {
    * Saves the session under a new id and destroys the old one. Call it at login, so that an id known before the login is
    * worthless after it. If the session has ended, the new one has only the fields that this request changed, and never the
    * same user.
+   *
+   * Resolves with false if a parallel request has regenerated the session first, and this one is neither a login nor a logout.
+   * Nothing is saved then, and the client must keep the id that the other request gave it.
    */
-  async regenerate(): Promise<void> {
+  async regenerate(): Promise<boolean> {
     const [old, snapshot] = [this.#checkout, this.#snapshot(true)]
     const id = this.#pendingId ?? newSessionId()
     this.#pendingId = undefined
-    await this.#run(async (repository) => {
-      let moved: Checkout | undefined
+    return this.#run(async (repository) => {
+      let moved: Checkout | 'superseded' | undefined
       try {
         moved = old.stored && (await repository.regenerate(old, id, snapshot))
       } catch (error) {
         if (isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) this.#pendingId = id
         throw error
       }
-      if (moved) return this.#switchTo(moved, moved.stored!.record.body)
+      if (moved === 'superseded') {
+        if (old === this.#checkout) this.#hasEnded = true
+        return false
+      }
+      if (moved) {
+        this.#switchTo(moved, moved.stored!.record.body)
+        return true
+      }
       const first = old.stored ? repository.changesOf(old, snapshot) : snapshot
       // If the save below fails, `save` can repeat it.
       this.#switchTo(repository.checkout(newSessionId()), joinFields(first.fields))
       await repository.save(this.#checkout, first)
+      return true
     })
   }
 

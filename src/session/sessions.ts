@@ -9,7 +9,7 @@ import {
 import { nodeTaskWorld } from '../engines/index.ts'
 import { TaskLog } from '../telemetry/index.ts'
 import type { Backend } from './backends/backend.ts'
-import { parseBody, sessionError } from './core/index.ts'
+import { GENERATION_PROPERTY, parseBody, sessionError } from './core/index.ts'
 import { SessionStore } from './framework-store.ts'
 import { type HonoMiddleware, honoMiddleware, type SessionCookieOptions } from './hono.ts'
 import { isUserId, type ResolvedSessionsOptions, type SessionData, type UserId } from './options.ts'
@@ -124,13 +124,16 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   listOf(user: UserId): Promise<SessionInfo<Data>[]> {
     return this.#run(async ({ users }) => {
       checkUser('listOf', user)
-      return (await users.list(users.keyOf(user))).map(({ key, record }) => ({
-        handle: key,
-        createdAt: new Date(record.createdAtMs),
-        lastSeenAt: new Date(record.lastSeenAtMs),
-        expiresAt: new Date(record.expiresAtMs),
-        data: parseBody(record.body) as Partial<Data>,
-      }))
+      return (await users.list(users.keyOf(user))).map(({ key, record }) => {
+        const { [GENERATION_PROPERTY]: _, ...data } = parseBody(record.body)
+        return {
+          handle: users.handleOf(key, record),
+          createdAt: new Date(record.createdAtMs),
+          lastSeenAt: new Date(record.lastSeenAtMs),
+          expiresAt: new Date(record.expiresAtMs),
+          data: data as Partial<Data>,
+        }
+      })
     })
   }
 
@@ -178,7 +181,8 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
 
   get status(): SessionsStatus {
     const { writes, conflicts } = this.#records
-    const { discardedSaves, takenOver } = this.#repository
+    const { discardedSaves } = this.#repository
+    const { takenOver } = this.#repository.adoption
     const { problem } = this.#sweeper
     const sweepProblem = problem === undefined ? undefined : shownError(problem)
     return { writes, conflicts, discardedSaves, takenOver, sweepProblem }

@@ -2,7 +2,13 @@ import { invalidOption } from '../base/index.ts'
 import { openRedis, type RedisEngine, type RedisScript, redisScript } from '../engines/index.ts'
 import { warn } from '../telemetry/index.ts'
 import { redisOf, type SessionsTarget } from './backends/open-backend.ts'
-import { type Snapshot, serializeFields, sessionError } from './core/index.ts'
+import {
+  GENERATION_PROPERTY,
+  generationOf,
+  type Snapshot,
+  serializeFields,
+  sessionError,
+} from './core/index.ts'
 import { withCookie } from './framework-cookie.ts'
 import type { TakeOverOptions } from './options.ts'
 import { unavailable } from './records.ts'
@@ -83,7 +89,7 @@ export class LegacyStore {
       const ttlMs = Number(reply[1])
       return {
         retainMs: ttlMs < 0 ? LEGACY_LIFETIME_MS_MAX : ttlMs + ROLLOUT_MS,
-        parse: () => this.#snapshotOf(reply[0], ttlMs),
+        parse: () => this.#snapshotOf(id, reply[0], ttlMs),
       }
     }
     return undefined
@@ -97,13 +103,14 @@ export class LegacyStore {
     await Promise.all(this.#clients.map((redis) => redis.close()))
   }
 
-  async #snapshotOf(text: string, ttlMs: number): Promise<Snapshot> {
+  async #snapshotOf(id: string, text: string, ttlMs: number): Promise<Snapshot> {
     try {
       const data = await this.#parse(text)
       if (typeof data !== 'object' || data === null || Array.isArray(data))
         throw new TypeError('not an object')
       const { cookie } = data as { cookie?: StoredCookie }
-      const { fields, cookieExpiresAtMs } = withCookie(serializeFields(data, ['cookie']), cookie)
+      const skipped = generationOf(data, id) === id ? ['cookie', GENERATION_PROPERTY] : ['cookie']
+      const { fields, cookieExpiresAtMs } = withCookie(serializeFields(data, skipped), cookie)
       return {
         fields,
         cookieExpiresAtMs: cookieExpiresAtMs && currentExpiry(cookie!, cookieExpiresAtMs, ttlMs),

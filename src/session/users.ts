@@ -1,6 +1,6 @@
 import { invalidOption } from '../base/index.ts'
 import { SNAPSHOT_KEYS_MAX } from './backends/backend.ts'
-import { endingOf, isLive, originOf, parseBody, type SessionRecord } from './core/index.ts'
+import { endingOf, generationIn, isLive, originOf, parseBody, type SessionRecord } from './core/index.ts'
 import { storeKey } from './keys.ts'
 import { isUserId, type ResolvedSessionsOptions, type UserId } from './options.ts'
 import { type Records, UNREADABLE, type Versioned } from './records.ts'
@@ -73,6 +73,12 @@ export class Users {
     )
   }
 
+  /** The handle is the hash of the id that the application knows. With @fastify/session 11.2, that is the generation. */
+  handleOf(key: string, record: SessionRecord): string {
+    const generation = generationIn(record.body)
+    return generation === undefined ? key : storeKey(this.#options.namespace, 'session', generation)
+  }
+
   /** Runs after a login is stored. Concurrent logins sort the same records the same way, so they keep the same ones. */
   async enforceLimit({ owner }: SessionRecord): Promise<void> {
     const limit = this.#options.maxSessionsPerUser
@@ -82,9 +88,10 @@ export class Users {
     if (origins.size > 0) await this.#revoke(owner.key, (_, origin) => origins.has(origin))
   }
 
-  /** Ends all sessions but those of the device that has or had `keptKey`, and counts them. */
-  async revokeAll(userKey: string, keptKey: string | undefined): Promise<number> {
-    const kept = keptKey && originOf(keptKey, (await this.#records.read(keptKey, UNREADABLE))?.record)
+  /** Ends all sessions but those of the device that has or had `keptHandle`, and counts them. */
+  async revokeAll(userKey: string, keptHandle: string | undefined): Promise<number> {
+    const [keptKey, record] = keptHandle === undefined ? [] : await this.#resolve(userKey, keptHandle)
+    const kept = keptKey && originOf(keptKey, record)
     const isCovered: Filter = (key, origin) => key !== keptKey && origin !== kept
     // Destroying comes first, because a full store may refuse the marker.
     const ended = await this.#revoke(userKey, isCovered)
@@ -99,16 +106,16 @@ export class Users {
 
   /** Ends the session of the device that has or had `handle`. Returns true if it was live. */
   async revokeDevice(userKey: string, handle: string): Promise<boolean> {
-    const record = (await this.#records.read(handle, UNREADABLE))?.record
-    const device = originOf(handle, record)
+    const [found, record] = await this.#resolve(userKey, handle)
+    const device = originOf(found, record)
     let keys = new Set(await this.#records.keysOf(userKey))
     // A listing of several pages can miss a device that regenerates meanwhile.
     if (keys.size > SNAPSHOT_KEYS_MAX && endingOf(record).origin !== undefined) {
       await this.#fence(userKey, device)
       keys = new Set(await this.#records.keysOf(userKey))
     }
-    if (record && isLiveOf(userKey, record)) keys.add(handle)
-    const isCovered: Filter = (key, origin) => key === handle || origin === device
+    if (record && isLiveOf(userKey, record)) keys.add(found)
+    const isCovered: Filter = (key, origin) => key === found || origin === device
     return (await this.#revoke(userKey, isCovered, [...keys])).size > 0
   }
 
@@ -124,6 +131,16 @@ export class Users {
   async isRevoked(userKey: string | undefined, sinceMs: number): Promise<boolean> {
     const marker = userKey && (await this.#records.read(this.#revokedKey(userKey)))
     return !!marker && marker.record.retainUntilMs - LEGACY_LIFETIME_MS_MAX >= sinceMs
+  }
+
+  /** Returns the key that a handle stands for, and its record. */
+  async #resolve(userKey: string, handle: string): Promise<[string, SessionRecord | undefined]> {
+    const stored = await this.#records.read(handle, UNREADABLE)
+    if (stored) return [handle, stored.record]
+    const listed = (await this.list(userKey)).find(({ key, record }) => this.handleOf(key, record) === handle)
+    if (listed) return [listed.key, listed.record]
+    // A generation gets a tombstone before it is replaced.
+    return [handle, (await this.#records.read(handle, UNREADABLE))?.record]
   }
 
   /** Returns the origins of the devices whose sessions it ended. */

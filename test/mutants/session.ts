@@ -40,6 +40,15 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     title: 'the table holds neither a session id nor the reserved property',
   },
   {
+    id: 'session: a slow save brings back a deleted user',
+    file: 'src/session/repository.ts',
+    find: 'if (body === before.body || patch.size === 0',
+    replace: 'if (true || patch.size === 0',
+    why: 'A token refresh would undo a logout that deletes the user field.',
+    tests: ['test/session/users.test.ts'],
+    title: 'does not bring back a user that was deleted',
+  },
+  {
     id: 'session: regenerate ignores the fence',
     file: 'src/session/users.ts',
     find: 'return (await this.#records.read(this.#fenceKey(userKey, origin))) !== undefined',

@@ -98,6 +98,14 @@ export function describeContract(target) {
       expect([await other.load(active.id), await other.listOf(7)]).toEqual([undefined, []])
     })
 
+    test('a cookie with the latest date is stored', async () => {
+      const [one, other] = await two()
+      const expires = new Date(8.64e15)
+      await one.store().set('id', { cookie: { path: '/', originalMaxAge: null, expires }, userId: 7 })
+      expect(await other.store().get('id')).toMatchObject({ cookie: { expires: expires.toISOString() } })
+      expect(await other.destroyAllOf(7)).toBe(1)
+    })
+
     test('requests that change nothing write once per touch interval', async () => {
       const advance = stopClock()
       const [one, other] = await two()

@@ -3,7 +3,7 @@ import { sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { clientsOf, DAY, HOUR, MINUTE, stopClock, warnings } from './clients.ts'
 import { behindProxy } from './outage.ts'
-import { browser, startExpress, startFastify } from './web-apps.ts'
+import { browser, startExpress, startFastify, startFastify112 } from './web-apps.ts'
 
 let url = ''
 beforeAll(async () => {
@@ -16,8 +16,10 @@ describe.each([
   ['express', startExpress, {}],
   ['express', startExpress, { cookie: hour }],
   ['express', startExpress, { cookie: hour, rolling: true, resave: true, saveUninitialized: true }],
-  ['Fastify', startFastify, { cookie: hour }],
-  ['Fastify', startFastify, { rolling: false, saveUninitialized: false }],
+  ['@fastify/session 11.1', startFastify, { cookie: hour }],
+  ['@fastify/session 11.1', startFastify, { rolling: false, saveUninitialized: false }],
+  ['@fastify/session 11.2', startFastify112, { cookie: hour }],
+  ['@fastify/session 11.2', startFastify112, { rolling: false, saveUninitialized: false }],
 ])('%s, configuration %#', (_, start, options) => {
   /** Two instances of the application, and a user who has logged in. */
   async function loggedIn(storeOptions = {}) {
@@ -68,6 +70,37 @@ describe.each([
       undefined,
     ])
     expect(await sessions.listOf('ada')).toEqual([])
+  })
+
+  test('a slow request does not change the session of a later login, which restarts the absolute timeout', async () => {
+    const advance = stopClock()
+    const { one, other, user } = await loggedIn({ absoluteTimeoutMs: 30 * MINUTE })
+    const old = browser(user.cookie)
+    const finish = await one.hold(() => browser(old.cookie).get(one, '/?hold&late=1'))
+    await user.get(other, '/login')
+    await finish()
+    expect(await user.get(one)).not.toHaveProperty('late')
+    expect((await old.get(one)).user).toBeUndefined()
+    advance(20 * MINUTE)
+    await user.get(other, '/login')
+    advance(30 * MINUTE - 1)
+    expect((await user.get(one)).user).toBe('ada')
+    advance(1)
+    expect((await user.get(one)).user).toBeUndefined()
+  })
+
+  test("the request's session id gives the listed handle, and spares the device", async () => {
+    const { one, user, sessions } = await loggedIn()
+    const [{ id }, second] = [await user.get(one), browser()]
+    await second.get(one, '/login')
+    expect(await sessions.destroyAllOf('ada', { except: id })).toBe(1)
+    const listed = await sessions.listOf('ada')
+    expect(listed).toMatchObject([{ handle: sessions.handleOf(id) }])
+    expect(JSON.stringify(listed)).not.toContain(id)
+    expect([(await user.get(one)).user, (await second.get(one)).user]).toEqual(['ada', undefined])
+    expect(await sessions.destroyByHandle('bob', listed[0].handle)).toBe(false)
+    expect(await sessions.destroyByHandle('ada', listed[0].handle)).toBe(true)
+    expect((await user.get(one)).user).toBeUndefined()
   })
 
   test('a reload sees the changes of others', async () => {
@@ -127,6 +160,47 @@ describe.each([
   })
 })
 
+test.each([
+  ['express-session', startExpress],
+  ['@fastify/session 11.2', startFastify112],
+])('a handle and an id name their device after %s has regenerated', async (_, start) => {
+  const sessions = await clientsOf(url)()
+  const [web, user] = [await start(sessions.store()), browser()]
+  await user.get(web, '/login')
+  const { id } = await user.get(web, '/login')
+  await user.get(web, '/login')
+  await user.get(web, '/login')
+  expect(await sessions.destroyAllOf('ada', { except: id })).toBe(0)
+  expect(await sessions.destroyByHandle('ada', sessions.handleOf(id))).toBe(true)
+  expect((await user.get(web)).user).toBeUndefined()
+})
+
+describe('@fastify/session 11.2', () => {
+  test('a session of 11.1 goes on, and a slow request does not undo the regeneration that ends it', async () => {
+    const warned = warnings()
+    const sessions = await clientsOf(url)()
+    const [before, web] = [await startFastify(sessions.store()), await startFastify112(sessions.store())]
+    const user = browser()
+    await user.get(before, '/login')
+    expect((await user.get(web)).user).toBe('ada')
+    const finishSave = await web.hold(() => browser(user.cookie).get(web, '/?hold&userId=bob'))
+    const finishLogin = await web.hold(() => browser(user.cookie).get(web, '/login?hold'))
+    await user.get(web, '/reset')
+    expect(await finishSave()).toMatchObject({
+      status: 200,
+      setCookie: expect.stringContaining('sessionId=;'),
+    })
+    expect(await finishLogin()).toMatchObject({ code: 'ENOENT' })
+    expect([(await user.get(web)).user, await sessions.listOf('ada'), warned]).toEqual([undefined, [], []])
+  })
+
+  test('the first generation, which is the id, is not stored', async () => {
+    const sessions = await clientsOf(url)()
+    const { id } = await browser().get(await startFastify112(sessions.store()), '/?a=1')
+    expect(Object.keys((await sessions.load(id)).data)).toEqual(['a', 'cookie'])
+  })
+})
+
 test('express-session gets its own classes from store.load, also for a session of the plain API', async () => {
   const { Session, Cookie } = await thirdPartyPackage('express-session')
   const sessions = await clientsOf(url)()
@@ -171,9 +245,16 @@ describe('Hono', () => {
       if (c.req.query('save')) await c.get('session').save()
       return reply(c)
     })
-    web.get('/bad', (c) => {
+    web.get('/bad', async (c) => {
+      if (c.req.query('regenerate')) await c.get('session').regenerate()
       c.get('session').data.value = 1n
       return c.text('saved')
+    })
+    web.get('/rotate-second', async (c) => {
+      const first = await sessions.load(c.get('session').id)
+      await first.regenerate()
+      await c.get('session').regenerate()
+      return c.json({ firstId: first.id })
     })
     web.onError((error, c) => c.json({ code: error.code }, 500))
     return async (path, sent = '', headers = {}) => {
@@ -209,6 +290,20 @@ describe('Hono', () => {
       expect((await get('/', cookie)).data).toEqual({})
     },
   )
+
+  test('the second of two parallel regenerations leaves the cookie of the first alone', async () => {
+    const get = await startHono()
+    const { setCookie, data } = await get('/rotate-second', (await get('/login')).cookie)
+    expect(setCookie).toBeUndefined()
+    expect((await get('/', `sid=${data.firstId}`)).data).toEqual({ userId: 'ada' })
+  })
+
+  test('a save that fails after regenerate still sets the new cookie', async () => {
+    const get = await startHono()
+    const { cookie, data } = await get('/bad?regenerate=1', (await get('/login')).cookie)
+    expect(data).toEqual({ code: 'SESSION_VALUE_INVALID' })
+    expect((await get('/', cookie)).data).toEqual({ userId: 'ada' })
+  })
 
   test('regenerate after destroy keeps a message for the next page, and not the user', async () => {
     const get = await startHono()

@@ -6,7 +6,7 @@ import { codeBlocks } from '../docs/markdown.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 
 test("the guide's programs compile against the types of express-session, @fastify/session and Hono", async () => {
-  await thirdPartyPackage('hono')
+  await thirdPartyPackage('fastify-session-11.2')
   // Inside the repository, so that `fenbu` resolves to the package as its users import it.
   mkdirSync('.fenbu', { recursive: true })
   const folder = mkdtempSync('.fenbu/session-guide-')
@@ -15,6 +15,8 @@ test("the guide's programs compile against the types of express-session, @fastif
   const programs = codeBlocks('docs/guide/session.md').filter(({ language }) => language === 'typescript')
   expect(programs).toHaveLength(4)
   for (const [at, { code }] of programs.entries()) writeFileSync(`${folder}/block-${at}.mts`, code)
+  const { code } = programs.find(({ code }) => code.includes("'@fastify/session'"))
+  writeFileSync(`${folder}/fastify-11.2.mts`, code.replace('@fastify/session', 'fastify-session-11.2'))
   const compilerOptions = {
     target: 'es2023',
     module: 'nodenext',

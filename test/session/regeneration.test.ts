@@ -29,6 +29,24 @@ test.each([0, 1, 2, 3])(
   },
 )
 
+test.each([
+  ['a rotation', { userId: 7 }, { userId: 7, at: 1 }, undefined, { userId: 7 }],
+  ['a rotation without a user', { cart: 1 }, { cart: 1 }, undefined, { cart: 1 }],
+  ['a login', { cart: 1 }, { cart: 1, userId: 7 }, { userId: 7 }, { cart: 1 }],
+  ['a logout', { userId: 7 }, {}, {}, undefined],
+])('%s that another regeneration has overtaken', async (_, loaded, changed, ofSecond, ofFirst) => {
+  const sessions = clientOn(inMemory())
+  const first = await sessions.create(loaded)
+  const second = await sessions.load(first.id)
+  expect(await first.regenerate()).toBe(true)
+  second.data = changed
+  expect([await second.regenerate(), second.isStored]).toEqual([!!ofSecond, !!ofSecond])
+  expect([(await sessions.load(second.id))?.data, (await sessions.load(first.id))?.data]).toEqual([
+    ofSecond,
+    ofFirst,
+  ])
+})
+
 test('a device that is regenerating counts once toward the limit', async () => {
   const backend = inMemory()
   const limited = clientOn(backend, { maxSessionsPerUser: 3 })

@@ -218,6 +218,21 @@ describe('the store of a framework', () => {
     expect(await store.get('id')).toBeNull()
   })
 
+  test('the arguments of koa-session are refused, and nothing is written', async () => {
+    const sessions = await open()
+    const store = sessions.store()
+    for (const call of [
+      () => store.get('id', DAY),
+      () => store.set('id', {}, 'session'),
+      () => store.destroy('id', {}),
+    ])
+      expect(call).toThrow(
+        expect.objectContaining({ code: 'OPTION_INVALID', message: expect.stringContaining('koa-session') }),
+      )
+    await sessions.close()
+    expect(sessions.status.writes).toBe(0)
+  })
+
   test('a call without a callback that fails is a warning, and no unhandled rejection', async () => {
     const warned = warnings()
     const sessions = await open()

@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { clientsOf, cookie, DAY, HOUR, stopClock, warnings } from './clients.ts'
+import { behindProxy } from './outage.ts'
 import { browser, startExpress, startFastify } from './web-apps.ts'
 
 let postgres = ''
@@ -67,6 +68,39 @@ test.each([
   expect(await sessions.load('id')).toBeUndefined()
   const ttlMs = await client.pTTL(`fenbu:session:1:${sessions.handleOf('id')}`)
   expect(ttlMs, 'the record outlasts the key of connect-redis').toBeGreaterThan(await client.pTTL('sess:id'))
+})
+
+test("a session of connect-redis does not displace the user's latest login", async () => {
+  const { url, old } = await legacyStore()
+  await old.set('id', { userId: 7 })
+  const advance = stopClock()
+  const sessions = await clientsOf(url)({ takeOver: {}, maxSessionsPerUser: 1 })
+  const { id } = await sessions.create({ userId: 7 })
+  advance(1)
+  expect([await sessions.load('id'), (await sessions.load(id)).data]).toEqual([undefined, { userId: 7 }])
+})
+
+test('while the old Redis is down, sessions are regenerated and destroyed for good, with a warning', async () => {
+  const [advance, warned] = [stopClock(), warnings()]
+  const { url, client, old } = await legacyStore()
+  await old.set('id', { userId: 7 })
+  const proxy = await behindProxy(url)
+  const connect = clientsOf(url)
+  const [sessions, other] = [
+    await connect({ takeOver: { from: `${proxy.url}` } }),
+    await connect({ takeOver: {} }),
+  ]
+  const session = await sessions.create({ userId: 7 })
+  await proxy.stop()
+  await session.regenerate()
+  await session.destroy()
+  await sessions.destroy('id')
+  advance(2 * HOUR)
+  expect([await other.load(session.id), await other.load('id')]).toEqual([undefined, undefined])
+  expect(await client.pTTL(`fenbu:session:1:${sessions.handleOf('id')}`)).toBeGreaterThan(
+    await client.pTTL('sess:id'),
+  )
+  expect(warned).toEqual([expect.stringContaining('could not be deleted from connect-redis')])
 })
 
 test('the prefix and the serializer of connect-redis are options, and an unreadable key is an error', async () => {

@@ -42,7 +42,9 @@ export async function startExpress(store, options = {}) {
     web.get(path, async (request, response, next) => {
       await pass(request.query)
       handle(request, (error) =>
-        error ? next(error) : response.json({ ...request.session, user: request.user?.id }),
+        error
+          ? next(error)
+          : response.json({ ...request.session, user: request.user?.id, id: request.sessionID }),
       )
     })
   route('/', ({ session, query }, done) => done(applyQuery(session, query)))
@@ -73,25 +75,32 @@ export async function startExpress(store, options = {}) {
   return { url: `http://127.0.0.1:${server.address().port}`, hold }
 }
 
-/** A Fastify application with @fastify/session and the same routes. */
-export async function startFastify(store, { cookie, ...options } = {}) {
+/** Like `startFastify`, with @fastify/session 11.2. */
+export function startFastify112(store, options = {}) {
+  return startFastify(store, options, 'fastify-session-11.2')
+}
+
+/** A Fastify application with @fastify/session 11.1 and the same routes. */
+export async function startFastify(store, { cookie, ...options } = {}, version = '@fastify/session') {
   const { pass, hold } = gate()
   const web = (await thirdPartyPackage('fastify'))({ forceCloseConnections: true })
   web.register(await thirdPartyPackage('@fastify/cookie'))
-  const plugin = await thirdPartyPackage('@fastify/session')
+  const plugin = await thirdPartyPackage(version)
   web.register(plugin, { store, secret, cookie: { secure: false, ...cookie }, ...options })
   const route = (path, handle) =>
     web.get(path, async (request) => {
       await pass(request.query)
       await handle(request)
-      return { ...request.session, user: request.session?.userId }
+      return { ...request.session, user: request.session?.userId, id: request.session?.sessionId }
     })
   route('/', ({ session, query }) => applyQuery(session, query))
   route('/login', async (request) => {
-    await request.session.regenerate(Object.keys(request.session).filter((name) => name !== 'cookie'))
+    const notCopied = ['cookie', '__fastifySessionMetadata']
+    await request.session.regenerate(Object.keys(request.session).filter((name) => !notCopied.includes(name)))
     request.session.userId = 'ada'
   })
   route('/logout', ({ session }) => session.destroy())
+  route('/reset', ({ session }) => session.regenerate())
   route('/remember', ({ session, query }) => {
     session.options({ maxAge: Number(query.ms) })
     return session.save()

@@ -13,5 +13,6 @@ export {
   serializeFields,
   splitFields,
 } from './fields.ts'
+export { GENERATION_PROPERTY, generationIn, generationOf } from './generation.ts'
 export { decodeRecord, encodeRecord, isLive, type SessionRecord } from './record.ts'
 export { newRecord, ownerOf, type Snapshot, snapshotOf, type Timeouts, updateRecord } from './update.ts'

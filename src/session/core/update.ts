@@ -5,6 +5,8 @@ import type { Owner, SessionRecord } from './record.ts'
 const IDLE_TIMEOUT_MS_DEFAULT = 86_400_000
 /** A touch may be skipped only if it would add less than this share of the session's remaining lifetime. */
 const TOUCH_SHARE = 0.1
+/** The latest `Date`. Twice that is no safe integer, and a record with such a time could not be decoded. */
+const DATE_MS_MAX = 8.64e15
 
 export interface Timeouts {
   readonly idleTimeoutMs: number | undefined
@@ -80,7 +82,7 @@ export function ownerOf(record: SessionRecord, key: string | undefined, nowMs: n
   if (key === undefined) return undefined
   const { owner, expiresAtMs } = record
   if (owner?.key === key && owner.indexedUntilMs >= expiresAtMs) return owner
-  const indexedUntilMs = expiresAtMs + (expiresAtMs - nowMs)
+  const indexedUntilMs = Math.min(expiresAtMs + (expiresAtMs - nowMs), DATE_MS_MAX)
   return owner?.key === key ? { ...owner, indexedUntilMs } : { key, sinceMs: nowMs, indexedUntilMs }
 }
 

@@ -1,0 +1,58 @@
+import { describe, expect, test } from 'vitest'
+import { resolveSessionsOptions } from '../../src/session/options.ts'
+import { Sessions } from '../../src/session/sessions.ts'
+import { stopClock } from './clients.ts'
+import { inMemory } from './memory-backend.ts'
+
+const clientOn = (backend, options = {}) => new Sessions(backend, undefined, resolveSessionsOptions(options))
+
+test.each([
+  ['save', false],
+  ['save', true],
+  ['regenerate', false],
+  ['regenerate', true],
+])(
+  'a slow %s does not bring back a user that was deleted (after a merged save: %s)',
+  async (method, hasSaved) => {
+    const sessions = clientOn(inMemory())
+    const logout = await sessions.create({ user: { id: 7, token: 1 } })
+    const slow = await sessions.load(logout.id)
+    delete logout.data.user
+    await logout.save()
+    slow.data.seen = true
+    if (hasSaved) expect(await slow.save()).toBe(true)
+    slow.data.user.token++
+    await slow[method]()
+    expect((await sessions.load(slow.id)).data).not.toHaveProperty('user')
+    expect(await sessions.listOf(7)).toEqual([])
+  },
+)
+
+const byAccount = { userOf: (data) => data.account }
+const byEmail = { userOf: (data) => data.email }
+
+describe.each([
+  ['is set', {}, byAccount, { account: 'ada' }],
+  ['is changed', byEmail, byAccount, { account: 'ada', email: 'ada@example.com' }],
+  ['is removed', byAccount, {}, { userId: 'ada' }],
+])('after userOf %s', (_, before, after, data) => {
+  test('destroyAllOf ends the earlier sessions, used or not', async () => {
+    stopClock()
+    const backend = inMemory()
+    const [earlier, sessions] = [clientOn(backend, before), clientOn(backend, after)]
+    const [used, unused] = [await earlier.create(data), await earlier.create(data)]
+    await sessions.load(used.id)
+    expect(await sessions.destroyAllOf('ada')).toBe(1)
+    expect([await sessions.load(used.id), await sessions.load(unused.id)]).toEqual([undefined, undefined])
+  })
+
+  test('an earlier session counts toward the limit', async () => {
+    const advance = stopClock()
+    const backend = inMemory()
+    const sessions = clientOn(backend, { ...after, maxSessionsPerUser: 1 })
+    const old = await clientOn(backend, before).create(data)
+    advance(1)
+    const latest = await sessions.create(data)
+    expect([await sessions.load(old.id), (await sessions.load(latest.id)).data]).toEqual([undefined, data])
+  })
+})
