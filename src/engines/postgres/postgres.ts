@@ -108,7 +108,7 @@ async function hasNoStandbyWait(url: string): Promise<boolean> {
   const engine = await openPostgres(url)
   const text = `select 1 from pg_stat_activity where wait_event = 'SyncRep'`
   try {
-    const waiting = await engine.query(text, [], { signal: AbortSignal.timeout(END_TIMEOUT_MS) })
+    const waiting = await withinTime(engine.query(text), { timeoutMs: END_TIMEOUT_MS, signal: undefined })
     return waiting.length === 0
   } catch {
     return false
