@@ -36,15 +36,15 @@ test(`a member that missed ${MESSAGES} messages catches up in bounded memory, wi
   const some = Buffer.concat(Array(PER_WRITE).fill(message('backlog', Buffer.alloc(BODY_BYTES, 0x61), true)))
   const before = await epochs()
 
-  await new Promise((resolve) => {
-    let published = 0
-    publisher.onProgress = () => {
-      for (; published < MESSAGES && published - publisher.confirmed < WINDOW; published += PER_WRITE)
-        publisher.write(some)
-      if (publisher.confirmed >= MESSAGES) resolve()
-    }
-    publisher.onProgress()
-  })
+  let published = 0
+  publisher.onProgress = () => {
+    for (; published < MESSAGES && published - publisher.confirmed < WINDOW; published += PER_WRITE)
+      publisher.write(some)
+  }
+  publisher.onProgress()
+  // An election closes the publisher's connection.
+  for (let confirmed = 0; confirmed < MESSAGES; confirmed = publisher.confirmed)
+    await expect.poll(() => publisher.confirmed, { interval: 200 }).toBeGreaterThan(confirmed)
   publisher.end()
   const { commitIndex } = await cluster.group(leader, 'mq')
   await cluster.start(lagging)
