@@ -10,4 +10,13 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
     tests: ['test/engines/timeouts.interop.test.ts'],
     title: 'cancels the write of a session',
   },
+  {
+    id: 'engines cancel a wait for a synchronous standby',
+    file: 'src/engines/postgres/standby-check.ts',
+    find: "names === ''",
+    replace: 'names !== undefined',
+    why: 'A commit that is not replicated would be acknowledged, and a failover would issue its id again.',
+    tests: ['test/engines/timeouts.deep.test.ts'],
+    title: 'neither acknowledges nor shows a commit at its timeout, or at close',
+  },
 ]

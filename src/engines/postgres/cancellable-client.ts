@@ -1,7 +1,8 @@
-import { connect, type Socket } from 'node:net'
+import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { withTimeout } from '../../base/index.ts'
 import { peerTimers } from '../../host/index.ts'
 import { isPgQueryTimeout } from '../sql-errors.ts'
+import { hasNoSynchronousStandby } from './standby-check.ts'
 
 /** PostgreSQL manual, "Message Formats", CancelRequest. */
 const CANCEL_REQUEST_CODE = 80_877_102
@@ -33,13 +34,18 @@ interface DriverClient {
  * A `pg` client whose statement can be ended on the server. Closing the socket does not do that: a backend that waits for a
  * lock keeps its connection slot, and commits when it gets the lock. `statement_timeout` is no alternative, because PgBouncer
  * refuses it as a startup parameter, and would pass a `SET` on to other clients.
+ *
+ * Nothing is cancelled on a server with a synchronous standby. A commit whose wait for the standby is cancelled succeeds and
+ * becomes visible without being replicated, and any statement can reach that wait while the request is on its way.
  */
 export class CancellableClient {
   readonly #client: DriverClient
+  readonly #url: string
   /** Resolves when the driver has settled the latest statement. Undefined once the server has answered it. */
   #running: Promise<true> | undefined
 
-  constructor(client: object) {
+  constructor(client: object, url: string) {
+    this.#url = url
     this.#client = client as DriverClient
   }
 
@@ -63,23 +69,30 @@ export class CancellableClient {
    * Cancels the running statement, if there is one; never rejects. Close the connection afterwards, since a late request could
    * cancel its next statement, but not before, since a pooler forwards requests only for connected clients.
    */
-  async cancel(isAllowed?: () => Promise<boolean>): Promise<void> {
+  async cancel(): Promise<void> {
+    if (!this.#running) return
+    const address = this.#address()
+    if (!(await hasNoSynchronousStandby(this.#url, address))) return
     for (let sent = 0; sent < REQUESTS_MAX && this.#running; sent++) {
-      if (isAllowed && !(await isAllowed())) return
-      if (!(await this.#sendRequest()) || (await this.isDone())) return
+      if (!(await this.#sendRequest(address)) || (await this.isDone())) return
     }
   }
 
-  /** Returns true if the server has closed the connection, which is its only reply. It needs no free connection slot. */
-  async #sendRequest(): Promise<boolean> {
-    const { host, port, processID, secretKey, connection } = this.#client
+  /** The address of this connection's server. The host name may have several. */
+  #address(): NetConnectOpts {
+    const { host, port, connection } = this.#client
+    return host.startsWith('/')
+      ? { path: `${host}/.s.PGSQL.${port}` }
+      : { port, host: connection.stream.remoteAddress ?? host }
+  }
+
+  /** Returns true if the server has closed the connection, which is its only reply. */
+  async #sendRequest(address: NetConnectOpts): Promise<boolean> {
+    const { processID, secretKey } = this.#client
     const request = Buffer.alloc(16)
     for (const [at, field] of [request.length, CANCEL_REQUEST_CODE, processID, secretKey].entries())
       request.writeInt32BE(field | 0, 4 * at)
-    // The host name may have several addresses.
-    const socket = host.startsWith('/')
-      ? connect(`${host}/.s.PGSQL.${port}`)
-      : connect(port, connection.stream.remoteAddress ?? host)
+    const socket = connect(address)
     const closed = new Promise<boolean>((resolve) => socket.on('close', (hadError) => resolve(!hadError)))
     // Not `end`: PgBouncer drops the request of a client that has closed its side.
     socket.on('error', () => {}).resume()

@@ -30,8 +30,8 @@ export async function openPostgresPool(url: string, settings: object = {}): Prom
 }
 
 /**
- * A pool with a time limit for connecting and for each statement. A statement that passes it is cancelled on the server, and
- * keeps its place in the pool until then, so the size of the pool also bounds the server's backends.
+ * A pool with a time limit for connecting and for each statement. A statement that passes it keeps its place in the pool
+ * until `CancellableClient` has dealt with it.
  */
 export async function openTimedPostgresPool(url: string, timeoutMs: number): Promise<TimedPool> {
   const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs })
@@ -40,7 +40,7 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
   return {
     async query(text, values) {
       const pooled = (await pool.connect()) as PooledClient
-      const client = new CancellableClient(pooled)
+      const client = new CancellableClient(pooled, url)
       try {
         const result = await withinTime(client.query(text, values), { timeoutMs, signal: undefined })
         pooled.release()

@@ -39,14 +39,6 @@ interface OwnClient extends PostgresClient {
   end(isOverdue?: boolean): Promise<void>
 }
 
-interface PostgresOptions {
-  /**
-   * Spares a timed-out commit that waits for a synchronous standby. Cancelling that wait makes the commit visible before it is
-   * replicated. For data that others act on after only reading it.
-   */
-  readonly keepsStandbyWait?: boolean
-}
-
 export interface PostgresEngine extends Engine {
   /**
    * Runs statements one after the other, each as a transaction of its own; one that a stricter default isolation level aborts
@@ -65,19 +57,16 @@ export interface PostgresEngine extends Engine {
 
 /**
  * One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A statement that times out is
- * cancelled on the server. A client that is handed in stays as it is: a cancellation could hit the application's statement.
+ * cancelled, unless the server has a synchronous standby. A client that is handed in stays as it is: a cancellation could
+ * hit the application's statement.
  */
-export async function openPostgres(
-  to: string | PostgresClient,
-  { keepsStandbyWait }: PostgresOptions = {},
-): Promise<PostgresEngine> {
+export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
     const client = borrow(to)
     return new Postgres('postgres: a client that was handed in', async () => client, false)
   }
   const url = parsePostgresUrl(to)
   const pg = await loadPg()
-  const mayCancel = keepsStandbyWait ? () => hasNoStandbyWait(to) : undefined
   return new Postgres(
     withoutCredentials(to),
     async () => {
@@ -86,12 +75,12 @@ export async function openPostgres(
       const stream = socket as unknown as () => Socket
       const client = new pg.Client({ ...(await postgresConfig(url, pg.Client)), stream })
       await client.connect()
-      const statements = new CancellableClient(client)
+      const statements = new CancellableClient(client, to)
       return {
         query: (text, values) => statements.query(text, values),
         on: client.on.bind(client),
         async end(isOverdue = false) {
-          if (isOverdue || !(await statements.isDone())) await statements.cancel(mayCancel)
+          if (isOverdue || !(await statements.isDone())) await statements.cancel()
           // The driver waits for the server to close the socket, which a silent one never does.
           await withinTime(client.end(), { timeoutMs: END_TIMEOUT_MS, signal: undefined }).catch(
             () => void socket.destroy(),
@@ -101,20 +90,6 @@ export async function openPostgres(
     },
     true,
   )
-}
-
-/** True if no commit of this role waits for a standby. Behind a pooler, the backend of a connection is unknown. */
-async function hasNoStandbyWait(url: string): Promise<boolean> {
-  const engine = await openPostgres(url)
-  const text = `select 1 from pg_stat_activity where wait_event = 'SyncRep'`
-  try {
-    const waiting = await withinTime(engine.query(text), { timeoutMs: END_TIMEOUT_MS, signal: undefined })
-    return waiting.length === 0
-  } catch {
-    return false
-  } finally {
-    void engine.close()
-  }
 }
 
 /** Wraps the application's client, without `end`. Warns once if a statement runs in a transaction of the application. */

@@ -21,9 +21,7 @@ export class ConnectionPool {
   static async open(to: string | PostgresClient, schema: string | undefined): Promise<ConnectionPool> {
     const count = typeof to === 'string' ? CONNECTIONS_MAX : 1
     // Each connects on first use.
-    const engines = await Promise.all(
-      Array.from({ length: count }, () => openPostgres(to, { keepsStandbyWait: true })),
-    )
+    const engines = await Promise.all(Array.from({ length: count }, () => openPostgres(to)))
     return new ConnectionPool(engines.map((engine) => inSchema(engine, schema)))
   }
 

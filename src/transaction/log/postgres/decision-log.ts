@@ -179,7 +179,7 @@ async function openEngine(
   schema: string | undefined,
   databases: readonly string[] | undefined,
 ): Promise<LogEngine> {
-  const engine = await openPostgres(to, { keepsStandbyWait: true })
+  const engine = await openPostgres(to)
   try {
     if (databases) await checkNoLogLeftBehind(engine, schema, databases)
     return inSchema(engine, schema)
