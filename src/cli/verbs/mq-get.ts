@@ -99,7 +99,10 @@ async function requeueInOrder(
   return true
 }
 
-/** False also if consumers take the messages, or if the user may not declare the queue. */
+/**
+ * False also if consumers take the messages, or if the user may not declare the queue. The consumer count cannot end the wait
+ * early, because it includes each held `basic.get`.
+ */
 async function reachesLength(client: MqClient, queue: string, length: number): Promise<boolean> {
   for (const untilMs = performance.now() + REQUEUE_MS_MAX; ; await sleep(nodeTimers, REQUEUE_POLL_MS)) {
     const isLast = performance.now() > untilMs
@@ -107,7 +110,7 @@ async function reachesLength(client: MqClient, queue: string, length: number): P
       if (!isFenbuError(error, 'MQ_ACCESS_REFUSED')) throw error
     })
     if (measured && measured.ready >= length) return true
-    if (!measured || measured.consumers > 0 || isLast) return false
+    if (!measured || isLast) return false
   }
 }
 
