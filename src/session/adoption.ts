@@ -27,7 +27,7 @@ export class Adoption {
   }
 
   /** Copies a session of connect-redis. The record outlasts the original, even as a tombstone, so it is copied only once. */
-  async takeOver(store: LegacyStore, id: string, key: string): Promise<Versioned | undefined> {
+  async takeOver(store: Pick<LegacyStore, 'read'>, id: string, key: string): Promise<Versioned | undefined> {
     const legacy = await store.read(id)
     if (legacy === undefined) return undefined
     const snapshot = await legacy.parse()
@@ -36,7 +36,7 @@ export class Adoption {
       isCopied = false
       if (current) return current
       const record = { ...newRecord(snapshot, nowMs, this.#options), retainUntilMs: nowMs + legacy.retainMs }
-      const userKey = this.#users.keyIn(record.body)
+      const userKey = this.#users.storedKeyIn(record.body)
       if (!isLive(record, nowMs) || (await this.#users.isRevoked(userKey, UNKNOWN_LOGIN_MS)))
         return tombstone(record.retainUntilMs)
       isCopied = true
@@ -55,7 +55,7 @@ export class Adoption {
   /** Makes the user that a session names its owner, unless that user was logged out everywhere. */
   async adopt(key: string, loaded: Versioned): Promise<Versioned | undefined> {
     const { body, createdAtMs, retainUntilMs, owner } = loaded.record
-    const userKey = this.#users.keyIn(body)
+    const userKey = this.#users.storedKeyIn(body)
     if (userKey === undefined || userKey === owner?.key) return loaded
     // Only a copy from connect-redis is retained, and it was created after its login.
     const sinceMs = owner?.sinceMs ?? (retainUntilMs > 0 ? UNKNOWN_LOGIN_MS : createdAtMs)
@@ -63,7 +63,7 @@ export class Adoption {
     const stored = await this.#records
       .update(key, loaded, (current, nowMs) => {
         if (!current || !isLive(current, nowMs) || current.owner?.key !== owner?.key) return current
-        return this.#users.keyIn(current.body) === userKey
+        return this.#users.storedKeyIn(current.body) === userKey
           ? withOwner(current, userKey, sinceMs, nowMs)
           : current
       })

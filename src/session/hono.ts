@@ -52,7 +52,8 @@ export function honoMiddleware(
     try {
       await next()
       // Visitors who store nothing get no session.
-      if (session.isStored || Object.keys(session.data).length > 0) await session.save()
+      if (loadedId !== undefined || session.isStored || Object.keys(session.data).length > 0)
+        await session.save()
     } finally {
       // Also after a failure: once `regenerate` has destroyed the old id, the browser needs the new one.
       updateCookie(context, session, loadedId)

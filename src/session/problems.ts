@@ -10,6 +10,9 @@ const MESSAGES = {
   touch: 'a session could not be extended, and ends at its earlier expiry unless a later request extends it',
   takeOver:
     'the key of an ended session could not be deleted from connect-redis, whose instances may still accept it',
+  except:
+    'the id in `except` could not be looked up in connect-redis; a session that was not taken over ends with the others',
+  userOf: 'userOf failed on a stored session, which is served without a new entry in the index of its user',
   value: 'a session was saved without the content of a value',
 } as const
 

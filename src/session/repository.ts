@@ -45,6 +45,8 @@ export interface Checkout {
 interface Device {
   readonly userKey: string
   readonly origin: string
+  /** Key of the session that the framework has destroyed. */
+  readonly predecessor: string
 }
 
 /** The life cycle of sessions, the same on every back end: load, save as a patch, regenerate and destroy. */
@@ -63,7 +65,7 @@ export class Repository {
     options: ResolvedSessionsOptions,
     problems: Problems,
   ) {
-    this.users = new Users(records, options)
+    this.users = new Users(records, options, problems)
     this.adoption = new Adoption(records, this.users, options, problems)
     this.#records = records
     this.#legacy = legacy
@@ -81,10 +83,13 @@ export class Repository {
   }
 
   /** Reads a live session and counts that as activity, because @fastify/session never calls `touch`. */
-  async load(id: string): Promise<(Checkout & { stored: Versioned }) | undefined> {
+  async load(
+    id: string,
+    legacy: Pick<LegacyStore, 'read'> | undefined = this.#legacy,
+  ): Promise<(Checkout & { stored: Versioned }) | undefined> {
     const key = this.keyOf(id)
     let stored = await this.#records.read(key)
-    if (stored === undefined && this.#legacy) stored = await this.adoption.takeOver(this.#legacy, id, key)
+    if (stored === undefined && legacy) stored = await this.adoption.takeOver(legacy, id, key)
     const nowMs = Date.now()
     if (stored === undefined || !isLive(stored.record, nowMs)) return undefined
     if (mayLackOwner(stored.record, this.#options)) stored = await this.adoption.adopt(key, stored)
@@ -113,8 +118,13 @@ export class Repository {
       checkout.seen = after
       return true
     })
-    if (!isSaved) this.discardedSaves++
-    if (isLogin) await this.users.enforceLimit(checkout.stored!.record)
+    if (!isSaved) {
+      this.discardedSaves++
+      await this.completeLogout(checkout, after)
+    } else if (isLogin) {
+      await this.users.enforceLimit(checkout.stored!.record)
+      await this.#linkPredecessor(checkout)
+    }
     return isSaved
   }
 
@@ -146,17 +156,17 @@ export class Repository {
         return { ...next, owner: { ...next.owner, origin } }
       })
       hasMoved = stored !== undefined && isLive(stored.record, nowMs)
-      const origin = stored?.record.owner?.origin
-      return hasMoved ? { successor: key, ...(origin && { origin }) } : {}
+      const { origin, key: user } = stored?.record.owner ?? {}
+      return hasMoved ? { successor: key, ...(origin && user && { origin, user }) } : {}
     }
-    const { successor = key, origin } = endingOf(await this.#end(old.id, storeSuccessor))
+    const { successor = key } = endingOf(await this.#end(old.id, storeSuccessor))
     if (successor !== key) {
       if (stored) await this.#records.end(key)
       const userKey = this.#userIn(before)
       // Without a known user, any change may be a login or a logout.
-      if (userKey === undefined ? patch.size === 0 : this.#userIn(after) === userKey) return 'superseded'
-      // This request has removed or replaced the user, who must not stay logged in under the other successor.
-      if (userKey !== undefined && origin !== undefined) await this.users.revokeDevice(userKey, old.key)
+      if (userKey === undefined ? patch.size === 0 : this.users.keyIn(joinFields(after.fields)) === userKey)
+        return 'superseded'
+      await this.completeLogout(old, after)
       return undefined
     }
     if (stored === undefined) return undefined
@@ -211,36 +221,49 @@ export class Repository {
     return { fields: splitFields(isRenewal ? EMPTY_BODY : body), cookieExpiresAtMs: after.cookieExpiresAtMs }
   }
 
-  /** Returns true if the session was live. */
-  async destroy(id: string): Promise<boolean> {
-    const last = await this.#end(id)
+  /** Ends a session, or the one to which `regenerate` has moved its user. Returns true if that was live. */
+  async destroy(id: string, ending?: EndOptions['ending']): Promise<boolean> {
+    const last = await this.#end(id, ending)
+    const { user } = endingOf(last)
+    if (user !== undefined) return this.users.revokeDevice(user, this.keyOf(id))
     return last !== undefined && isLive(last, Date.now())
-  }
-
-  /** Destroys the session of a copy, also if another request of the same user has regenerated it since the load. */
-  async destroyCopy({ id, key, stored }: Checkout): Promise<void> {
-    const last = await this.#end(id)
-    const owner = stored?.record.owner
-    if (owner && endingOf(last).origin !== undefined) await this.users.revokeDevice(owner.key, key)
   }
 
   /** Like `destroy`, but a library can use the id of its own record again. */
   async destroyEntry(id: string): Promise<void> {
-    await this.#end(id, reusableEnding)
+    await this.destroy(id, reusableEnding)
   }
 
-  /** Like `destroyEntry`, for a session that a framework regenerates. Returns its device, if it has a user. */
+  /** Ends a session that a framework regenerates. Returns its device, if it has a user. */
   async destroyPredecessor(id: string): Promise<Device | undefined> {
     const last = await this.#end(id, (current) =>
       current?.owner?.origin ? { origin: current.owner.origin } : reusableEnding(current),
     )
-    return last?.owner && { userKey: last.owner.key, origin: originOf(this.keyOf(id), last) }
+    const predecessor = this.keyOf(id)
+    return last?.owner && { userKey: last.owner.key, origin: originOf(predecessor, last), predecessor }
   }
 
   async destroyAllOf(user: UserId, exceptId: string | undefined): Promise<number> {
+    // An outage of the old Redis must not keep the other devices logged in.
+    const read = async (id: string) =>
+      this.#legacy?.read(id).catch((error) => void this.#problems.report('except', error))
     // A session that is in no index yet would be refused after the revocation.
-    if (exceptId !== undefined) await this.load(exceptId)
+    if (exceptId !== undefined) await this.load(exceptId, { read })
     return this.users.revokeAll(this.users.keyOf(user), exceptId && this.keyOf(exceptId))
+  }
+
+  /** If a copy that could not be saved has removed or replaced its user, that user must not stay logged in under a successor. */
+  async completeLogout(checkout: Checkout, after: Snapshot): Promise<void> {
+    const before = seenBy(checkout)
+    const userKey = before && this.#userIn(before)
+    if (userKey !== undefined && this.users.keyIn(joinFields(after.fields)) !== userKey)
+      await this.users.revokeDevice(userKey, checkout.key)
+  }
+
+  /** Names a session that a framework has regenerated for the same user in the tombstone of its predecessor. */
+  async #linkPredecessor({ key, device, stored }: Checkout): Promise<void> {
+    if (device === undefined || stored?.record.owner?.origin !== device.origin) return
+    await this.#records.end(device.predecessor, { ending: () => ({ successor: key, origin: device.origin }) })
   }
 
   /** Applies the copy's changes to the session that it was loaded from, if that is still live. */
@@ -303,13 +326,13 @@ export class Repository {
     const userKey = this.#userIn(before)
     return (
       userKey !== undefined &&
-      this.users.keyIn(body) !== userKey &&
+      this.users.storedKeyIn(body) !== userKey &&
       this.users.keyIn(applyPatch(body, patch)) === userKey
     )
   }
 
   #userIn({ fields }: Snapshot): string | undefined {
-    return this.users.keyIn(joinFields(fields))
+    return this.users.storedKeyIn(joinFields(fields))
   }
 
   /** Checks the size of the next record and sets its owner. A record that has expired becomes a tombstone. */

@@ -54,11 +54,16 @@ export class Session<Data extends object = SessionData> {
 
   /**
    * Writes the fields that changed since the load or the last save, and keeps what other requests changed. Resolves with
-   * false, and writes nothing, if it finds that the session was destroyed or has expired. After a `regenerate` that failed
-   * with `SESSION_STORE_UNAVAILABLE` it repeats that call, so that a login is never stored under the old id.
+   * false, and saves nothing, if it finds that the session was destroyed, regenerated or has expired; if this copy has removed
+   * or replaced the user, the regenerated session ends too. After a `regenerate` that failed with
+   * `SESSION_STORE_UNAVAILABLE` it repeats that call, so that a login is never stored under the old id.
    */
   async save(): Promise<boolean> {
-    if (this.#hasEnded) return false
+    if (this.isDestroyed) return false
+    if (this.#hasEnded) {
+      await this.#run((repository) => repository.completeLogout(this.#checkout, this.#snapshot()))
+      return false
+    }
     if (this.#pendingId !== undefined) return this.regenerate()
     const [checkout, snapshot] = [this.#checkout, this.#snapshot()]
     const isSaved = await this.#run((repository) => repository.save(checkout, snapshot))
@@ -104,7 +109,7 @@ export class Session<Data extends object = SessionData> {
 
   /** Ends the session for every request, and empties `data`. To store new fields afterwards, call `regenerate`. */
   async destroy(): Promise<void> {
-    await this.#run((repository) => repository.destroyCopy(this.#checkout))
+    await this.#run((repository) => repository.destroy(this.id))
     this.#checkout = { ...this.#checkout, stored: undefined, seen: undefined }
     this.#hasEnded = true
     this.#pendingId = undefined

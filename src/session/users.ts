@@ -3,6 +3,7 @@ import { SNAPSHOT_KEYS_MAX } from './backends/backend.ts'
 import { endingOf, generationIn, isLive, originOf, parseBody, type SessionRecord } from './core/index.ts'
 import { storeKey } from './keys.ts'
 import { isUserId, type ResolvedSessionsOptions, type UserId } from './options.ts'
+import type { Problems } from './problems.ts'
 import { type Records, UNREADABLE, type Versioned } from './records.ts'
 import { LEGACY_LIFETIME_MS_MAX } from './take-over.ts'
 
@@ -31,10 +32,12 @@ type Filter = (key: string, origin: string) => boolean
 export class Users {
   readonly #records: Records
   readonly #options: ResolvedSessionsOptions
+  readonly #problems: Problems
 
-  constructor(records: Records, options: ResolvedSessionsOptions) {
+  constructor(records: Records, options: ResolvedSessionsOptions, problems: Problems) {
     this.#records = records
     this.#options = options
+    this.#problems = problems
   }
 
   keyOf(user: UserId): string {
@@ -53,6 +56,16 @@ export class Users {
         'a non-empty string, a number or undefined',
       )
     return this.keyOf(user)
+  }
+
+  /** Like `keyIn`, for fields that may be older than `userOf`. If that fails on them, they name no user, and stay usable. */
+  storedKeyIn(body: string): string | undefined {
+    try {
+      return this.keyIn(body)
+    } catch (error) {
+      this.#problems.report('userOf', error)
+      return undefined
+    }
   }
 
   /**
@@ -136,11 +149,34 @@ export class Users {
   /** Returns the key that a handle stands for, and its record. */
   async #resolve(userKey: string, handle: string): Promise<[string, SessionRecord | undefined]> {
     const stored = await this.#records.read(handle, UNREADABLE)
-    if (stored) return [handle, stored.record]
+    if (stored) return this.#follow(userKey, handle, stored.record)
     const listed = (await this.list(userKey)).find(({ key, record }) => this.handleOf(key, record) === handle)
     if (listed) return [listed.key, listed.record]
     // A generation gets a tombstone before it is replaced.
     return [handle, (await this.#records.read(handle, UNREADABLE))?.record]
+  }
+
+  /**
+   * Returns the key and record to which a session was regenerated, or else its own. A write by release cb9c403 drops the origin
+   * of a record, and only the chain of tombstones leads to the device then.
+   */
+  async #follow(userKey: string, key: string, record: SessionRecord): Promise<[string, SessionRecord]> {
+    let found: [string, SessionRecord] = [key, record]
+    if (successorOf(record) === undefined) return found
+    const indexed = await this.#records.keysOf(userKey)
+    await inBatches(indexed, async (candidate) => {
+      const stored = await this.#records.read(candidate, UNREADABLE)
+      if (stored === undefined || !isLiveOf(userKey, stored.record)) return
+      if (originOf(candidate, stored.record) === originOf(key, record)) found = [candidate, stored.record]
+    })
+    // Stopping at an indexed key ends the loop even if the device keeps regenerating.
+    while (found[0] === key || !indexed.includes(found[0])) {
+      const successor = successorOf(found[1])
+      const stored = successor && (await this.#records.read(successor, UNREADABLE))
+      if (!stored) break
+      found = [successor, stored.record]
+    }
+    return found
   }
 
   /** Returns the origins of the devices whose sessions it ended. */
@@ -179,6 +215,12 @@ export class Users {
   #revokedKey(userKey: string): string {
     return storeKey(this.#options.namespace, 'revoked', userKey)
   }
+}
+
+/** The key to which a session was regenerated with the same user. */
+function successorOf(record: SessionRecord): string | undefined {
+  const { successor, origin } = endingOf(record)
+  return origin && successor
 }
 
 function isLiveOf(userKey: string, record: SessionRecord): boolean {

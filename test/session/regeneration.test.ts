@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { decodeRecord, encodeRecord } from '../../src/session/core/index.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
 import { inMemory } from './memory-backend.ts'
@@ -58,4 +59,103 @@ test('a device that is regenerating counts once toward the limit', async () => {
   await (await clientOn({ ...backend, write }).load(id)).regenerate()
   expect(await limited.load(oldest.id)).toBeDefined()
   expect(await limited.listOf(7)).toHaveLength(3)
+})
+
+test.each([
+  ['session.destroy', (_, session) => session.destroy()],
+  ['sessions.destroy', async (sessions, { id }) => expect(await sessions.destroy(id)).toBe(true)],
+  ['store.destroy', (sessions, { id }) => sessions.store().destroy(id)],
+  ['deleting the user', (_, session) => delete session.data.userId],
+  ['replacing the user', (_, session) => Object.assign(session.data, { userId: 8 })],
+  [
+    'deleting the user after a discarded save',
+    async (_, session) => {
+      session.data.views = 1
+      expect(await session.save()).toBe(false)
+      session.data = {}
+    },
+  ],
+])('%s ends the session that a parallel request has regenerated', async (_, logOut) => {
+  const sessions = clientOn(inMemory())
+  const [device, other] = [await sessions.create({ userId: 7 }), await sessions.create({ userId: 7 })]
+  const variables = new Map()
+  const req = { url: 'http://shop/', header: () => `sid=${device.id}` }
+  await sessions.hono()({ req, set: (name, value) => variables.set(name, value), header() {} }, async () => {
+    await device.regenerate()
+    await device.regenerate()
+    await logOut(sessions, variables.get('session'))
+  })
+  expect([await sessions.load(device.id), (await sessions.load(other.id)).id]).toEqual([undefined, other.id])
+})
+
+test('a regenerated session outlives a late save that keeps the user, and the id from before its login', async () => {
+  const sessions = clientOn(inMemory())
+  const device = await sessions.create({ cart: 1 })
+  const anonymousId = device.id
+  device.data.userId = 7
+  await device.regenerate()
+  const slow = await sessions.load(device.id)
+  await device.regenerate()
+  slow.data.cart = 2
+  expect([await slow.save(), await sessions.destroy(anonymousId)]).toEqual([false, false])
+  expect((await sessions.load(device.id)).data).toEqual({ cart: 1, userId: 7 })
+})
+
+/** Each way to regenerate the session of user 7 returns the new id. */
+const REGENERATIONS = [
+  [
+    'session.regenerate',
+    async (sessions, id) => {
+      const session = await sessions.load(id)
+      await session.regenerate()
+      return session.id
+    },
+  ],
+  [
+    'store.regenerate',
+    async (sessions, id) => {
+      const store = sessions.store()
+      store.generate = (request) => Object.assign(request, { sessionID: `${id}+`, session: { userId: 7 } })
+      const request = { sessionID: id }
+      await new Promise((resolve) => store.regenerate(request, resolve))
+      await store.set(request.sessionID, request.session)
+      return request.sessionID
+    },
+  ],
+]
+
+describe.each(REGENERATIONS)('%s', (_, regenerate) => {
+  test('a parallel store.set that deletes the user ends the new session', async () => {
+    const sessions = clientOn(inMemory())
+    const { id } = await sessions.create({ userId: 7 })
+    const logout = await sessions.store().get(id)
+    const newId = await regenerate(sessions, id)
+    delete logout.userId
+    await sessions.store().set(id, logout)
+    expect(await sessions.load(newId)).toBeUndefined()
+  })
+
+  test.each([0, 1, 2])(
+    'a handle and except name the device after a write that drops the origin (%d)',
+    async (dropped) => {
+      const backend = inMemory()
+      const sessions = clientOn(backend)
+      const { id: firstId } = await sessions.create({ userId: 7 })
+      let id = firstId
+      for (let step = 0; step < 3; step++) {
+        id = await regenerate(sessions, id)
+        if (step !== dropped) continue
+        // Release cb9c403 saves a record in this way.
+        const { version, text } = await backend.read(sessions.handleOf(id))
+        const record = decodeRecord(text)
+        const owner = { ...record.owner, origin: undefined }
+        await backend.write(sessions.handleOf(id), version, { text: encodeRecord({ ...record, owner }) })
+      }
+      await sessions.create({ userId: 7 })
+      const handle = sessions.handleOf(firstId)
+      expect(await sessions.destroyAllOf(7, { except: firstId })).toBe(1)
+      expect([await sessions.destroyByHandle(8, handle), (await sessions.load(id))?.id]).toEqual([false, id])
+      expect([await sessions.destroyByHandle(7, handle), await sessions.load(id)]).toEqual([true, undefined])
+    },
+  )
 })

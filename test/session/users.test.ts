@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { serializeFields } from '../../src/session/core/index.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
-import { stopClock } from './clients.ts'
+import { stopClock, warnings } from './clients.ts'
 import { inMemory } from './memory-backend.ts'
 
 const clientOn = (backend, options = {}) => new Sessions(backend, undefined, resolveSessionsOptions(options))
@@ -55,4 +56,49 @@ describe.each([
     const latest = await sessions.create(data)
     expect([await sessions.load(old.id), (await sessions.load(latest.id)).data]).toEqual([undefined, data])
   })
+})
+
+const withOldRedis = (backend, read, options = {}) =>
+  new Sessions(backend, { read, delete: async () => {} }, resolveSessionsOptions(options))
+
+describe.each([
+  ['returns no id', (data) => data.account],
+  ['throws', (data) => data.account?.toLowerCase()],
+])('a stored session on which userOf %s', (_, userOf) => {
+  const data = { account: { id: 7 } }
+
+  test('loads with a warning, and can be repaired or destroyed', async () => {
+    const messages = warnings()
+    const backend = inMemory()
+    const [earlier, sessions] = [clientOn(backend), clientOn(backend, { userOf })]
+    const [repaired, ended] = [await earlier.create(data), await earlier.create(data)]
+    const session = await sessions.load(repaired.id)
+    expect([session.data, await session.save()]).toEqual([data, true])
+    repaired.data.views = 1
+    await repaired.save()
+    session.data.account = 'ada'
+    expect([await session.save(), (await sessions.listOf('ada')).length]).toEqual([true, 1])
+    await (await sessions.load(ended.id)).destroy()
+    expect(await earlier.load(ended.id)).toBeUndefined()
+    expect(messages).toEqual([expect.stringContaining('userOf failed')])
+  })
+
+  test('is taken over from connect-redis', async () => {
+    warnings()
+    const parse = async () => ({ fields: serializeFields(data), cookieExpiresAtMs: undefined })
+    const sessions = withOldRedis(inMemory(), async () => ({ retainMs: 60_000, parse }), { userOf })
+    expect((await sessions.load('old')).data).toEqual(data)
+  })
+})
+
+test('destroyAllOf keeps a later generation and ends the other sessions while the old Redis is down', async () => {
+  const messages = warnings()
+  const sessions = withOldRedis(inMemory(), () => Promise.reject(new Error('connection refused')))
+  const store = sessions.store()
+  await store.set('kept', { userId: 7 })
+  await store.compareAndSet('kept', 'kept', { userId: 7, __fastifySessionMetadata: { generation: 'second' } })
+  await sessions.create({ userId: 7 })
+  expect(await sessions.destroyAllOf(7, { except: 'second' })).toBe(1)
+  expect((await sessions.listOf(7)).map(({ handle }) => handle)).toEqual([sessions.handleOf('second')])
+  expect(messages).toEqual([expect.stringContaining('`except`')])
 })
