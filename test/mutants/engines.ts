@@ -19,4 +19,13 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
     tests: ['test/engines/timeouts.deep.test.ts'],
     title: 'neither acknowledges nor shows a commit at its timeout, or at close',
   },
+  {
+    id: 'engines keep the other connections to a demoted primary',
+    file: 'src/engines/pool-health.ts',
+    find: 'this.#generation++',
+    replace: 'this.#generations.set(connection, -1)',
+    why: 'Each pooled connection would fail one write, and serve revoked sessions until then.',
+    tests: ['test/engines/read-only.interop.test.ts'],
+    title: 'leave a demoted primary',
+  },
 ]

@@ -3,12 +3,17 @@ import { parseMysqlUrl } from './url.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 
+export interface MysqlConnection {
+  /** The driver's connection, which outlasts this wrapper. */
+  readonly connection: object
+  query(statement: { sql: string; timeout: number }): Promise<readonly [result: unknown, fields: unknown]>
+  release(): void
+  destroy(): void
+}
+
 interface MysqlPool {
-  getConnection(): Promise<{
-    query(statement: { sql: string; timeout: number }): Promise<readonly [result: unknown, fields: unknown]>
-    release(): void
-    destroy(): void
-  }>
+  readonly pool: { readonly config: { readonly connectionLimit?: number } }
+  getConnection(): Promise<MysqlConnection>
   query(
     statement: string | { sql: string; timeout: number },
   ): Promise<readonly [rows: unknown, fields: unknown]>

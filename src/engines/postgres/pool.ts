@@ -1,7 +1,10 @@
 import { loadPg } from '../driver.ts'
+import { PoolHealth } from '../pool-health.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type PostgresResult } from './cancellable-client.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
+
+const TIMED_POOL_SIZE = 10
 
 interface PostgresPool {
   on(event: 'connect', listener: (client: unknown) => void): unknown
@@ -15,6 +18,8 @@ interface PooledClient {
 }
 
 interface TimedPool {
+  /** The most connections that the pool opens. */
+  readonly size: number
   /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
   query(text: string, values?: unknown[]): Promise<PostgresResult>
   end(): Promise<void>
@@ -34,20 +39,29 @@ export async function openPostgresPool(url: string, settings: object = {}): Prom
  * until `CancellableClient` has dealt with it.
  */
 export async function openTimedPostgresPool(url: string, timeoutMs: number): Promise<TimedPool> {
-  const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs })
+  const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs, max: TIMED_POOL_SIZE })
   // The pool does not listen while a client is in use. The statement gets the error too.
   pool.on('connect', (client) => (client as PooledClient).on('error', () => {}))
-  return {
-    async query(text, values) {
+  const health = new PoolHealth('postgres')
+  const connect = async (): Promise<PooledClient> => {
+    for (;;) {
       const pooled = (await pool.connect()) as PooledClient
+      if (!health.isRetired(pooled)) return pooled
+      pooled.release(true)
+    }
+  }
+  return {
+    size: TIMED_POOL_SIZE,
+    async query(text, values) {
+      const pooled = await connect()
       const client = new CancellableClient(pooled, url)
       try {
         const result = await withinTime(client.query(text, values), { timeoutMs, signal: undefined })
         pooled.release()
         return result
       } catch (error) {
-        // After a failover a new connection reaches the new primary.
-        void client.cancel().then(() => pooled.release(true))
+        if (health.survives(pooled, error)) pooled.release()
+        else void client.cancel().then(() => pooled.release(true))
         throw error
       }
     },

@@ -5,6 +5,7 @@ import { nodeTimers } from '../../host/index.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
+import { ReplicaBackoff } from '../replica-backoff.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
@@ -132,6 +133,7 @@ class Postgres implements PostgresEngine {
   /** Settles when the connections that were replaced have ended. */
   #ended: Promise<unknown> = Promise.resolve()
   #isClosed = false
+  readonly #replicaBackoff = new ReplicaBackoff()
   readonly #subscriptions = new Subscriptions({
     subscribe: (channel) => this.query(`listen "${channel}"`),
     unsubscribe: async (channel) => this.#client && this.query(`unlisten "${channel}"`),
@@ -212,7 +214,8 @@ class Postgres implements PostgresEngine {
       if (
         client.end &&
         !this.#isClosed &&
-        (!isRefusal || classifySqlError('postgres', cause) === 'read-only')
+        (!isRefusal ||
+          (classifySqlError('postgres', cause) === 'read-only' && this.#replicaBackoff.tryReplace()))
       ) {
         this.#client = undefined
         this.#subscriptions.lost()

@@ -1,9 +1,11 @@
+import { isIP } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
-import { backoffMs, optionError, withoutCredentials } from '../../base/index.ts'
+import { optionError, withoutCredentials } from '../../base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
 import { engineError } from '../errors.ts'
+import { ReplicaBackoff } from '../replica-backoff.ts'
 import { nodeTlsOptions } from '../tls.ts'
 import { renewalOptions } from './cluster.ts'
 import { parseRedisUrl } from './url.ts'
@@ -50,11 +52,6 @@ const SENTINEL_TIMEOUT_MS = 500
  */
 const FAILOVER_OPTIONS = { failoverDetector: true, sentinelReconnectStrategy: () => 500 } as const
 
-/** Backoff between replacements of a client that leads to a replica, in ms. It starts again after a quiet period. */
-const REPLICA_BACKOFF_MS = 100
-const REPLICA_BACKOFF_MS_MAX = 1_000
-const REPLICA_QUIET_MS = 5_000
-
 /** Throws `OPTION_INVALID` unless the value is an `ioredis` client. */
 export function checkRedisClient(where: string, client: unknown): RedisClient {
   // Only the `redis` package has this spelling, also in its legacy mode.
@@ -95,11 +92,12 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
   const isSecure = /^(?:redis|valkey)s:/i.test(url)
   if (tls !== undefined && !isSecure) throw invalidEngineUrl(url, 'TLS options were given; write rediss://')
   if (tls !== undefined) checkClientTls(tls)
-  const secure = isSecure ? { tls: nodeTlsOptions(tls ?? {}) } : undefined
+  // The driver has one set of TLS options for all servers of a Cluster, and one for all Sentinels.
+  const name = isSecure && topology === undefined ? serverNameOf(url) : undefined
+  const secure = isSecure ? { tls: { ...name, ...nodeTlsOptions(tls ?? {}) } } : undefined
   const own = { ...OWN_OPTIONS, ...(keyPrefix && { keyPrefix }) }
   const { Redis, Cluster } = await loadIoredis()
-  if (topology === undefined)
-    return () => new Redis(url.replace(/^valkey/i, 'redis'), { ...own, ...(tls && secure) })
+  if (topology === undefined) return () => new Redis(url.replace(/^valkey/i, 'redis'), { ...own, ...secure })
   const { hosts, sentinel, server } = topology
   if (sentinel === undefined) {
     const options = { lazyConnect: true, keyPrefix, redisOptions: { ...server, ...secure } }
@@ -118,6 +116,12 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
       sentinels: [...hosts],
       sentinelCommandTimeout: SENTINEL_TIMEOUT_MS,
     })
+}
+
+/** Neither the driver nor `tls.connect` sends the host as the server name (SNI). RFC 6066 §3 excludes IP addresses. */
+function serverNameOf(url: string): { readonly servername: string } | undefined {
+  const { hostname } = new URL(url)
+  return hostname.startsWith('[') || isIP(hostname) ? undefined : { servername: hostname }
 }
 
 /** Clients like the application's. Each one resolves the address, asks the sentinels or loads the slot map anew. */
@@ -152,9 +156,7 @@ export class RedisConnection {
   readonly #inFlight = new WeakMap<RedisClient, number>()
   /** Replaced clients that are disconnected after their last reply. */
   readonly #draining = new Set<RedisClient>()
-  /** Replicas that were left in a row, and the monotonic time before which the next one is kept. */
-  #replicasLeft = 0
-  #keepsReplicaUntilMs = Number.NEGATIVE_INFINITY
+  readonly #replicaBackoff = new ReplicaBackoff()
 
   constructor(create: RedisClientFactory, onDiscard: () => void, borrowed?: RedisClient) {
     this.#create = create
@@ -204,12 +206,7 @@ export class RedisConnection {
    * for a backoff period, since it still serves reads.
    */
   leaveReplica(client: RedisClient): void {
-    const sinceMs = performance.now() - this.#keepsReplicaUntilMs
-    if (client !== this.#client || sinceMs < 0) return
-    if (sinceMs > REPLICA_QUIET_MS) this.#replicasLeft = 0
-    this.#keepsReplicaUntilMs =
-      performance.now() +
-      backoffMs(REPLICA_BACKOFF_MS, REPLICA_BACKOFF_MS_MAX, this.#replicasLeft++, Math.random())
+    if (client !== this.#client || !this.#replicaBackoff.tryReplace()) return
     if (client !== this.#borrowed && this.#inFlight.get(client)) this.#draining.add(client)
     this.discard(client)
   }

@@ -3,11 +3,8 @@ import {
   classifySqlError,
   missingTable,
   mysqlDiskFindings,
-  mysqlQuery,
   mysqlRows,
-  mysqlSetup,
-  mysqlStatement,
-  openMysqlPool,
+  openTimedMysqlPool,
 } from '../../engines/index.ts'
 import { idError } from '../core/index.ts'
 import { CALL_MS, type Store } from './store.ts'
@@ -20,19 +17,8 @@ engine = InnoDB`
  * commits.
  */
 export async function openMysqlStore(url: string, createsTable = true): Promise<Store> {
-  const pool = await openMysqlPool(url)
-  const run = async (text: string, ...values: string[]): Promise<unknown> => {
-    const connection = await pool.getConnection()
-    try {
-      await connection.query(mysqlQuery(mysqlSetup(CALL_MS), CALL_MS))
-      const [result] = await connection.query(mysqlQuery(mysqlStatement(text, values), CALL_MS))
-      connection.release()
-      return result
-    } catch (error) {
-      connection.destroy()
-      throw error
-    }
-  }
+  const pool = await openTimedMysqlPool(url, CALL_MS, 'statement')
+  const run = (text: string, ...values: string[]): Promise<unknown> => pool.query(text, values)
   const ask = async <Row>(text: string, ...values: string[]) => mysqlRows<Row>(await run(text, ...values))
   const check = async (): Promise<void> => {
     const [found] = await mysqlDiskFindings(ask)

@@ -1,14 +1,5 @@
-import { withoutCredentials, withTimeout } from '../../base/index.ts'
-import {
-  classifySqlError,
-  mysqlQuery,
-  mysqlRows,
-  mysqlSetup,
-  mysqlStatement,
-  openMysqlPool,
-  peerTimers,
-  type SqlErrorKind,
-} from '../../engines/index.ts'
+import { withoutCredentials } from '../../base/index.ts'
+import { mysqlRows, openTimedMysqlPool, type SqlErrorKind } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'
@@ -22,31 +13,9 @@ export async function openMysqlBackend(
   url: string,
   { timeoutMs, createTables }: BackendOptions,
 ): Promise<Backend> {
-  const pool = await openMysqlPool(url, { connectTimeout: timeoutMs }, mysqlSetup(timeoutMs))
-  const connect = (): ReturnType<typeof pool.getConnection> => {
-    const waiting = pool.getConnection()
-    return withTimeout(peerTimers, timeoutMs, waiting, () => {
-      waiting.then((late) => late.release()).catch(() => {})
-      throw new Error(`no connection within ${timeoutMs} ms`)
-    })
-  }
-  const run = async <Result>(text: string, values: readonly unknown[]) => {
-    const connection = await connect()
-    try {
-      const [result] = await connection.query(mysqlQuery(mysqlStatement(text, values), timeoutMs))
-      connection.release()
-      return {
-        rows: mysqlRows<Result>(result),
-        count: (result as { affectedRows?: number }).affectedRows ?? 0,
-      }
-    } catch (error) {
-      // A new connection reaches the new primary after a fail-over.
-      if (CONFLICTS.includes(classifySqlError('mysql', error))) connection.release()
-      else connection.destroy()
-      throw error
-    }
-  }
+  const pool = await openTimedMysqlPool(url, timeoutMs, 'connection')
   return sqlBackend({
+    pool: { size: pool.size, timeoutMs },
     createTables,
     name: withoutCredentials(url),
     dialect: 'mysql',
@@ -54,8 +23,14 @@ export async function openMysqlBackend(
     nowMs: NOW_MS,
     onDuplicate: '',
     sweep: `delete from fenbu_session where delete_at <= ${NOW_MS} order by delete_at, id limit ${SWEEP_BATCH}`,
-    run,
-    createTable: async () => void (await run(createTableSql('mysql'), [])),
+    async run<Result>(text: string, values: readonly unknown[]) {
+      const result = await pool.query(text, values)
+      return {
+        rows: mysqlRows<Result>(result),
+        count: (result as { affectedRows?: number }).affectedRows ?? 0,
+      }
+    },
+    createTable: async () => void (await pool.query(createTableSql('mysql'))),
     close: () => pool.end(),
   })
 }

@@ -15,6 +15,7 @@ export async function openPostgresBackend(
 ): Promise<Backend> {
   const pool = await openTimedPostgresPool(url, timeoutMs)
   return sqlBackend({
+    pool: { size: pool.size, timeoutMs },
     createTables,
     name: withoutCredentials(url),
     dialect: 'postgres',

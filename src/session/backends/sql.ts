@@ -1,15 +1,26 @@
 import { randomUUID } from 'node:crypto'
-import { classifySqlError, missingTable, type SqlDialect, type SqlErrorKind } from '../../engines/index.ts'
+import { Semaphore } from '../../base/index.ts'
+import {
+  classifySqlError,
+  missingTable,
+  nodeTimers,
+  type SqlDialect,
+  type SqlErrorKind,
+} from '../../engines/index.ts'
 import type { Backend, Row } from './backend.ts'
 
 /** Rows per statement of a sweep, which keeps its locks short. */
 export const SWEEP_BATCH = 1_000
+/** Connections of a pool that writes leave free, so that reads go on while writes wait for a lock or a standby. */
+const READ_CONNECTIONS = 2
 
 /** The differences between SQL databases. Statements use `$1`, `$2` and so on, and each commits by itself. */
 export interface SqlDatabase {
   readonly name: string
   readonly createTables: boolean
   readonly dialect: SqlDialect
+  /** The size of the connection pool, if there is one, and how long a write waits for a connection. */
+  readonly pool?: { readonly size: number; readonly timeoutMs: number }
   /** The errors with which a concurrent transaction makes a statement fail without effect. */
   readonly conflicts: readonly SqlErrorKind[]
   /** Expression for the database's clock, in ms since 1970. */
@@ -36,19 +47,26 @@ where id = $1 and version = $6`
     try {
       return await database.run<Result>(text, values)
     } catch (error) {
-      if (classifySqlError(database.dialect, error) === 'missing-table') {
+      const kind = classifySqlError(database.dialect, error)
+      if (kind === 'missing-table') {
         if (!database.createTables) throw missingTable('fenbu_session', 'session')
         await database.createTable()
-      } else if (!isConflict(error)) throw error
+      } else if (kind !== 'read-only' && !isConflict(error)) throw error
+      // After a failover the pool has left the read-only server.
       return database.run<Result>(text, values)
     }
   }
+  const { size = Number.POSITIVE_INFINITY, timeoutMs = 0 } = database.pool ?? {}
+  const writers = new Semaphore(nodeTimers, Math.max(1, size - READ_CONNECTIONS))
   const change = async (text: string, ...values: unknown[]): Promise<number> => {
+    if (!(await writers.acquire(timeoutMs))) throw new Error(`no connection within ${timeoutMs} ms`)
     try {
       return (await run(text, ...values)).count
     } catch (error) {
       if (!isConflict(error)) throw error
       return 0
+    } finally {
+      writers.release()
     }
   }
   return {
