@@ -26,6 +26,7 @@ import { affectsUser, mayLackOwner, type ResolvedSessionsOptions, type UserId } 
 import type { Problems } from './problems.ts'
 import { type EndOptions, type Records, TOMBSTONE_MS, type Versioned } from './records.ts'
 import { LEGACY_LIFETIME_MS_MAX, type LegacyStore } from './take-over.ts'
+import { Touches } from './touches.ts'
 import { Users } from './users.ts'
 
 /** The state of one request's copy of a session. Each save advances it. */
@@ -57,6 +58,7 @@ export class Repository {
   readonly #legacy: LegacyStore | undefined
   readonly #options: ResolvedSessionsOptions
   readonly #problems: Problems
+  readonly #touches: Touches
   discardedSaves = 0
 
   constructor(
@@ -71,6 +73,7 @@ export class Repository {
     this.#legacy = legacy
     this.#options = options
     this.#problems = problems
+    this.#touches = new Touches(options.timeoutMs, problems)
   }
 
   keyOf(id: string): string {
@@ -95,13 +98,13 @@ export class Repository {
     if (mayLackOwner(stored.record, this.#options)) stored = await this.adoption.adopt(key, stored)
     if (stored && updateRecord(stored.record, undefined, nowMs, this.#options) !== stored.record) {
       const loaded = stored
-      stored = await this.#records
-        .update(key, loaded, (current, atMs) =>
+      stored = await this.#touches.run(key, loaded, () =>
+        this.#records.update(key, loaded, (current, atMs) =>
           current && isLive(current, atMs)
             ? this.#finish(current, updateRecord(current, undefined, atMs, this.#options), atMs)
             : current,
-        )
-        .catch((error) => this.#problems.withoutTouch(loaded, error))
+        ),
+      )
     }
     return stored && isLive(stored.record, Date.now()) ? { id, key, stored, seen: undefined } : undefined
   }
@@ -273,22 +276,20 @@ export class Repository {
     // Another request may have extended a session that looks expired from here.
     const expected = isLive(loaded.record, Date.now()) ? loaded : await this.#records.read(checkout.key)
     let hasEnded = false
-    let isTouch = false
-    let stored: Versioned | undefined
-    try {
-      stored = await this.#records.update(checkout.key, expected, (current, nowMs) => {
+    const write = () =>
+      this.#records.update(checkout.key, expected, (current, nowMs) => {
         hasEnded =
           !isSameSession(current, loaded.record, nowMs) ||
           this.#renewsLogin(before, change.patch, current!.body)
         if (hasEnded) return current
         const next = updateRecord(current!, change, nowMs, this.#options)
-        isTouch = change.patch.size === 0 && next.expiresAtMs >= current!.expiresAtMs
         return next === current ? current : this.#finish(current, next, nowMs, change.patch)
       })
-    } catch (error) {
-      if (!isTouch) throw error
-      return this.#problems.withoutTouch(loaded, error)
-    }
+    const unchanged = change.patch.size === 0 ? expected?.record : undefined
+    const touched =
+      unchanged && isLive(unchanged, Date.now()) && updateRecord(unchanged, change, Date.now(), this.#options)
+    const isTouch = touched && touched !== unchanged && touched.expiresAtMs >= unchanged.expiresAtMs
+    const stored = await (isTouch ? this.#touches.run(checkout.key, loaded, write) : write())
     return hasEnded ? undefined : stored
   }
 

@@ -1,0 +1,73 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { peerTimers } from '../../src/host/index.ts'
+import { resolveSessionsOptions } from '../../src/session/options.ts'
+import { Sessions } from '../../src/session/sessions.ts'
+import { inMemory } from './memory-backend.ts'
+
+const IDLE_MS = 600_000
+
+/** Two sessions that are due for a touch, in a store whose writes wait until `unblock`. */
+async function start() {
+  vi.useFakeTimers()
+  // The real timers check a clock that is not faked.
+  const after = vi.spyOn(peerTimers, 'after').mockImplementation((delayMs, action) => {
+    const timer = setTimeout(action, delayMs)
+    return { cancel: () => clearTimeout(timer) }
+  })
+  onTestFinished(() => {
+    after.mockRestore()
+    vi.useRealTimers()
+  })
+  const backend = inMemory()
+  const sessions = new Sessions(backend, undefined, resolveSessionsOptions({ idleTimeoutMs: IDLE_MS }))
+  const copies = [await sessions.create({ n: 1 }), await sessions.create({ n: 2 })]
+  await vi.advanceTimersByTimeAsync(IDLE_MS / 2)
+  const { write } = backend
+  let unblock: () => void
+  const unblocked = new Promise((resolve) => {
+    unblock = resolve
+  })
+  backend.write = vi.fn((...args) => unblocked.then(() => write(...args)))
+  return { sessions, copies, backend, unblock }
+}
+
+async function resultAfter(ms, call) {
+  let result = 'pending'
+  void call.then((value) => {
+    result = value
+  })
+  await vi.advanceTimersByTimeAsync(ms)
+  return result
+}
+
+test.each([
+  ['load', async (sessions, copy) => (await sessions.load(copy.id)) !== undefined],
+  ['save without a change', (_, copy) => copy.save()],
+])(
+  'while writes wait, only the first %s waits for its touch, and the touches still count',
+  async (_, request) => {
+    const { sessions, copies, backend, unblock } = await start()
+    expect(await resultAfter(1_000, request(sessions, copies[0]))).toBe(true)
+    for (const copy of [...copies, ...copies])
+      expect(await resultAfter(0, request(sessions, copy))).toBe(true)
+    expect(backend.write).toHaveBeenCalledTimes(2)
+    unblock()
+    await vi.advanceTimersByTimeAsync(IDLE_MS * 0.75)
+    for (const copy of copies) expect(await sessions.load(copy.id)).toBeDefined()
+    // Requests wait for their touches again.
+    await vi.advanceTimersByTimeAsync(IDLE_MS / 2)
+    backend.write.mockReturnValue(new Promise(() => {}))
+    expect(await resultAfter(0, sessions.load(copies[0].id))).toBe('pending')
+  },
+)
+
+test('a change waits for its write, and an overdue touch does not undo it', async () => {
+  const { sessions, copies, unblock } = await start()
+  const session = await resultAfter(1_000, sessions.load(copies[0].id))
+  session.data.n = 3
+  const saved = session.save()
+  expect(await resultAfter(2_000, saved)).toBe('pending')
+  unblock()
+  expect(await resultAfter(1_000, saved)).toBe(true)
+  expect((await sessions.load(session.id)).data).toEqual({ n: 3 })
+})
