@@ -159,8 +159,8 @@ export class Repository {
         return { ...next, owner: { ...next.owner, origin } }
       })
       hasMoved = stored !== undefined && isLive(stored.record, nowMs)
-      const { origin, key: user } = stored?.record.owner ?? {}
-      return hasMoved ? { successor: key, ...(origin && user && { origin, user }) } : {}
+      const origin = stored?.record.owner?.origin
+      return hasMoved ? { successor: key, ...(origin && { origin }) } : {}
     }
     const { successor = key } = endingOf(await this.#end(old.id, storeSuccessor))
     if (successor !== key) {
@@ -224,17 +224,22 @@ export class Repository {
     return { fields: splitFields(isRenewal ? EMPTY_BODY : body), cookieExpiresAtMs: after.cookieExpiresAtMs }
   }
 
-  /** Ends a session, or the one to which `regenerate` has moved its user. Returns true if that was live. */
-  async destroy(id: string, ending?: EndOptions['ending']): Promise<boolean> {
-    const last = await this.#end(id, ending)
-    const { user } = endingOf(last)
-    if (user !== undefined) return this.users.revokeDevice(user, this.keyOf(id))
+  /** Returns true if the session was live. It spares a successor: applications destroy the old id after their own `regenerate`. */
+  async destroy(id: string): Promise<boolean> {
+    const last = await this.#end(id)
     return last !== undefined && isLive(last, Date.now())
+  }
+
+  /** Destroys the session of a copy, also if another request of the same user has regenerated it since the load. */
+  async destroyCopy({ id, key, stored }: Checkout): Promise<void> {
+    const last = await this.#end(id)
+    const owner = stored?.record.owner
+    if (owner && endingOf(last).origin !== undefined) await this.users.revokeDevice(owner.key, key)
   }
 
   /** Like `destroy`, but a library can use the id of its own record again. */
   async destroyEntry(id: string): Promise<void> {
-    await this.destroy(id, reusableEnding)
+    await this.#end(id, reusableEnding)
   }
 
   /** Ends a session that a framework regenerates. Returns its device, if it has a user. */

@@ -109,7 +109,7 @@ export class Session<Data extends object = SessionData> {
 
   /** Ends the session for every request, and empties `data`. To store new fields afterwards, call `regenerate`. */
   async destroy(): Promise<void> {
-    await this.#run((repository) => repository.destroy(this.id))
+    await this.#run((repository) => repository.destroyCopy(this.#checkout))
     this.#checkout = { ...this.#checkout, stored: undefined, seen: undefined }
     this.#hasEnded = true
     this.#pendingId = undefined

@@ -115,7 +115,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     return (await this.load(id)) ?? new Session<Data>(this.#run, this.#repository.checkout(newSessionId()))
   }
 
-  /** Ends a session, also if `session.regenerate` has given the same user a new id since. Resolves with true if it was live. */
+  /** Ends the session with this id, but not one that was regenerated from it. Resolves with true if it was live. */
   destroy(id: string | null | undefined): Promise<boolean> {
     return this.#run(async (repository) => isSessionId(id) && repository.destroy(id))
   }

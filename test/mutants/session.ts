@@ -51,7 +51,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   {
     id: 'session: destroy does not follow a regeneration',
     file: 'src/session/repository.ts',
-    find: 'if (user !== undefined) return this.users.revokeDevice(user, this.keyOf(id))',
+    find: 'if (owner && endingOf(last).origin !== undefined) await this.users.revokeDevice(owner.key, key)',
     replace: '',
     why: 'A logout would be lost if a parallel request regenerates first.',
     tests: ['test/session/regeneration.test.ts'],

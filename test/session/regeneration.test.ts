@@ -63,8 +63,6 @@ test('a device that is regenerating counts once toward the limit', async () => {
 
 test.each([
   ['session.destroy', (_, session) => session.destroy()],
-  ['sessions.destroy', async (sessions, { id }) => expect(await sessions.destroy(id)).toBe(true)],
-  ['store.destroy', (sessions, { id }) => sessions.store().destroy(id)],
   ['deleting the user', (_, session) => delete session.data.userId],
   ['replacing the user', (_, session) => Object.assign(session.data, { userId: 8 })],
   [
@@ -88,7 +86,7 @@ test.each([
   expect([await sessions.load(device.id), (await sessions.load(other.id)).id]).toEqual([undefined, other.id])
 })
 
-test('a regenerated session outlives a late save that keeps the user, and the id from before its login', async () => {
+test('a regenerated session outlives a late save that keeps the user, and the destruction of its earlier ids', async () => {
   const sessions = clientOn(inMemory())
   const device = await sessions.create({ cart: 1 })
   const anonymousId = device.id
@@ -98,6 +96,8 @@ test('a regenerated session outlives a late save that keeps the user, and the id
   await device.regenerate()
   slow.data.cart = 2
   expect([await slow.save(), await sessions.destroy(anonymousId)]).toEqual([false, false])
+  expect(await sessions.destroy(slow.id)).toBe(false)
+  await sessions.store().destroy(slow.id)
   expect((await sessions.load(device.id)).data).toEqual({ cart: 1, userId: 7 })
 })
 

@@ -7,8 +7,6 @@ export interface Ending {
   readonly successor?: string
   /** Origin of the successor, if that belongs to the same user. */
   readonly origin?: string
-  /** Key of the user whom `session.regenerate` has kept logged in. Destroying the old id then ends the successor. */
-  readonly user?: string
   /** Set if the id was not that of a session, so that a library may store its own record under it again. */
   readonly isReusable?: true
 }
