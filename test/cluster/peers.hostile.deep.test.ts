@@ -34,6 +34,7 @@ const HELLO: PeerFrame = {
 
 hostilePeers({
   name: 'cluster',
+  reservedSockets: 64,
   async listen(limits) {
     const attacked = await PeerNode.open('attacked', { listener: limits })
     let honest: Promise<PeerNode> | undefined

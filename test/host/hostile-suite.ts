@@ -23,6 +23,8 @@ export interface HostileFacts {
   readonly nonsense: Uint8Array
   /** The codes with which the server closes a peer that announces 100 MB, and one that sends `nonsense`. */
   readonly codes: { readonly huge: string; readonly nonsense: string }
+  /** Sockets that the listener admits above its limits. Default 0. */
+  readonly reservedSockets?: number
 }
 
 export type AttackedOptions = Omit<ListenerOptions, 'port' | 'services'>
@@ -182,8 +184,11 @@ export function hostilePeers(facts: HostileFacts): void {
     it('that floods the port with connections does not affect connected clients', () =>
       attack({ maxConnections: 20, maxConnectionsPerPeer: 20 }, async ({ listener, outsider }) => {
         await Promise.all(Array.from({ length: 100 }, () => outsider()))
-        await untilEnded(listener, 'HOST_TOO_MANY_CONNECTIONS', 81)
-        expect(listener.statistics.open).toBeLessThanOrEqual(20)
+        const { reservedSockets = 0 } = facts
+        // A socket that a newer one displaces from the reserve counts as lost.
+        const code = reservedSockets > 0 ? 'HOST_CONNECTION_LOST' : 'HOST_TOO_MANY_CONNECTIONS'
+        await untilEnded(listener, code, 81 - reservedSockets)
+        expect(listener.statistics.open).toBeLessThanOrEqual(20 + reservedSockets)
       }))
   })
 
