@@ -102,7 +102,7 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   },
   CLUSTER_NODE_REMOVED: {
     outcome: 'not-executed',
-    meaning: 'A node that was removed from the cluster tried to connect. Node ids are never reused.',
+    meaning: 'A node that was removed from the cluster tried to connect, and has not been added again.',
     remedy: 'Start the server with an empty data directory, then add it with fenbu cluster add.',
   },
   CLUSTER_NODE_REPLACED: {
@@ -119,7 +119,7 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   CLUSTER_DATA_OLDER: {
     outcome: 'not-executed',
     meaning:
-      'A node restarted with older data than it had before, so it may have lost votes and acknowledged entries.',
+      'A node restarted with older data than it had before, so it may have lost votes and acknowledged entries. It does not start on that directory again.',
     remedy:
       'Remove the node from the cluster, empty its data directory and add it again. It catches up from the others.',
   },

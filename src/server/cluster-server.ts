@@ -24,6 +24,7 @@ import { GroupCatchUp } from './group-catch-up.ts'
 import { groupConsensus } from './group-consensus.ts'
 import type { ServerIdentity } from './identity.ts'
 import { MemberBroker } from './member-broker.ts'
+import { OlderCopyMarker } from './older-copy-marker.ts'
 import { openServerLog } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
 import { ServerDataSets } from './server-data-sets.ts'
@@ -35,6 +36,8 @@ export class ClusterServer extends BaseServer {
   /** The peers read `tls` for each new connection, so replacing it renews this member's client certificate. */
   readonly #credentials: { secret?: string; certificateName?: string; tls?: TlsOptions }
   readonly #catchUp = new GroupCatchUp(nodeTimers)
+  readonly #olderCopy: OlderCopyMarker
+  #markingOlderCopy: Promise<void> | undefined
   #identity: ServerIdentity
   #node: ClusterNode | undefined
   #coordination: CoordinationServer | undefined
@@ -48,6 +51,7 @@ export class ClusterServer extends BaseServer {
     super(options, folder)
     this.#cluster = cluster
     this.#identity = folder.identity
+    this.#olderCopy = new OlderCopyMarker(folder.files, folder.identity.nodeId)
     const { secret, certificateName } = cluster
     this.#credentials = {
       ...(secret !== undefined && { secret }),
@@ -104,8 +108,12 @@ export class ClusterServer extends BaseServer {
         'SERVER_CONSENSUS_DIFFERS',
         `${path} belongs to a cluster that runs ${recorded}, not ${consensus}; start it with --consensus ${recorded}`,
       )
+    await this.#olderCopy.check(path)
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
-    const onFailure = (error: FenbuError): void => this.die(error)
+    const onFailure = (error: FenbuError): void => {
+      if (error.code === 'CLUSTER_DATA_OLDER') this.#markingOlderCopy ??= this.#stopAsOlderCopy(error)
+      else this.die(error)
+    }
     const log = await openServerLog(world, this.folder, this.options.minFreeBytes)
     log.onFailure = onFailure
     await this.useLog(log)
@@ -160,6 +168,19 @@ export class ClusterServer extends BaseServer {
     await this.#dataSets?.join({ node, agreementOf, members, onProblem: this.#cluster.onProblem })
     this.#hasJoined = true
     if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
+  }
+
+  /** Disconnects at once, but reports the failure only after the marker is stored, because the process may then exit. */
+  async #stopAsOlderCopy(error: FenbuError): Promise<void> {
+    try {
+      await Promise.all([this.#node?.peers.close(), this.#olderCopy.store()])
+    } catch (cause) {
+      this.#cluster.onProblem(
+        `${this.folder.path} could not be marked as an older copy; do not restart this server: ${cause}`,
+      )
+    } finally {
+      this.die(error)
+    }
   }
 
   #ensemble({ peers }: ClusterNode): readonly EnsembleMember[] {
@@ -269,5 +290,6 @@ export class ClusterServer extends BaseServer {
     await this.#map?.close()
     await this.#dataSets?.close()
     await this.#node?.close()
+    await this.#markingOlderCopy
   }
 }

@@ -119,22 +119,25 @@ test('a node that restarts with older data is ordered to stop', async () => {
   await expect.poll(() => whole.events).toContain('reachable host')
 })
 
-test('a removed node is refused permanently, and an unknown one is admitted', async () => {
+test('a removed node is refused, and a new member is admitted', async () => {
   const [host, a, newcomer] = [
-    await PeerNode.open('host'),
+    await PeerNode.open('host', { catchUp: async () => undefined }),
     await PeerNode.open('a'),
     await PeerNode.open('b'),
   ]
   host.group.members([host.member, a.member])
-  host.group.members([host.member])
+  host.group.members([host.member, newcomer.member])
   a.group.members([host.member])
   newcomer.group.members([host.member])
-  await expect.poll(() => a.problems.map(({ code }) => code)).toEqual(['CLUSTER_NODE_REMOVED'])
-  await expect.poll(() => newcomer.events).toEqual(['reachable host'])
+  await expect.poll(() => a.problems.map(({ code }) => code)).toContain('CLUSTER_NODE_REMOVED')
+  await expect.poll(() => newcomer.events).toContain('reachable host')
 })
 
 test('a node that is removed while it is connected is told so', async () => {
-  const [host, a] = [await PeerNode.open('host'), await PeerNode.open('a')]
+  const [host, a] = [
+    await PeerNode.open('host', { catchUp: async () => undefined }),
+    await PeerNode.open('a'),
+  ]
   for (const node of [host, a]) node.group.members([host.member, a.member])
   await expect.poll(() => a.events).toContain('reachable host')
   host.group.members([host.member])
@@ -161,7 +164,7 @@ test('an unknown node is not refused if catching up shows that it was added', as
   const host = await PeerNode.open('host', { catchUp })
   a.group.members([host.member, a.member])
   await expect.poll(() => host.events).toContain('reachable a')
-  const pinged = vi.spyOn(KnownNodes.prototype, 'checkConnected')
+  const pinged = vi.spyOn(KnownNodes.prototype, 'checkNotExcluded')
   onTestFinished(() => pinged.mockRestore())
   await expect.poll(() => pinged.mock.calls).toContainEqual(['a'])
   expect(host.peers.refused.has('CLUSTER_NODE_REMOVED')).toBe(false)

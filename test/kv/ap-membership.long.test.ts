@@ -112,4 +112,6 @@ it('a member that starts alone on an older copy has not converged, and hands its
   await start(1)
   expect(await died).toMatchObject({ code: 'CLUSTER_DATA_OLDER' })
   expect(await counters[1].get()).toBe(11)
+  await stop(0, 1)
+  await expect(start(0)).rejects.toMatchObject({ code: 'CLUSTER_DATA_OLDER' })
 })

@@ -2,6 +2,7 @@ import type { Mutant } from './mutant.ts'
 
 const STORIES = ['test/cluster/stories.sim.test.ts']
 const PEERS = ['test/cluster/peers.test.ts']
+const ADMISSION = ['test/cluster/admission.sim.test.ts']
 
 export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
@@ -182,6 +183,24 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     tests: PEERS,
     title: 'a node that restarts with older data is ordered to stop',
     hangs: true,
+  },
+  {
+    id: 'cluster: the marker of an older copy is not durable',
+    file: 'src/server/older-copy-marker.ts',
+    find: "await this.#files.syncFolder('.')",
+    replace: '',
+    why: 'After a power cut and a restart of its peers, an older copy would vote.',
+    tests: ADMISSION,
+    title: 'on an older copy stays refused',
+  },
+  {
+    id: 'cluster: the refusal of a removed node does not expire',
+    file: 'src/cluster/peers/connection/known-nodes.ts',
+    find: 'excludedUntilMs = this.#clock.monotonicMs() + this.#idleTimeoutMs',
+    replace: 'excludedUntilMs = Number.POSITIVE_INFINITY',
+    why: 'A peer that missed the second addition of a member would refuse it as its leader, and never catch up.',
+    tests: ADMISSION,
+    title: 'a member that is added again',
   },
   {
     id: 'cluster: two nodes under one identity',

@@ -16,7 +16,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   {
     id: 'ap: restarted peers admit a removed member',
     file: 'src/cluster/peers/connection/peers.ts',
-    find: '() => this.#known.excludeIfUnknown(nodeId),',
+    find: '() => this.#known.excludeIfNonMember(nodeId),',
     replace: '() => undefined,',
     why: 'A member that was down at its removal acknowledges writes that no other member accepts.',
     tests: ['test/cluster/peers.test.ts'],

@@ -41,7 +41,7 @@ Examples:
   fenbu cluster check-stop 10.0.0.2:7430 --server 10.0.0.1:7430   exit with 0 if that member can be stopped
   fenbu cluster add 10.0.0.4:7430 --server 10.0.0.1:7430          add a server with an empty data directory
   fenbu cluster move 10.0.0.7:7430 --server 10.0.0.1:7430         a member now runs at 10.0.0.7
-  fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430    remove a member permanently
+  fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430    remove a member
   fenbu cluster transfer 9a1b… --server 10.0.0.1:7430             move leadership before stopping the leader
   fenbu cluster restore backup/data --address 10.0.0.9:7430 --ledger backup/restores
                                                                   start a new cluster from a copied directory
@@ -84,7 +84,7 @@ export function clusterCommand(): Command {
         .action((address: string, flags: ClusterFlags) => ask(flags, { ask: 'move', address })),
     )
     .addCommand(
-      requestCommand('remove', 'Remove a member permanently.', 30_000)
+      requestCommand('remove', 'Remove a member from the cluster.', 30_000)
         .argument('<member>', 'member id, as shown by fenbu cluster status')
         .action((node: string, flags: ClusterFlags) => ask(flags, { ask: 'remove', node })),
     )

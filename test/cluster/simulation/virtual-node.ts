@@ -46,7 +46,7 @@ export interface PartSetup {
 }
 
 export interface Part {
-  readonly replica: Pick<Replica<never>, 'status' | 'appliedIndex' | 'digest'>
+  readonly replica: Pick<Replica<never>, 'status' | 'appliedIndex' | 'digest' | 'readBarrier'>
   /** For clients, at the node's port 2. */
   service?(): Service
 }
@@ -155,7 +155,11 @@ export abstract class VirtualNode<P extends Part = Part> {
       address: this.member.address,
       credentials: { secret: CLUSTER.secret },
       written: () => wal.status().batches,
-      onStaleData: this.#plan.failed,
+      onStaleData: (error) => this.failed(error),
+      catchUp: async () => {
+        if (!this.part) throw new Error('the node has not recovered yet')
+        await this.part.replica.readBarrier()
+      },
       options: { pingMs: 100, idleTimeoutMs: 600, connectTimeoutMs: 200, reconnectMsMax: 100 },
     })
     // As in a real server, peers can connect while it is still recovering.

@@ -12,12 +12,16 @@ interface KnownNode {
   /** Highest count of durable writes that the node has reported. */
   written: number
   connection: Connection
-  /** True if the node is in no committed configuration, although this process has not seen its removal. */
-  isExcluded: boolean
+  address: string
+  /** Until this time, the node may finish its requests, because it was removed while it was connected. */
+  drainsUntilMs: number
+  /** Until this time, the node is refused, because it was in no committed configuration. */
+  excludedUntilMs: number
 }
 
 /** Bounds memory against a peer that keeps connecting under new ids. Far above the size of any cluster. */
 const NODES_MAX = 1_000
+const EXPIRED = Number.NEGATIVE_INFINITY
 
 /**
  * An in-memory record of the other nodes, used to reject a node that was removed, a second node with the same id, and a
@@ -25,7 +29,8 @@ const NODES_MAX = 1_000
  *
  * An unknown node is admitted: it may have joined while this node was down and be the leader now (Raft thesis §4.1,
  * servers outside the configuration). Each group decides which of its messages to accept (ADR 0130). It counts as removed
- * if it is still unknown after this node has caught up.
+ * if it is still unknown after this node has caught up. That finding expires after the idle timeout: a removed node can be
+ * added again, and this node may then need it as its leader to learn of that.
  */
 export class KnownNodes {
   readonly #self: NodeIdentity
@@ -33,9 +38,7 @@ export class KnownNodes {
   readonly #clock: Clock
   readonly #idleTimeoutMs: number
   readonly #nodes = new Map<string, KnownNode>()
-  #members: ReadonlySet<NodeId> = new Set()
-  /** The time of removal, by node id. Ids are random and never reused. */
-  readonly #removed = new Map<string, number>()
+  #members: ReadonlySet<string> = new Set()
 
   constructor(self: NodeIdentity, bootId: string, clock: Clock, idleTimeoutMs: number) {
     this.#self = self
@@ -44,38 +47,39 @@ export class KnownNodes {
     this.#idleTimeoutMs = idleTimeoutMs
   }
 
-  /** Sets the current members. Former members that are not among them count as removed. */
+  /** Sets the current members. Former members get the idle timeout to finish their requests. */
   members(members: readonly Member[]): void {
-    const present = new Set(members.map(({ id }) => id))
-    for (const id of this.#members) if (!present.has(id)) this.#removed.set(id, this.#clock.monotonicMs())
-    for (const id of present) {
-      this.#removed.delete(id)
-      const known = this.#nodes.get(id)
-      if (known) known.isExcluded = false
-    }
+    const present = new Set<string>(members.map(({ id }) => id))
+    for (const [id, known] of this.#nodes)
+      if (present.has(id)) known.excludedUntilMs = EXPIRED
+      else if (this.#members.has(id)) known.drainsUntilMs = this.#clock.monotonicMs() + this.#idleTimeoutMs
     this.#members = present
   }
 
-  /** True for a node that was admitted, and is known neither as a member nor as a removed one. */
-  isUnknown(nodeId: string): boolean {
-    const isAdmitted = this.#nodes.get(nodeId)?.isExcluded === false
-    return isAdmitted && !this.#members.has(nodeId as NodeId) && !this.#removed.has(nodeId)
+  /** Returns the node if it has been admitted, is no member, and is not finishing its requests. */
+  nonMember(nodeId: string): Member | undefined {
+    const known = this.#nodes.get(nodeId)
+    if (!known || this.#members.has(nodeId) || this.#clock.monotonicMs() < known.drainsUntilMs)
+      return undefined
+    return { id: nodeId as NodeId, address: known.address }
   }
 
-  /** Treats a node as removed if it is unknown, until it becomes a member. */
-  excludeIfUnknown(nodeId: string): void {
-    if (this.isUnknown(nodeId)) this.#nodes.get(nodeId)!.isExcluded = true
+  /** Refuses a non-member for the idle timeout, or until it becomes a member. Call it after catching up. */
+  excludeIfNonMember(nodeId: string): void {
+    if (this.nonMember(nodeId))
+      this.#nodes.get(nodeId)!.excludedUntilMs = this.#clock.monotonicMs() + this.#idleTimeoutMs
   }
 
   /** Registers the sender of a hello, or throws the reason for rejecting it. */
   admit(hello: PeerFrameOf<'hello'>, connection: Connection): void {
-    const { nodeId, incarnation, bootId, written } = hello
+    const { nodeId, incarnation, bootId, written, address } = hello
     if (nodeId === this.#self.nodeId) throw this.#ownIdentity(bootId)
+    this.checkNotExcluded(nodeId)
     const known = this.#nodes.get(nodeId)
-    if (this.#removed.has(nodeId) || known?.isExcluded) throw wasRemoved(nodeId)
     if (known === undefined) {
       if (this.#nodes.size >= NODES_MAX) this.#evictNonMember()
-      this.#nodes.set(nodeId, { incarnation, bootId, written, connection, isExcluded: false })
+      const deadlines = { drainsUntilMs: EXPIRED, excludedUntilMs: EXPIRED }
+      this.#nodes.set(nodeId, { incarnation, bootId, written, connection, address, ...deadlines })
       return
     }
     const isAnother = known.bootId !== bootId
@@ -94,20 +98,19 @@ export class KnownNodes {
       )
     Object.assign(known, {
       bootId,
+      address,
       written: Math.max(written, known.written),
-      ...(CONNECTION_KINDS[hello.kind] === 'log' && { connection }),
+      ...(CONNECTION_KINDS[hello.kind] === 'log' && { connection, drainsUntilMs: EXPIRED }),
     })
   }
 
-  /**
-   * Throws for a removed node that is still connected: if its log was behind, nothing else tells it of its removal. One
-   * whose removal this process has seen first gets the idle timeout to finish its requests.
-   */
-  checkConnected(nodeId: string): void {
-    if (this.#nodes.get(nodeId)?.isExcluded) throw wasRemoved(nodeId)
-    const removedMs = this.#removed.get(nodeId)
-    if (removedMs !== undefined && this.#clock.monotonicMs() - removedMs >= this.#idleTimeoutMs)
-      throw wasRemoved(nodeId)
+  /** Throws for a removed node. If its log was behind, nothing else tells it of its removal. */
+  checkNotExcluded(nodeId: string): void {
+    if (this.#clock.monotonicMs() < (this.#nodes.get(nodeId)?.excludedUntilMs ?? EXPIRED))
+      throw clusterError(
+        'CLUSTER_NODE_REMOVED',
+        `node ${nodeId} was removed from the cluster; start it with an empty data directory and add it again`,
+      )
   }
 
   /** True if `connection` is the one over which the node currently sends log messages. */
@@ -123,7 +126,7 @@ export class KnownNodes {
   /** Evicts the oldest record that does not belong to a member. */
   #evictNonMember(): void {
     for (const id of this.#nodes.keys())
-      if (!this.#members.has(id as NodeId)) {
+      if (!this.#members.has(id)) {
         this.#nodes.delete(id)
         return
       }
@@ -145,11 +148,4 @@ export class KnownNodes {
           `another server has the same node id ${nodeId}: a data directory was copied; give one of them an empty directory`,
         )
   }
-}
-
-function wasRemoved(nodeId: string): Error {
-  return clusterError(
-    'CLUSTER_NODE_REMOVED',
-    `node ${nodeId} was removed from the cluster; start it with an empty data directory and add it again`,
-  )
 }

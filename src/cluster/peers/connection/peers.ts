@@ -26,7 +26,7 @@ export interface PeersSetup {
   readonly onProblem?: (peer: Member, reason: FenbuError) => void
   /** Called when a peer reports that this node has restarted with older data. The node must stop. */
   readonly onStaleData?: (reason: FenbuError) => void
-  /** Resolves once every group has the configurations that were committed before the call. */
+  /** Resolves once every group has the configurations committed before the call. Without it, no node counts as removed. */
   readonly catchUp?: () => Promise<void>
   readonly options?: PeerOptions
 }
@@ -93,7 +93,7 @@ export class Peers implements AsyncClosable {
    * Connected nodes that are not members as far as this node knows. They may have been added since, and need replies.
    */
   readonly #nonMembers = new Map<NodeId, Member>()
-  /** The unknown nodes for which this node is catching up. */
+  /** The non-members for which this node is catching up. */
   readonly #checking = new Set<string>()
   #isClosed = false
 
@@ -131,17 +131,24 @@ export class Peers implements AsyncClosable {
     const handler: InboundHandler = {
       admit: (hello, connection) => {
         this.#checkCluster(hello.clusterId)
-        this.#known.admit(hello, connection)
+        try {
+          this.#known.admit(hello, connection)
+        } finally {
+          // Also after a refusal, which expires unless it is confirmed again.
+          this.#checkMembership(hello.nodeId)
+        }
         this.#addNonMember({ id: hello.nodeId as NodeId, address: hello.address })
-        this.#checkUnknown(hello.nodeId)
       },
       message: (peer, group, payload) =>
         this.#groups.get(group)?.listener.message(peer.nodeId as NodeId, payload),
       request: (peer, group, payload, answer) => this.#request(peer, group, payload, answer),
       pinged: (peer, written) => {
-        this.#known.checkConnected(peer.nodeId)
+        this.#known.checkNotExcluded(peer.nodeId)
         this.#known.recordWritten(peer.nodeId, written)
-        this.#checkUnknown(peer.nodeId)
+        this.#checkMembership(peer.nodeId)
+        // A node that stayed connected after its removal needs replies too if it was added again.
+        const nonMember = peer.kind === 'log' && this.#known.nonMember(peer.nodeId)
+        if (nonMember) this.#addNonMember(nonMember)
       },
       refused: (code) => void this.refused.set(code, (this.refused.get(code) ?? 0) + 1),
       disconnected: ({ kind, nodeId }, connection) => {
@@ -234,17 +241,17 @@ export class Peers implements AsyncClosable {
   }
 
   /**
-   * Finds out whether an unknown node was added or removed: removed ids are not stored, and a node that was down at its
-   * removal goes on acknowledging AP writes until a peer refuses it. After a failure, the node's next ping tries again.
+   * Finds out whether a non-member was added or removed: this node's configuration may be outdated, and a node that missed
+   * its removal goes on acknowledging AP writes until a peer refuses it. After a failure, the node's next ping tries again.
    */
-  #checkUnknown(nodeId: string): void {
+  #checkMembership(nodeId: string): void {
     const { catchUp } = this.#setup
-    if (!catchUp || this.#isClosed || !this.#known.isUnknown(nodeId)) return
+    if (!catchUp || this.#isClosed || !this.#known.nonMember(nodeId)) return
     if (this.#checking.has(nodeId) || this.#checking.size >= NON_MEMBERS_MAX) return
     this.#checking.add(nodeId)
     void catchUp()
       .then(
-        () => this.#known.excludeIfUnknown(nodeId),
+        () => this.#known.excludeIfNonMember(nodeId),
         () => undefined,
       )
       .finally(() => this.#checking.delete(nodeId))
