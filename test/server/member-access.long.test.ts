@@ -128,7 +128,9 @@ it('a copy of a running member refuses AP writes, and the member cannot move to 
   await expect
     .poll(() => counter.increment(1, { timeoutMs: 300 }).then(String, String), PATIENT)
     .toContain('a copy')
-  await expect.poll(move, PATIENT).toContain(`still runs at ${addresses[2]}`)
+  let outcome = ''
+  await expect.poll(async () => (outcome = await move()), PATIENT).toMatch(/^done$|still runs at/)
+  expect(outcome).toContain(`still runs at ${addresses[2]}`)
 })
 
 it('a backup with a short timeout warns of a member that does not respond', async () => {
