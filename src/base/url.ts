@@ -49,7 +49,7 @@ export function unescapedPasswordProblem(url: string): string | undefined {
 export function withoutCredentials(given: string): string {
   const url = given.trim()
   if (/^(?:static|embedded|sqlite):/i.test(url)) return url.replace(/\?.*/s, '')
-  const [scheme = ''] = /^[a-z][a-z0-9+.:-]*:\/\//i.exec(url) ?? []
+  const [scheme = ''] = /^(?:jdbc:)?[a-z][a-z0-9+.-]*:\/\//i.exec(url) ?? []
   const rest = url.slice(scheme.length)
   const end = credentialsEnd(url, rest)
   // An `@` behind `?name=` may also be inside a password of the query, so neither side of it is safe to show.

@@ -86,6 +86,7 @@ it('withoutCredentials shows no part of a password, escaped or not', () => {
     }),
     { numRuns: 3_000 },
   )
+  expect(withoutCredentials('user:abc://def@db:5432')).toBe('db:5432')
   expect(withoutCredentials('postgres://user:123/abc@db')).toBe('postgres://db')
   expect(withoutCredentials('postgres://u@/shop?password=x&host=/run/pg')).toBe(
     'postgres:///shop?host=/run/pg',
