@@ -5,6 +5,7 @@ import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { classifySqlError, isSqlRefusal, openPostgres, sqliteOf } from '../../src/engines/index.ts'
+import { isMySql } from '../interop/real-mariadb.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 
 /** Each creates an empty database, and returns a function that connects to it. */
@@ -39,6 +40,7 @@ const DATABASES = {
 }
 
 const UPDATE = 'update parent set n = n + 1 where id = 1'
+const SLEEP = 'select sleep(60) from parent'
 
 /** The kind, and the statements that provoke it in turn. `other:` runs one on a second connection. */
 const COMMON = [
@@ -58,7 +60,7 @@ const CASES = {
   ],
   mysql: [
     ['lock-timeout', 'other:begin', `other:${UPDATE}`, 'set innodb_lock_wait_timeout = 0', UPDATE],
-    ['cancelled', 'set statement max_statement_time = 0.01 for select sleep(60) from parent'],
+    ['cancelled', `set ${isMySql ? 'max_execution_time = 500' : 'max_statement_time = 0.5'}`, SLEEP],
     ['read-only', 'start transaction read only', UPDATE],
     ['in-transaction', 'begin', 'set transaction isolation level serializable'],
     ['subquery-rows', 'select (select id from parent)'],
@@ -104,7 +106,10 @@ describe.each([
 
   test('leaves the outcome unknown on a connection that was killed', async () => {
     const { own, verdictOf } = await open(dialect)
-    for (const text of [kill, UPDATE, UPDATE])
+    // MySQL reports the statement that kills its own connection as interrupted.
+    const first = dialect === 'mysql' && isMySql ? 'cancelled' : 'connection-lost'
+    expect(await own(kill).catch(verdictOf)).toEqual([first, false])
+    for (const text of [UPDATE, UPDATE])
       expect(await own(text).catch(verdictOf)).toEqual(['connection-lost', false])
   })
 })

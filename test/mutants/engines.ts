@@ -9,6 +9,7 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
     why: 'A write that had failed would commit later, and its backend would keep a connection slot until then.',
     tests: ['test/engines/timeouts.interop.test.ts'],
     title: 'cancels the write of a session',
+    hangs: true,
   },
   {
     id: 'engines cancel a wait for a synchronous standby',
@@ -18,6 +19,7 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
     why: 'A commit that is not replicated would be acknowledged, and a failover would issue its id again.',
     tests: ['test/engines/timeouts.deep.test.ts'],
     title: 'neither acknowledges nor shows a commit at its timeout, or at close',
+    hangs: true,
   },
   {
     id: 'engines keep the other connections to a demoted primary',
