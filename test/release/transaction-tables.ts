@@ -15,6 +15,9 @@ export async function expectTablesOpenWhole(release, log, orders, stock) {
     expect.objectContaining({ state: 'committed' }),
   )
 
+  const hasEventOptions = releasesSince('cb9c403').includes(release)
+  if (hasEventOptions) for (const database of [orders, stock]) await postponeDelayedEvent(database)
+
   const [events, delayed, keyed] = [[], [], []]
   const topic = { name: 'sold', publish: async (event, { at }) => void (at ? delayed : events).push(event) }
   const orderedTopic = {
@@ -41,7 +44,7 @@ export async function expectTablesOpenWhole(release, log, orders, stock) {
   await expect.poll(() => balances(stock)).toEqual({ transfer: 110, saga: 100, keyed: 1, handled: 1 })
   await expect.poll(() => events).toEqual([{ sku: '键盘' }, { sku: '键盘' }])
   await expect.poll(() => listInDoubt({ log, databases })).toEqual([])
-  if (!releasesSince('cb9c403').includes(release)) return
+  if (!hasEventOptions) return
   await expect.poll(() => delayed).toEqual(['delayed', 'delayed'])
   await expect
     .poll(() => keyed)
@@ -55,4 +58,11 @@ export async function expectTablesOpenWhole(release, log, orders, stock) {
 export async function renewRows(database) {
   for (const table of ['fenbu_key', 'fenbu_barrier'])
     await database.query(`update ${table} set made_ms = ${Date.now()}`)
+}
+
+/** The stored time has passed since the fixture was written: this moves it to tomorrow. */
+async function postponeDelayedEvent(database) {
+  const [{ options }] = await rowsOf(database, `select options from fenbu_event where key_hash is null`)
+  const later = String(options).replace(/\d{13}/, `${Date.now() + 86_400_000}`)
+  await database.query(`update fenbu_event set options = '${later}' where key_hash is null`)
 }
