@@ -81,10 +81,10 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
 it('a sweep of sessions on PostgreSQL does not scan the table, however many have expired', async () => {
   const { url, query } = await openDatabase('postgres')
   const sessions = await closing(connectSessions(url, { sweepIntervalMs: 0 }))
-  const spy = vi.spyOn(pg.Pool.prototype, 'query')
+  const spy = vi.spyOn(pg.Client.prototype, 'query')
   onTestFinished(() => spy.mockRestore())
   await sessions.sweep()
-  const [sweep] = spy.mock.calls.find(([text]) => text.startsWith('delete'))
+  const [sweep] = spy.mock.calls.find(([text]) => String(text).startsWith('delete from fenbu_session'))
   await query(`insert into fenbu_session select n, 'v', repeat('r', 200), null, n % 2 * 1e15 from generate_series(1, 60000) n;
     analyze fenbu_session`)
   expect(JSON.stringify(await query(`explain ${sweep}`))).not.toMatch(FULL_SCAN)
