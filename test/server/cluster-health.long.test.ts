@@ -110,8 +110,11 @@ it('an add, a move and a removal are completed although the server that began th
     const first = async () => (await cluster.ask(1, { ask: 'report' })).groups[0]
     const configuration = ({ voters, learners }) => JSON.stringify([voters, learners])
     const before = configuration(await first())
-    const asking = cluster.ask(0, request).catch(() => 'failed')
-    await expect.poll(async () => configuration(await first()), PATIENT).not.toBe(before)
+    await expect.poll(() => cluster.ask(3, { ask: 'report' }), PATIENT).toBeDefined()
+    let refusal: string | undefined
+    const asking = cluster.ask(0, request).catch((error) => (refusal = String(error)) && 'failed')
+    await expect.poll(async () => refusal ?? configuration(await first()), PATIENT).not.toBe(before)
+    expect(refusal).toBeUndefined()
     await cluster.stopMember(0)
     expect(await asking).toBe('failed')
     await cluster.startMember(0)
