@@ -112,7 +112,10 @@ it('an add, a move and a removal are completed although the server that began th
     const before = configuration(await first())
     await expect.poll(() => cluster.ask(3, { ask: 'report' }), PATIENT).toBeDefined()
     let refusal: string | undefined
-    const asking = cluster.ask(0, request).catch((error) => (refusal = String(error)) && 'failed')
+    const asking = cluster.ask(0, request).catch((error) => {
+      refusal = String(error)
+      return 'failed'
+    })
     await expect.poll(async () => refusal ?? configuration(await first()), PATIENT).not.toBe(before)
     expect(refusal).toBeUndefined()
     await cluster.stopMember(0)
