@@ -22,10 +22,13 @@ async function outcomeOf({ query, isOrdered, isStreamed }) {
   }
 }
 
-/** Sends `count` random statements to shards and to one database. Each must give equal results or be refused. */
-export function differential(engine, count, timeoutMs?) {
-  describe(`shards against one database on ${engine}`, () => {
-    const made = databases(engine)
+/**
+ * Sends `count` random statements to shards and to one database. Each must give equal results or be refused. `timeZone` is
+ * that of PostgreSQL's sessions.
+ */
+export function differential(engine, count, { timeoutMs, timeZone } = {}) {
+  describe(`shards against one database on ${engine}${timeZone ? ` in ${timeZone}` : ''}`, () => {
+    const made = databases(engine, { timeZone })
 
     it(`give equal results or a typed refusal for ${count} statements`, { timeout: timeoutMs }, async ({
       annotate,
@@ -43,12 +46,17 @@ export function differential(engine, count, timeoutMs?) {
         if (index % ROUND === 0) await refill([one, shards], seed, [30, 3, 12][(index / ROUND) % 3])
         if (index > 0 && index % 5_000 === 0) console.log(`${engine}: ${index} of ${count} statements`)
         const statement = randomStatement(seed, shards, engine)
-        const actual = await outcomeOf(statement)
+        const onOne = () => outcomeOf(randomStatement(seed, one, engine))
+        // A write must not reach the one database if the shards refuse it.
+        const [actual, read] = await Promise.all([
+          outcomeOf(statement),
+          statement.written ? undefined : onOne(),
+        ])
         if (REFUSALS.includes(actual.code)) {
           tally.refused++
           continue
         }
-        const expected = await outcomeOf(randomStatement(seed, one, engine))
+        const expected = read ?? (await onOne())
         const isEqual = expected.code ? actual.code === expected.code : isDeepStrictEqual(actual, expected)
         const plan = await preview(statement.query)
         if (!isEqual)
@@ -60,7 +68,8 @@ export function differential(engine, count, timeoutMs?) {
         else if (plan.route === 'merge' && expected.rows.length > 0) tally.merged++
         if (!statement.written) continue
         const contents = (db) => outcomeOf({ query: db.selectFrom(statement.written).selectAll() })
-        expect(await contents(shards), `after statement ${index}`).toEqual(await contents(one))
+        const [inShards, inOne] = await Promise.all([shards, one].map(contents))
+        if (!isDeepStrictEqual(inShards, inOne)) expect(inShards, `after statement ${index}`).toEqual(inOne)
       }
       const shares = Object.entries(tally).map(
         ([name, each]) => `${name} ${((100 * each) / count).toFixed(1)} %`,

@@ -3,8 +3,10 @@ import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
+import { sameValues } from './values.ts'
 
 portability('mariadb')
+sameValues('mariadb')
 sharding('mariadb')
 transactionsAcrossShards('mariadb')
 rebalancing('mariadb')

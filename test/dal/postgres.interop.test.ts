@@ -3,9 +3,11 @@ import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
+import { sameValues } from './values.ts'
 
 portability('postgres')
+sameValues('postgres')
 sharding('postgres')
 transactionsAcrossShards('postgres')
 rebalancing('postgres')
-differential('postgres', 500)
+differential('postgres', 500, { timeZone: 'Asia/Shanghai' })

@@ -8,8 +8,10 @@ import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
+import { sameValues } from './values.ts'
 
 portability('sqlite')
+sameValues('sqlite')
 sharding('sqlite')
 transactionsAcrossShards('sqlite')
 rebalancing('sqlite')

@@ -13,6 +13,8 @@ import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values
 
 interface Field {
   readonly name: string
+  /** Empty for a computed column. */
+  readonly orgTable: string
   readonly columnType: number
   readonly columnLength: number
   readonly characterSet: number
@@ -53,7 +55,9 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
   [245, ['other', decodeJson]],
   [246, ['decimal']],
 ])
-const [TINY, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 16, 255, 63, 256 | 2048]
+const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
+/** An integer of this many digits is exact as a `number`. */
+const SAFE_DIGITS = 15
 
 const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
@@ -163,12 +167,18 @@ function columnOf(field: Field): ResultColumn {
   const { name, columnType, columnLength, flags, extendedFormat, extendedTypeName } = field
   if (extendedFormat === 'json') return { name, type: 'other', decode: decodeJson }
   if (columnType === TINY && columnLength === 1) return { name, type: 'integer', decode: decodeBoolean }
+  // MySQL reports every computed integer as a BIGINT, conditions too. Only the length tells them from a real one.
+  if (columnType === BIGINT && columnLength <= SAFE_DIGITS && !field.orgTable)
+    return { name, type: 'integer', decode: decodeShortInteger }
   const known = TYPES.get(columnType)
   if (known) return { name, type: known[0], decode: known[1] }
   // MariaDB's uuid and inet6 sort by their stored bytes.
   const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
   return { name, type, decode: undefined }
 }
+
+/** The length that the server reports is no promise: MariaDB derives it from display widths. */
+const decodeShortInteger: Decode = (raw) => (Number.isSafeInteger(Number(raw)) ? Number(raw) : raw)
 
 function kindOf(type: string, base: string, collation: string | null): ColumnKind {
   if (type === 'tinyint(1)' || /^(?:decimal|double|float)$/.test(base)) return 'scalar'
