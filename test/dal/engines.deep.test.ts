@@ -1,5 +1,6 @@
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
 import { sameValues } from './values.ts'
@@ -8,6 +9,7 @@ portability('mysql')
 sameValues('mysql')
 sharding('mysql')
 transactionsAcrossShards('mysql')
+transactionSettings('mysql')
 rebalancing('mysql')
 
 // A database whose tables `account` and `post` may be dropped. It needs `npm i --no-save tedious tarn`.

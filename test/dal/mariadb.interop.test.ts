@@ -1,6 +1,7 @@
 import { differential } from './differential.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
 import { sameValues } from './values.ts'
@@ -9,5 +10,6 @@ portability('mariadb')
 sameValues('mariadb')
 sharding('mariadb')
 transactionsAcrossShards('mariadb')
+transactionSettings('mariadb')
 rebalancing('mariadb')
 differential('mariadb', 500)

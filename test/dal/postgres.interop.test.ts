@@ -1,6 +1,7 @@
 import { differential } from './differential.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
 import { sameValues } from './values.ts'
@@ -9,5 +10,6 @@ portability('postgres')
 sameValues('postgres')
 sharding('postgres')
 transactionsAcrossShards('postgres')
+transactionSettings('postgres')
 rebalancing('postgres')
 differential('postgres', 500, { timeZone: 'Asia/Shanghai' })

@@ -20,6 +20,7 @@ const POLL_MS = 2
 const STATEMENTS_PER_TURN = 64
 const WRITE =
   /^(?!.* temp(?: table |\.)fenbu_cursor\b)\s*(?:insert|update|delete|replace|create|drop|alter)\b|^\s*with\b.*\b(?:insert|update|delete)\b/is
+const CURSOR = /^(?:create temp table |insert into temp\.|drop table if exists temp\.)fenbu_cursor\b/
 const INSERT = /^\s*(?:insert|replace)\b|^\s*with\b.*\binsert\b/is
 
 type Rows = { readonly rows: readonly Record<string, RawValue>[]; readonly rowCount: number }
@@ -76,6 +77,7 @@ class OwnSession extends SqliteSession {
   readonly #pool: SqlitePool
   readonly #connection: SqliteConnection
   #holdsWriteLock = false
+  #isReadOnly = false
   #migrationLock: SqliteConnection | undefined
 
   constructor(pool: SqlitePool, connection: SqliteConnection) {
@@ -95,6 +97,8 @@ class OwnSession extends SqliteSession {
       throw dalError('DAL_TRANSACTION_ABORTED', `${this.label} has rolled the transaction back; retry it`)
     // With libsql, a connection cannot commit again until an EXPLAIN of a write has been garbage collected.
     if (!connection.inTransaction && /^\s*explain\b/i.test(sql)) return this.#pool.queryOnce(sql, values)
+    // The pragma would also refuse the temporary table of a stream.
+    if (this.#isReadOnly) connection.exec(`pragma query_only = ${!CURSOR.test(sql)}`)
     if (connection.inTransaction || !WRITE.test(sql)) return connection.query(sql, values)
     await this.#lock()
     try {
@@ -108,7 +112,8 @@ class OwnSession extends SqliteSession {
 
   /** Takes the write lock at once: SQLite cannot wait for it after a transaction has read. */
   override async begin({ accessMode }: { readonly accessMode?: string } = {}): Promise<void> {
-    if (accessMode === 'read only') this.#connection.exec('begin')
+    this.#isReadOnly = accessMode === 'read only'
+    if (this.#isReadOnly) this.#connection.exec('begin')
     else await this.#lock()
     this.isInTransaction = true
   }
@@ -168,6 +173,8 @@ class OwnSession extends SqliteSession {
 
   #unlock(): void {
     if (this.#connection.inTransaction) this.#connection.exec('rollback')
+    if (this.#isReadOnly) this.#connection.exec('pragma query_only = false')
+    this.#isReadOnly = false
     if (this.#holdsWriteLock) this.#pool.writer.release()
     this.#holdsWriteLock = false
   }
