@@ -7,25 +7,25 @@ import type { PartSetup } from './simulation/virtual-node.ts'
 
 /** Uses the marker as a server does. */
 class MarkingNode extends MapNode {
-  #marker: OlderCopyMarker | undefined
+  marker: OlderCopyMarker | undefined
   #storing: Promise<void> | undefined
 
   protected override async openPart(setup: PartSetup) {
     const marker = new OlderCopyMarker(setup.world.files, this.member.id)
-    this.#marker = undefined
+    this.marker = undefined
     this.#storing = undefined
     await marker.check('data')
-    this.#marker = marker
+    this.marker = marker
     return super.openPart(setup)
   }
 
   protected override failed(error: unknown): void {
-    this.#storing ??= Promise.resolve(this.#marker?.store()).then(() => super.failed(error))
+    this.#storing ??= Promise.resolve(this.marker?.store()).then(() => super.failed(error))
   }
 }
 
-async function started(names: readonly string[]) {
-  const cluster = new VirtualCluster(MarkingNode, 'admission', names)
+async function started(names: readonly string[], seed = 'admission') {
+  const cluster = new VirtualCluster(MarkingNode, seed, names)
   for (const node of cluster.nodes) node.start()
   await cluster.until(() => cluster.isWell)
   return cluster
@@ -58,6 +58,17 @@ test('a member on an older copy stays refused after power cuts, and after its pe
     await cluster.until(() => cluster.problems.length > start, 2_000)
     expect(cluster.problems[start]).toMatchObject({ code: 'CLUSTER_DATA_OLDER' })
     older.kill(true)
+  }
+})
+
+test('the marker of an older copy survives a power cut right after it is stored', async () => {
+  // A power cut keeps a name that was not synced in about half of the seeds.
+  for (let seed = 0; seed < 16; seed++) {
+    const cluster = await started(['a'], `marker ${seed}`)
+    const node = cluster.nodes[0]!
+    await cluster.settled(node.marker!.store())
+    node.kill(true)
+    expect(node.disk.list('.')).toContain(`older-copy-${node.member.id}`)
   }
 })
 

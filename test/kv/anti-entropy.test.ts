@@ -152,28 +152,34 @@ it('a replica on an older disk receives again what it had confirmed', () => {
   expect([replicas.values('counter', ''), replicas.rolledBack]).toEqual([['7', '7'], []])
 })
 
-it('a replica on an older disk does not reuse a dot that reached a peer in an interrupted transfer', () => {
-  const replicas = new ApReplicas('a', 'b')
-  replicas.isolated.add('a')
-  replicas.run()
-  for (const key of ['first', 'second']) replicas.write('b', 'map', key, '1'.repeat(200_000))
-  replicas.isolated.clear()
-  replicas.tick('a')
-  for (let step = 0; step < 20 && replicas.values('map', 'first')[0] === undefined; step++)
-    replicas.deliver(1)
-  replicas.isolated.add('b')
-  replicas.deliver()
-  replicas.start('b')
-  replicas.isolated.clear()
-  replicas.run(250)
-  replicas.write('b', 'map', 'third', '3')
-  replicas.run()
-  const lengths = (key) => replicas.values('map', key).map((value) => value?.length)
-  expect([lengths('first'), lengths('third')]).toEqual([
-    [200_000, 200_000],
-    [1, 1],
-  ])
-})
+it.for([0, 1, 2, 3, 4, 5, 6, 100])(
+  'a replica on an older disk reuses no dot of an interrupted transfer, %i steps after its start',
+  (steps) => {
+    const replicas = new ApReplicas('a', 'b')
+    replicas.isolated.add('a')
+    replicas.run()
+    for (const key of ['first', 'second']) replicas.write('b', 'map', key, '1'.repeat(200_000))
+    replicas.isolated.clear()
+    replicas.tick('a')
+    for (let step = 0; step < 20 && replicas.values('map', 'first')[0] === undefined; step++)
+      replicas.deliver(1)
+    replicas.isolated.add('b')
+    replicas.deliver()
+    replicas.start('b')
+    replicas.isolated.clear()
+    replicas.nowMs += 250
+    replicas.tick('b')
+    replicas.tick('a')
+    replicas.deliver(steps)
+    replicas.write('b', 'map', 'third', '3')
+    replicas.run()
+    const lengths = (key) => replicas.values('map', key).map((value) => value?.length)
+    expect([lengths('first'), lengths('third')]).toEqual([
+      [200_000, 200_000],
+      [1, 1],
+    ])
+  },
+)
 
 it('a restart adds no replica id once all members have answered', () => {
   const replicas = new ApReplicas('a', 'b', 'c')

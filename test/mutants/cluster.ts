@@ -191,7 +191,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'After a power cut and a restart of its peers, an older copy would vote.',
     tests: ADMISSION,
-    title: 'on an older copy stays refused',
+    title: 'survives a power cut',
   },
   {
     id: 'cluster: the refusal of a removed node does not expire',

@@ -24,7 +24,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     replace: "this.#election.phase !== 'follower'",
     why: 'Two candidates with slow disks could interrupt each other in every term.',
     tests: SCENARIOS,
-    title: 'slow candidate',
+    title: 'candidate learns a later term',
   },
   {
     id: 'Raft: StaleTerm overtakes RequestVote',

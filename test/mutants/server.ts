@@ -8,7 +8,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'NEW_FILE_MODE = 0o666',
     why: 'In an existing directory with a wide mode, other users could read the log.',
     tests: ['test/server/guards.test.ts'],
-    title: 'for their owner only',
+    title: 'creates a file for its owner only',
   },
   {
     id: 'server begins anew where its log is gone',

@@ -10,6 +10,8 @@ import { ByteWriter } from '../../src/bytes/index.ts'
 import { connect } from '../../src/coordination/index.ts'
 import { sqliteOf } from '../../src/engines/sqlite/sqlite.ts'
 import { unauthenticatedBudget } from '../../src/host/connection/memory-budget.ts'
+import { diskOperations } from '../../src/host/disk/disk-operations.ts'
+import { HeldLocks } from '../../src/host/disk/folder-lock.ts'
 import { Connection, HttpListener } from '../../src/host/index.ts'
 import { writeMapFrame } from '../../src/kv/core/index.ts'
 import { mapProtocol } from '../../src/kv/protocol.ts'
@@ -140,6 +142,14 @@ it('creates data directories, backups, restored directories and SQLite files for
   database.close()
   await server.close()
   expect(warnings.filter(({ problem }) => problem.includes(folder))).toEqual([])
+})
+
+it('creates a file for its owner only in a directory that others can enter', () => {
+  const folder = scratch()
+  chmodSync(folder, 0o755)
+  const operations = diskOperations(new HeldLocks())
+  operations.close(operations.open(join(folder, 'segment'), 'create'))
+  expect(statSync(join(folder, 'segment')).mode & 0o777).toBe(0o600)
 })
 
 it('warns of a data directory that others can enter, and leaves its mode', async () => {
