@@ -1,5 +1,6 @@
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { schemaChanges } from './schema-changes.ts'
 import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
@@ -8,6 +9,7 @@ import { sameValues } from './values.ts'
 portability('mysql')
 sameValues('mysql')
 sharding('mysql')
+schemaChanges('mysql')
 transactionsAcrossShards('mysql')
 transactionSettings('mysql')
 rebalancing('mysql')

@@ -10,7 +10,19 @@ export {
 export type { Node } from './ast.ts'
 export * as ast from './ast.ts'
 export type { Catalog, ColumnInfo, ColumnKind, Flavor } from './catalog.ts'
+export { actualConstraintName, logicalConstraintName, NAME_FORMS, type NameForm } from './constraint-names.ts'
 export { type DdlPlan, planDdl } from './ddl.ts'
+export {
+  type Definition,
+  existingNameOf,
+  idOf,
+  mayBeInEffect,
+  replacementsOf,
+  type SchemaObject,
+  type Snapshot,
+  type Target,
+  targetsOf,
+} from './ddl-effect.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'

@@ -4,11 +4,18 @@ import { Semaphore } from '../../base/index.ts'
 import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
 import { compileMysql } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import type { ColumnKind, DalErrorCode, RawRow, RawValue, ValueType } from '../core/index.ts'
+import {
+  type ColumnKind,
+  type DalErrorCode,
+  dalError,
+  type RawRow,
+  type RawValue,
+  type ValueType,
+} from '../core/index.ts'
 import type { Engine, PoolOptions } from './engine.ts'
 import { emulateOnMysql } from './mysql-emulation.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
-import { Session } from './session.ts'
+import { type SchemaLock, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
 
 interface Field {
@@ -61,7 +68,6 @@ const SAFE_DIGITS = 15
 
 const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
-const LOCK_NAME = `concat('fenbu.', sha2(database(), 224))`
 
 class MysqlSession extends Session {
   readonly #connection: Connection
@@ -127,10 +133,17 @@ class MysqlSession extends Session {
     return `kill ${scope === 'session' ? 'connection' : 'query'} ${this.#connection.threadId}`
   }
 
-  override async setMigrationLock(isHeld: boolean): Promise<void> {
-    await this.query(
-      statementOf(isHeld ? `select get_lock(${LOCK_NAME}, 31536000)` : `select release_lock(${LOCK_NAME})`),
-    )
+  override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
+    const name = `concat('${lock === 'migration' ? 'fenbu' : lock}.', sha2(database(), 224))`
+    if (!isHeld)
+      // Closing the connection also releases the lock.
+      await this.scalar(`select release_lock(${name})`).catch(() => (this.isLost = true))
+    // A wait that is killed, or ended by a time limit of the server, gives NULL.
+    else if ((await this.scalar(`select get_lock(${name}, 31536000)`)) !== '1')
+      throw dalError(
+        'DAL_TIMEOUT',
+        `${this.label}: the wait for the migration lock was interrupted; try again`,
+      )
   }
 
   release(): void {
@@ -194,7 +207,8 @@ async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeout
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
   const settings = [`time_zone = '+00:00'`]
   if (lockTimeoutMs !== undefined)
-    settings.push(`innodb_lock_wait_timeout = ${Math.ceil(lockTimeoutMs / 1_000)}`)
+    for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
+      settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
   return openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
 }
 

@@ -8,11 +8,10 @@ export class PreparedStatements {
   readonly #options: object
   readonly #configs = new Map<string, object>()
   readonly #seen = new Set<string>()
-  #left: number
+  #left = PREPARED_MAX
 
   /** `options` go into every query config. */
-  constructor(isEnabled: boolean, options: object) {
-    this.#left = isEnabled ? PREPARED_MAX : 0
+  constructor(options: object) {
     this.#options = options
   }
 

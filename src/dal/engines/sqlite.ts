@@ -7,7 +7,7 @@ import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, type RawValue } from '../core/index.ts'
 import type { Engine, Pool, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
-import { quoted, Session } from './session.ts'
+import { quoted, type SchemaLock, Session } from './session.ts'
 import { decoderOf, scalarParameter } from './values.ts'
 
 const LOCK_TIMEOUT_MS = 5_000
@@ -78,7 +78,7 @@ class OwnSession extends SqliteSession {
   readonly #connection: SqliteConnection
   #holdsWriteLock = false
   #isReadOnly = false
-  #migrationLock: SqliteConnection | undefined
+  #lockFiles: Map<SchemaLock, SqliteConnection> | undefined
 
   constructor(pool: SqlitePool, connection: SqliteConnection) {
     super(sqlite, pool.label)
@@ -134,19 +134,15 @@ class OwnSession extends SqliteSession {
   }
 
   /** The write lock of an empty file beside the database. */
-  override async setMigrationLock(isHeld: boolean): Promise<void> {
-    if (!isHeld) return this.#releaseMigrationLock()
-    this.#migrationLock = (await sqliteOf(`sqlite:${this.#connection.path}-migration-lock`)).connect()
-    while (!tryBegin(this.#migrationLock)) await sleep(nodeTimers, 10 * POLL_MS)
-  }
-
-  #releaseMigrationLock(): void {
-    this.#migrationLock?.close()
-    this.#migrationLock = undefined
+  override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
+    if (!isHeld) return this.#lockFiles?.get(lock)?.close()
+    const file = (await sqliteOf(`sqlite:${this.#connection.path}-${lock}-lock`)).connect()
+    this.#lockFiles = new Map(this.#lockFiles).set(lock, file)
+    while (!tryBegin(file)) await sleep(nodeTimers, 10 * POLL_MS)
   }
 
   release(): void {
-    this.#releaseMigrationLock()
+    for (const file of this.#lockFiles?.values() ?? []) file.close()
     this.#unlock()
     this.#pool.release(this.#connection)
   }

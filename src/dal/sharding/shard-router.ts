@@ -26,6 +26,7 @@ import { Cluster } from '../runtime/cluster.ts'
 import type { Access, Connection, Lease, Router } from '../runtime/connection.ts'
 import { COMPILED, freshnessOf, type Hint, type Query } from '../runtime/query.ts'
 import { CatalogCache } from './catalog.ts'
+import { nameConstraintIn, withActualConstraint } from './constraint-names.ts'
 import { DdlJournal } from './ddl-journal.ts'
 import { fanOutStatements, mergeStreams } from './fan-out.ts'
 import { LayoutGuard, mismatch } from './layout-record.ts'
@@ -135,6 +136,7 @@ export class ShardRouter implements Router {
         : this.#write(connection, planned, plan.units))
       return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
     } catch (error) {
+      nameConstraintIn(error, this.layout)
       throw withTables(error, analysis)
     }
   }
@@ -319,14 +321,20 @@ export class ShardRouter implements Router {
       migration && ast.isWrite(unit.node) && analysis.tables[0]?.name === migration.table
     return connection.use(source, this.#accessOf(planned, source), (session) => {
       if (!recordsMigration) return this.#run(session, planned, unit)
-      return session.atomically(async () => {
-        await this.journal.completeMigration(session)
-        return this.#run(session, planned, unit)
-      })
+      return this.journal.completeMigration(session, migration, () => this.#run(session, planned, unit))
     })
   }
 
   #run(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
+    const { target } = planned.analysis
+    if (target?.type === 'sharded' && (unit.node as InsertQueryNode).onConflict?.constraint)
+      return withActualConstraint(session, target.name, unit).then((named) =>
+        this.#send(session, planned, named),
+      )
+    return this.#send(session, planned, unit)
+  }
+
+  #send(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
     const { engine } = this.cluster
     const emulated = engine.emulate?.(session, unit.node, (node) =>
       this.statementOf(planned, { ...unit, node }),
