@@ -2,6 +2,15 @@ import type { Mutant } from './mutant.ts'
 
 export const RPC_MUTANTS: readonly Mutant[] = [
   {
+    id: 'rpc reads the integers of Java as those of JavaScript',
+    file: 'src/base/exact-json.ts',
+    find: "sender === 'exact' && BigInt(number) !== BigInt(digits)",
+    replace: 'false',
+    why: 'One Long in a few hundred would reach the handler as another id.',
+    tests: ['test/spring-cloud/integers.test.ts'],
+    title: 'passes a Long',
+  },
+  {
     id: 'cached result shared between users',
     file: 'src/rpc/client/retry/fallback.ts',
     find: '[method, key, metadata]',

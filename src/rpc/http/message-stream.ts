@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { Timer, Timers } from '../../base/index.ts'
 import type { BudgetShare } from '../../host/index.ts'
-import { type RemoteFailure, rpcError } from '../core/index.ts'
-import { jsonBytes, jsonFailure } from './json.ts'
+import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
+import { jsonFailure } from './json.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
 /** The format of a stream in a response body. */
@@ -18,8 +18,8 @@ export interface StreamFormat {
 /** One JSON text on each line; a failure is `{"error":{…}}`, so messages are wrapped: `{"message":…}`. */
 const NDJSON: StreamFormat = {
   contentType: 'application/x-ndjson',
-  message: (value) => `{"message":${jsonBytes(value).toString()}}\n`,
-  failure: (failure) => `{"error":${jsonFailure(failure)}}\n`,
+  message: (value) => `{"message":${toJson(value).text}}\n`,
+  failure: (failure) => `{"error":${jsonFailure(failure).text}}\n`,
   end: () => '{"end":true}\n',
   heartbeat: '\n',
 }
@@ -27,8 +27,8 @@ const NDJSON: StreamFormat = {
 /** Server-sent events: `message` with the JSON text, then `end` or `failure` (not `error`, which browsers fire). */
 const EVENTS: StreamFormat = {
   contentType: 'text/event-stream',
-  message: (value) => `data: ${jsonBytes(value).toString()}\n\n`,
-  failure: (failure) => `event: failure\ndata: ${jsonFailure(failure)}\n\n`,
+  message: (value) => `data: ${toJson(value).text}\n\n`,
+  failure: (failure) => `event: failure\ndata: ${jsonFailure(failure).text}\n\n`,
   end: () => 'event: end\ndata:\n\n',
   heartbeat: ':\n\n',
 }
