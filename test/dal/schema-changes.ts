@@ -115,6 +115,163 @@ export function schemaChanges(engine) {
       ])
     })
 
+    describe('while a change has reached only some shards', () => {
+      const ROWS = KEYS.toSorted().map((user_id) => ({ user_id, cents: 100 * user_id, tax: user_id }))
+      const filled = async () => {
+        const made = await fresh()
+        await create(made.db)
+          .addColumn('old', 'integer')
+          .addColumn('cents', 'integer')
+          .addColumn('tax', 'integer')
+          .execute()
+        await made.db
+          .insertInto('lines')
+          .values(ROWS.map((row) => ({ ...row, old: 7 })))
+          .execute()
+        const all = made.db.selectFrom('lines').selectAll().orderBy('user_id')
+        for (let times = 0; times < 3; times++) await all.execute()
+        return { ...made, all }
+      }
+      const streamed = async (query) => {
+        const rows = []
+        for await (const row of query.stream(1)) rows.push(row)
+        return rows
+      }
+      const expectRefusal = async (query) => {
+        for (const read of [query, () => streamed(query)])
+          expect(await failure(read)).toMatchObject({ code: 'DAL_SCHEMA_CHANGING', outcome: 'not-executed' })
+      }
+
+      it.each([0, 1])('rows keep their values if source %i has dropped a column', async (source) => {
+        const { db, direct, all } = await filled()
+        await alter(direct[source], 'lines_0').dropColumn('old').execute()
+        await expectRefusal(all)
+        await alter(direct[source], 'lines_1').dropColumn('old').execute()
+        expect([await streamed(all), await all.execute()]).toEqual([ROWS, ROWS])
+        const deleted = await db.deleteFrom('lines').returningAll().execute()
+        expect(deleted.toSorted((a, b) => a.user_id - b.user_id)).toEqual(ROWS)
+      })
+
+      it('columns that differ in name or position are refused, and the others can be read', async () => {
+        const { db, direct, all } = await filled()
+        for (const table of ['lines_0', 'lines_1']) {
+          await alter(direct[0], table).dropColumn('old').execute()
+          await alter(direct[0], table).addColumn('added', 'integer').execute()
+          await expectRefusal(all)
+        }
+        expect((await failure(db.deleteFrom('lines').returningAll())).code).toBe('DAL_SCHEMA_CHANGING')
+        expect(await all.clearSelect().select(['user_id', 'cents', 'tax']).execute()).toEqual(ROWS)
+      })
+
+      it('a column whose types differ is refused', async () => {
+        const { direct, all } = await filled()
+        for (const table of ['lines_0', 'lines_1']) {
+          await alter(direct[1], table).dropColumn('tax').execute()
+          await alter(direct[1], table).addColumn('tax', 'boolean').execute()
+        }
+        await expectRefusal(all)
+      })
+    })
+
+    it('sorts by a column that has just become text', async () => {
+      const { db, direct } = await fresh()
+      await create(db).addColumn('rank', 'integer').execute()
+      await db
+        .insertInto('lines')
+        .values(KEYS.map((user_id) => ({ user_id, rank: 1 })))
+        .execute()
+      const sorted = db.selectFrom('lines').select('rank').orderBy('rank')
+      await sorted.execute()
+      const type =
+        engine === 'postgres'
+          ? sql`text collate "C"`
+          : engine === 'sqlite'
+            ? sql`text collate nocase`
+            : 'varchar(5)'
+      for (const [at, rank] of ['B', 'D', 'a', 'c'].entries()) {
+        const [source, table] = [direct[at >> 1], `lines_${at % 2}`]
+        await alter(source, table).dropColumn('rank').execute()
+        await alter(source, table).addColumn('rank', type).execute()
+        await source.updateTable(table).set({ rank }).execute()
+      }
+      expect((await sorted.execute()).map(({ rank }) => rank).join('')).toBe(
+        engine === 'postgres' ? 'BDac' : 'aBcD',
+      )
+    })
+
+    it('routes by the key type of a table that another process has created again', async () => {
+      const { db, open } = await fresh()
+      await create(db).execute()
+      const find = (on, key) => on.selectFrom('lines').select('user_id').where('user_id', '=', key).execute()
+      for (let times = 0; times < 3; times++) await find(db, '07')
+      const deploy = open()
+      await deploy.schema.dropTable('lines').execute()
+      await deploy.schema
+        .createTable('lines')
+        .addColumn('user_id', isMysql ? sql`varchar(5) collate utf8mb4_bin` : 'text')
+        .execute()
+      const keys = ['01', '02', '03', '07']
+      await deploy
+        .insertInto('lines')
+        .values(keys.map((user_id) => ({ user_id })))
+        .execute()
+      for (const user_id of keys) expect(await find(db, user_id)).toEqual([{ user_id }])
+    })
+
+    if (engine === 'postgres')
+      it('a prepared statement does not keep the parameter type of a column that another process has changed', async () => {
+        const { open } = await fresh()
+        const [db, deploy, at] = [open({ poolSize: 1 }), open(), new Date('2026-01-02T03:04:05Z')]
+        await create(db).addColumn('at', 'date').execute()
+        const query = db.selectFrom('lines').select('user_id').where('user_id', '=', 1).where('at', '=', at)
+        for (let times = 0; times < 3; times++) await query.execute()
+        await alter(deploy)
+          .alterColumn('at', (column) => column.setDataType('timestamp'))
+          .execute()
+        await deploy.insertInto('lines').values({ user_id: 1, at }).execute()
+        expect(await query.execute()).toEqual([{ user_id: 1 }])
+      })
+
+    it('generated values cannot make the copies of a broadcast table differ', async () => {
+      const { db, open, direct } = await fresh()
+      const random =
+        { postgres: sql`('p' || random())`, sqlite: sql`('p' || random())` }[engine] ?? sql`('1' + rand())`
+      const addToken = (on) =>
+        alter(on, 'plans').addColumn('token', 'varchar(40)', (column) => column.defaultTo(random))
+      const insert = (row) => db.insertInto('plans').values({ user_id: 1, ...row })
+      const expectRefusal = async (query) => expect((await failure(query)).code).toBe('DAL_BROADCAST_WRITE')
+      await create(db, 'plans').execute()
+      await insert().execute()
+      await expectRefusal(addToken(db))
+      await db.deleteFrom('plans').execute()
+      await addToken(open()).execute()
+      await expectRefusal(insert())
+      await expectRefusal(insert({ token: sql`default` }))
+      await expectRefusal(db.updateTable('plans').set({ token: sql`default` }))
+      await alter(open(), 'plans').dropColumn('token').execute()
+      await insert().execute()
+      for (const [at, source] of direct.entries())
+        await alter(source, 'plans')
+          .addColumn('seats', 'integer', (column) => column.defaultTo(at))
+          .execute()
+      await db.transaction().execute(async (trx) => {
+        await expectRefusal(trx.insertInto('plans').values({ user_id: 2 }))
+        await trx.updateTable('plans').set({ seats: 5 }).execute()
+      })
+      for (const source of direct)
+        expect(await source.selectFrom('plans').selectAll().execute()).toEqual([{ user_id: 1, seats: 5 }])
+    })
+
+    if (engine !== 'postgres')
+      it('refuses NULL for the counter of a broadcast table', async () => {
+        const { db } = await fresh()
+        await db.schema
+          .createTable('plans')
+          .addColumn('id', 'integer', (column) => column.primaryKey().autoIncrement())
+          .execute()
+        expect((await failure(db.insertInto('plans').values({ id: null }))).code).toBe('DAL_BROADCAST_WRITE')
+      })
+
     if (engine !== 'sqlite')
       it('drops constraints by the names that the server would give them on one database', async () => {
         const { db } = await fresh()

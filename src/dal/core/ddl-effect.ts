@@ -56,6 +56,23 @@ export function targetsOf(root: Node, table: string | undefined): Target[] {
   return [target('object', true), ...parts]
 }
 
+/** True if a change may give another type to a name that was in use. `earlier` is the SQL of the changes of its table. */
+export function redefines(root: Node, sql: string, earlier: readonly string[]): boolean {
+  if (is(root, 'CreateTableNode'))
+    return (
+      earlier.at(-1)?.startsWith('drop table') === true &&
+      earlier.findLast((each) => each.startsWith('create table')) !== sql
+    )
+  const history = [...earlier, sql].join().replaceAll('`', '"')
+  const wasRemoved = ({ column }: K.ColumnNode): boolean =>
+    ['drop', 'rename'].some((verb) => history.includes(`${verb} column "${column.name}"`))
+  return nodesOf(root).some((node) => {
+    if (is(node, 'AlterColumnNode')) return node.dataType !== undefined
+    if (is(node, 'RenameColumnNode')) return wasRemoved(node.renameTo)
+    return is(node, 'ColumnDefinitionNode') && wasRemoved(node.column)
+  })
+}
+
 /** The name of the constraint or index that a node drops or renames. */
 export function existingNameOf(node: Node): K.IdentifierNode | undefined {
   if (is(node, 'DropIndexNode')) return node.name.identifier

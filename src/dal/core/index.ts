@@ -17,6 +17,7 @@ export {
   existingNameOf,
   idOf,
   mayBeInEffect,
+  redefines,
   replacementsOf,
   type SchemaObject,
   type Snapshot,
@@ -32,8 +33,9 @@ export { type KeyedRow, Merger } from './merge.ts'
 export { hiddenName, type MergePlan } from './merge-plan.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
 export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
-export { codeOf, isPlainRead } from './raw-sql.ts'
+export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { Analysis } from './scopes.ts'
 export { SERIALIZABLE, type Setting, settingOf } from './settings.ts'
 export type { RawRow, RawValue, ValueType } from './sort-keys.ts'
 export { parseMs } from './time.ts'
+export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

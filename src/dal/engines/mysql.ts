@@ -8,6 +8,7 @@ import {
   type ColumnKind,
   type DalErrorCode,
   dalError,
+  isVolatileDefault,
   type RawRow,
   type RawValue,
   type ValueType,
@@ -87,7 +88,7 @@ class MysqlSession extends Session {
       [result, fields] = [result, fields].map((list) => (list as unknown[])[0])
     if (Array.isArray(result)) {
       const convert = converterOf(fields as Field[])
-      return { columns: described ?? (fields as Field[]).map(columnOf), rows: result.map(convert) }
+      return { columns: this.#columnsOf(fields as Field[], described), rows: result.map(convert) }
     }
     const { insertId, affectedRows, changedRows } = result as Header
     const counts = { numAffectedRows: BigInt(affectedRows), numChangedRows: BigInt(changedRows) }
@@ -101,20 +102,19 @@ class MysqlSession extends Session {
 
   protected async *runStream(statement: Statement, size: number): AsyncGenerator<RawResult> {
     // Also fails if the connection was lent by a transaction that has ended, which the callback API would not notice.
-    let { columns } = await this.run(statement.describe ?? statementOf('do 0'))
+    const described = await this.run(statement.describe ?? statementOf('do 0'))
     const query = this.#connection.connection.query(optionsOf(statement))
     const stream = query.stream({ highWaterMark: size })
-    let convert: (row: ByteRow) => RawRow
-    stream.once('fields', (fields: Field[]) => {
-      convert = converterOf(fields)
-      if (!statement.describe) columns = fields.map(columnOf)
-    })
+    let fields: Field[] = []
+    stream.once('fields', (given: Field[]) => (fields = given))
     const iterator = stream[Symbol.asyncIterator]()
     let next = await iterator.next()
     try {
+      const columns = this.#columnsOf(fields, statement.describe && described.columns)
+      const convert = converterOf(fields)
       do {
         const rows: RawRow[] = []
-        for (; !next.done && rows.length < size; next = await iterator.next()) rows.push(convert!(next.value))
+        for (; !next.done && rows.length < size; next = await iterator.next()) rows.push(convert(next.value))
         yield { columns, rows }
       } while (!next.done)
     } finally {
@@ -122,6 +122,16 @@ class MysqlSession extends Session {
       if (this.isInTransaction) while (!next.done) next = await iterator.next()
       else if (!next.done && !stream.errored) this.isLost = true
     }
+  }
+
+  /** Fails if a schema change has come between the statement that describes the result and the one that returns it. */
+  #columnsOf(fields: readonly Field[], described: RawResult['columns'] | undefined): RawResult['columns'] {
+    const own = fields.map(columnOf)
+    const shapeOf = (columns: RawResult['columns']): string =>
+      columns.map(({ name, type }) => `${name} ${type === 'integer' || type === 'decimal'}`).join()
+    if (!described || shapeOf(described) === shapeOf(own)) return described ?? own
+    const message = `${this.label}: the columns of the result differ between actual tables; retry when the schema change has finished`
+    throw dalError('DAL_SCHEMA_CHANGING', message)
   }
 
   protected abortsTransaction(_error: unknown, code: DalErrorCode | undefined): boolean {
@@ -264,7 +274,10 @@ export const mysql: Engine = {
           precision: base === 'date' || precision === null ? undefined : Number(precision),
           isGenerated,
           hasVolatileDefault:
-            /auto_increment|default_generated/i.test(extra!) || /^[^']*\w\(/.test(fallback ?? ''),
+            /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
+          // MariaDB quotes a literal, and prints no default as NULL.
+          default: fallback === 'NULL' ? undefined : fallback?.replace(/^'(.*)'$/s, '$1'),
+          countsFor: /auto_increment/i.test(extra!) ? ([null, '0'] as const) : undefined,
           changesOnUpdate: /on update/i.test(extra!),
         }
       })

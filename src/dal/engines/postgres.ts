@@ -3,7 +3,7 @@ import { isFenbuError, shownError } from '../../base/index.ts'
 import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../engines/index.ts'
 import { compilePostgres } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type ColumnKind, dalError, type RawRow, type ValueType } from '../core/index.ts'
+import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
 import { createUnlessExists } from './concurrent-create.ts'
 import type { Engine, PoolOptions } from './engine.ts'
 import { LocalLockTimeout } from './postgres-lock-timeout.ts'
@@ -63,9 +63,10 @@ const KINDS: Readonly<Record<string, ColumnKind>> = {
   ...{ numeric: 'scalar', float4: 'scalar', float8: 'scalar', bool: 'scalar' },
 }
 
+/** With a relation as its second argument, `pg_get_expr` would wait for a lock on it. */
 const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesce(b.typname, t.typname), t.typtype, a.atttypmod,
   coalesce(c.collisdeterministic, true), a.attgenerated <> '',
-  a.attidentity <> '' or coalesce(pg_get_expr(d.adbin, d.adrelid) ~* '^[^'']*(\\w\\(|current_|localtime)', false)
+  a.attidentity <> '', case when a.attgenerated = '' then pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) end
 from pg_attribute a join pg_type t on t.oid = a.atttypid left join pg_type b on b.oid = t.typbasetype
   left join pg_collation c on c.oid = a.attcollation left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
 where a.attrelid = to_regclass($1) and a.attnum > 0 and not a.attisdropped order by a.attnum`
@@ -102,11 +103,11 @@ class PostgresSession extends Session {
     this.isBehindPooler = state?.isBehindPooler ?? false
   }
 
-  protected async run({ sql, parameters }: Statement, mayPrepare: boolean): Promise<RawResult> {
+  protected async run({ sql, parameters }: Statement, schemaVersion?: number): Promise<RawResult> {
     this.#locks?.check()
     // Within a transaction, a failed statement could not be repeated.
-    const prepared = mayPrepare && !this.isInTransaction ? this.#state?.prepared : undefined
-    const config = prepared?.configOf(sql)
+    const prepared = schemaVersion !== undefined && !this.isInTransaction ? this.#state?.prepared : undefined
+    const config = prepared?.configOf(sql, schemaVersion!)
     const values = parameters.map(parameterOf)
     let results: Result | Result[]
     try {
@@ -172,9 +173,8 @@ class PostgresSession extends Session {
 
   release(): void {
     this.#locks?.close().catch(() => {})
-    this.#client.release(
-      this.isLost || this.isInTransaction || this.isOnReadOnlyServer || this.#locks?.isHeld === true,
-    )
+    const isSpent = this.#locks?.isHeld === true || this.#state?.prepared?.isExhausted === true
+    this.#client.release(this.isLost || this.isInTransaction || this.isOnReadOnlyServer || isSpent)
   }
 }
 
@@ -268,14 +268,15 @@ export const postgres: Engine = {
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, quoted('postgres', table)))
       return (rows as string[][]).map(
-        ([name, type, base, category, modifier, isDeterministic, isGenerated, isVolatile]) => ({
+        ([name, type, base, category, modifier, isDeterministic, isGenerated, isIdentity, fallback]) => ({
           name: name!,
           type: type!,
           kind:
             category === 'e' ? 'enum' : isDeterministic === 'f' ? 'folded-text' : (KINDS[base!] ?? 'other'),
           precision: base!.startsWith('timestamp') && modifier !== '-1' ? Number(modifier) : undefined,
           isGenerated: isGenerated === 't',
-          hasVolatileDefault: isVolatile === 't' && isGenerated !== 't',
+          default: fallback ?? undefined,
+          hasVolatileDefault: isIdentity === 't' || isVolatileDefault(fallback ?? ''),
         }),
       )
     },

@@ -51,7 +51,7 @@ export abstract class Session {
     this.label = label
   }
 
-  protected abstract run(statement: Statement, mayPrepare: boolean): Promise<RawResult>
+  protected abstract run(statement: Statement, schemaVersion?: number): Promise<RawResult>
   /** Yields at least one result, and none with more than `rows` rows. */
   protected abstract runStream(statement: Statement, rows: number): AsyncIterable<RawResult>
   /** True if the failure of a statement has aborted the whole transaction. */
@@ -62,10 +62,10 @@ export abstract class Session {
   /** The statement with which another session cancels the running statement, or ends this session. */
   interruptSql?(scope: 'statement' | 'session'): string
 
-  /** `mayPrepare`: the statement only reads, and is worth preparing if it recurs. */
-  async query(statement: Statement, mayPrepare = false): Promise<RawResult> {
+  /** With `schemaVersion`, the statement only reads, and is worth preparing if it recurs until that number changes. */
+  async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {
     try {
-      const result = await this.run(statement, mayPrepare)
+      const result = await this.run(statement, schemaVersion)
       // PostgreSQL accepts a statement again only after a rollback to a savepoint.
       if (this.engine.name === 'postgres') this.isAborted = false
       return result

@@ -4,7 +4,7 @@ import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '.
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
 import { compileSqlite } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type ColumnKind, dalError, type RawValue } from '../core/index.ts'
+import { type ColumnKind, dalError, isVolatileDefault, type RawValue } from '../core/index.ts'
 import type { Engine, Pool, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
@@ -21,6 +21,8 @@ const STATEMENTS_PER_TURN = 64
 const WRITE =
   /^(?!.* temp(?: table |\.)fenbu_cursor\b)\s*(?:insert|update|delete|replace|create|drop|alter)\b|^\s*with\b.*\b(?:insert|update|delete)\b/is
 const CURSOR = /^(?:create temp table |insert into temp\.|drop table if exists temp\.)fenbu_cursor\b/
+/** Makes a connection reload a schema that has changed. Preparing a statement does not. */
+const RELOAD_SCHEMA = 'select 1 from sqlite_schema limit 0'
 const INSERT = /^\s*(?:insert|replace)\b|^\s*with\b.*\binsert\b/is
 
 type Rows = { readonly rows: readonly Record<string, RawValue>[]; readonly rowCount: number }
@@ -53,6 +55,7 @@ abstract class SqliteSession extends Session {
     { sql, parameters, describe }: Statement,
     size: number,
   ): AsyncGenerator<RawResult> {
+    await this.send(RELOAD_SCHEMA, [])
     const columns = this.describer.columns(describe?.sql ?? sql).map(columnOf)
     const names = columns.map((_, at) => `c${at}`)
     const values = parameters.map((each) => scalarParameter(each))
@@ -250,10 +253,9 @@ class SqlitePool implements Pool {
     this.#connect = connect
   }
 
-  /** The query makes the connection reload a schema that has changed. */
   get describer(): SqliteConnection {
     this.#describer ??= this.#connect()
-    this.#describer.query('select 1 from sqlite_schema limit 0')
+    this.#describer.query(RELOAD_SCHEMA)
     return this.#describer
   }
 
@@ -355,7 +357,9 @@ export const sqlite: Engine = {
           type,
           kind: await kindOf(session, table, name as string, type),
           isGenerated: hidden !== 0,
-          hasVolatileDefault: isRowId || /^[^']*(?:\w\(|current_)/i.test(String(fallback)),
+          hasVolatileDefault: isRowId || isVolatileDefault(String(fallback)),
+          default: (fallback as string | null) ?? undefined,
+          countsFor: isRowId ? [null] : undefined,
         })
       }
       return columns

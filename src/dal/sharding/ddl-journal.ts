@@ -1,16 +1,19 @@
 // Schema changes on all shards. `fenbu_ddl` in the first source lists them, and `fenbu_step` in each source lists the actual
 // tables to which each was applied: docs/internals/dal.md.
 import { createHash } from 'node:crypto'
-import { shownError } from '../../base/index.ts'
+import { shownError, sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
 import { render, type Statement, statementOf, type Template } from '../compile/template.ts'
 import {
   actualName,
   ast,
   dalError,
   existingNameOf,
+  filledColumnsOf,
   type Layout,
   type Node,
   planDdl,
+  redefines,
   type Shard,
   type Snapshot,
   targetsOf,
@@ -19,9 +22,11 @@ import { createUnlessExists } from '../engines/concurrent-create.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import type { Access, Connection } from '../runtime/connection.ts'
+import { whileEmpty } from './broadcast-guard.ts'
 import { holesForName } from './constraint-names.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
+import { SCHEMA_CHECK_MS } from './schema-watch.ts'
 
 const { raw, value } = ast
 
@@ -31,6 +36,8 @@ export interface Change extends Pick<Template, 'sql' | 'holes'> {
   readonly table?: string | undefined
   readonly index?: string | undefined
   readonly references: readonly string[]
+  /** A column of a broadcast table whose generated values allow the change only while the table is empty. */
+  readonly fills?: string | undefined
   /** The definitions that a change of a migration has left, by which a rerun finds out whether it was undone. */
   readonly after?: Snapshot | undefined
 }
@@ -101,6 +108,11 @@ export class DdlJournal {
         await session.setMigrationLock!(false, 'change')
       }
     })
+    // Other processes cannot tell such a change from a result. After this time they check the schema before a statement.
+    const earlier = entries.flatMap((entry) =>
+      entry.change.table === change.table ? [entry.change.sql] : [],
+    )
+    if (!isLocal && redefines(node, change.sql, earlier)) await sleep(nodeTimers, SCHEMA_CHECK_MS)
   }
 
   /** Runs `record`, with which the migrator records a migration, in one transaction with the end of its changes. */
@@ -156,6 +168,16 @@ export class DdlJournal {
       ...change,
       holes: await holesForName(this.#cluster, change, table, this.shardsOf(change), name.name),
     }
+  }
+
+  async #filledColumn(node: Node, { table = '' }: Change): Promise<string | undefined> {
+    const { engine, sources } = this.#cluster
+    const isCopied = this.#layout.tables.get(table)?.type === 'broadcast' && sources.length > 1
+    const filled = isCopied ? filledColumnsOf(node) : []
+    if (filled.length === 0) return undefined
+    const columns = await sources[0]!.control.use((session) => engine.sharding!.columnsOf(session, table))
+    return filled.find(({ name, ifNotExists }) => !ifNotExists || !columns.some((each) => each.name === name))
+      ?.name
   }
 
   /** True for a repeated `create … if not exists` that has nothing to do. It needs no lock and no entry. */
@@ -218,7 +240,10 @@ export class DdlJournal {
     const unfinished = open.find((entry) => entry.state === 'started' && entry !== resumed)
     if (unfinished && resumed?.state !== 'applied') await this.#discard(unfinished)
     // The names of a change that has reached some shards can no longer be looked up.
-    const change = resumed?.change ?? (await this.#withActualNames(node, compiled))
+    const change = resumed?.change ?? {
+      ...(await this.#withActualNames(node, compiled)),
+      fills: await this.#filledColumn(node, compiled),
+    }
     const seq = resumed?.seq ?? (await this.#append(change, entries))
     migration?.seen.add(seq)
     try {
@@ -300,19 +325,22 @@ export async function applyChange(
   await createSteps(session)
   const step = stepOf(seq, shard)
   const isDone = await isApplied(session, seq, change, shard)
+  const send = (): Promise<unknown> => session.query(renderChange(change, shard))
+  const apply = () =>
+    change.fills === undefined ? send() : whileEmpty(session, change.table!, change.fills, send)
   if (session.engine.name === 'mysql') {
     if (!isDone) {
       await run(
         session,
         raw`replace into fenbu_step values (${value(step)}, ${value(await definitionOf(session, change, shard))})`,
       )
-      await session.query(renderChange(change, shard))
+      await apply()
     }
     await run(session, raw`update fenbu_step set state = 'done' where step = ${value(step)}`)
   } else if (!isDone)
     await session.atomically(async () => {
       await markDone(session, step)
-      await session.query(renderChange(change, shard))
+      await apply()
     })
 }
 
