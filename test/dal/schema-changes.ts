@@ -163,6 +163,34 @@ export function schemaChanges(engine) {
         expect(await all.clearSelect().select(['user_id', 'cents', 'tax']).execute()).toEqual(ROWS)
       })
 
+      it('reads beside running changes give right values or a typed error', async () => {
+        const { db, open, all } = await filled()
+        const deploy = open()
+        let isChanging = true
+        const read = async (query, expected) => {
+          while (isChanging) {
+            const rows = await query().catch(
+              (error) => void expect(error).toMatchObject({ code: 'DAL_SCHEMA_CHANGING' }),
+            )
+            if (rows) expect(rows).toMatchObject(expected)
+          }
+        }
+        const change = async () => {
+          await alter(deploy).dropColumn('old').execute()
+          await alter(deploy).addColumn('draft', 'boolean').execute()
+          await alter(deploy).renameColumn('draft', 'final').execute()
+          await alter(deploy).dropColumn('final').execute()
+        }
+        const lookup = db.selectFrom('lines').selectAll().where('user_id', '=', 7)
+        await Promise.all([
+          change().finally(() => (isChanging = false)),
+          read(() => all.execute(), ROWS),
+          read(() => streamed(all), ROWS),
+          read(() => lookup.execute(), ROWS.slice(-1)),
+        ])
+        expect(await all.execute()).toEqual(ROWS)
+      })
+
       it('a column whose types differ is refused', async () => {
         const { direct, all } = await filled()
         for (const table of ['lines_0', 'lines_1']) {
