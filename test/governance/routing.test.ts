@@ -187,7 +187,7 @@ describe('a zone', () => {
     expect(governed(members).called()).toEqual(['a0', 'b0'])
   })
 
-  it('that lost more than it can spare shares its calls in proportion', () => {
+  it('with too few healthy instances sends a proportional share of its calls to other zones', () => {
     const own = inZone('a', 10)
     const { picks } = governed([...own, ...inZone('b', 10)], { zone: 'a' })
     const nearShare = (): number => {

@@ -153,7 +153,7 @@ const ATTACKS: readonly Attack[] = [
   },
 ]
 
-/** One process for all of them: what each leaves must not add up. */
+/** All cases share one process, so that leaks would add up. */
 describe('a client of a hostile server', () => {
   let client: AttackedProcess
   beforeAll(async () => {
@@ -211,7 +211,7 @@ describe('a client of a hostile server', () => {
       },
       /UNREACHABLE|LOST/,
     ],
-  ])('that %s is left, and not tried without a pause', async (_what, greet, ends) => {
+  ])('that %s is disconnected, and retried only with backoff', async (_what, greet, ends) => {
     let connections = 0
     const sockets = new Set<Socket>()
     const server = createServer((socket) => {

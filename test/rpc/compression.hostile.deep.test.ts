@@ -24,7 +24,7 @@ const MORE = FRAMES.MORE.flags
 const EMPTY = new Uint8Array(0)
 const NO_ARGS = Uint8Array.of(0x90)
 
-/** A compressed body that may say of itself what it likes. */
+/** A compressed body whose header may declare any length and algorithm. */
 function body(bytes: Uint8Array, inflatedBytes: number, algorithm: number = deflate): Uint8Array {
   const whole = new Uint8Array(5 + bytes.length)
   whole[0] = algorithm
@@ -49,7 +49,7 @@ const LONG_DEFLATED = deflateRawSync(LONG_LIST)
 /** 64 MiB in 64 KiB. */
 const BOMB = deflateRawSync(new Uint8Array(64 * MiB))
 
-/** What no receiver takes, and the code it answers with. */
+/** Bodies that a receiver refuses, with the error code. */
 const REFUSED: readonly [what: string, bytes: Uint8Array, code: string][] = [
   ['inflates to more than it says', body(DEFLATED, LIST.length - 1), 'RPC_COMPRESSION_INVALID'],
   ['inflates to less than it says', body(DEFLATED, LIST.length + 1), 'RPC_COMPRESSION_INVALID'],
@@ -314,7 +314,7 @@ describe('a client that compresses meets a server', () => {
     expect(await client.invoke('s', 'bad')).toEqual(['x'.repeat(300_000)])
   })
 
-  it('whose answer is still being inflated: its call takes no place on the connection, nor does it when given up', async () => {
+  it('whose response is still being inflated: the call does not count as in flight, and can be cancelled', async () => {
     const release = takeThreadPool()
     const client = await victim(longResult, BOTH, 1)
     const controller = new AbortController()

@@ -148,7 +148,7 @@ describe('a consumer that was handed the definitions', () => {
 })
 
 describe('a provider', () => {
-  it('that lets the error of another pass declares nothing by it', async () => {
+  it('that rethrows the declared error of another provider reports an unknown outcome', async () => {
     const { registry, client } = await failing(() => OutOfStock('only 3 left', { left: 3 }))
     const server = await serve(registry)
     const shop = client.service<Shop>('shop', { errors: [OutOfStock] })

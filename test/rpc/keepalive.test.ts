@@ -45,7 +45,7 @@ describe('a connection that is old', () => {
         return number
       },
     })
-    // One instance: what it gives back can go nowhere else.
+    // There is only one instance, so a refused call cannot go elsewhere.
     const client = callFrom(registry)
     let next = 0
     const worker = async (): Promise<void> => {
@@ -79,7 +79,7 @@ describe('a connection that is old', () => {
     expect(await other.frame('RESULT', 1)).toBeDefined()
   })
 
-  it('that a server claims of every connection keeps no client busy: a call is sent again a few times', async () => {
+  it('by the GOAWAY of a server that sends one on every connection causes only a few retries of a call', async () => {
     const server = await fakeServer((frame, connection) => {
       if (frame.name === 'CALL')
         connection.send('GOAWAY', 0, { lastCallId: 0, reason: 6, drainMs: 0, message: 'old' })

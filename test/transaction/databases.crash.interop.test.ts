@@ -116,7 +116,7 @@ describe('a database that is killed with -9', () => {
     },
   )
 
-  it('while it commits alone: what it has lost is not taken for another that came after it', async () => {
+  it('during a one-phase commit: the lost transaction is not confused with a later one that has its id', async () => {
     const accounts = await openAccounts('left', 5_000)
     const killed = interrupt(/; commit$/, 'before', async () => {
       await rightServer!.restart()

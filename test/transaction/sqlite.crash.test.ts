@@ -14,7 +14,7 @@ interface CrashPoint {
   readonly after: string
   /** The statements that have been done by then; `prepared` and `ended` stand for those of a file. */
   readonly dies: string
-  /** A statement that always finds that others write. */
+  /** A statement that always finds its file locked. */
   readonly holds?: string
   /** Files that accept no writes until recovery. */
   readonly kept: readonly ('left' | 'right')[]
