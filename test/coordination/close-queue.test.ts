@@ -18,7 +18,7 @@ describe('sessions of many nodes that are closed together', () => {
     endings.finished(gone)
     endings.finished(small)
     endings.finished(first)
-    expect(begun, 'others have their turn').toHaveLength(2)
+    expect(begun, 'other requests are served').toHaveLength(2)
     await new Promise(setImmediate)
     expect(begun).toEqual(['first', 'small', 'last'])
     endings.finished(last)

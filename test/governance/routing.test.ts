@@ -140,7 +140,7 @@ describe('a rule', () => {
 describe('rules from outside', () => {
   it.each([
     ['no list', {}, 'rules is an object'],
-    ['a rule that is none', [null], 'rules[0]: rule is null'],
+    ['a malformed rule', [null], 'rules[0]: rule is null'],
     ['a misspelled field', [{ too: [] }], 'rules[0]: there is no option "too"'],
     ['no target', [{ to: [] }], 'rules[0]: to is an array; allowed: a list of 1 to 32 targets'],
     ['an unknown condition', [{ to: [{ host: 'a' }] }], 'rules[0].to[0]: there is no option "host"'],

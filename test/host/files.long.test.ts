@@ -181,7 +181,7 @@ describe('a real folder', () => {
     await once(child, 'exit')
     const lock = await files.lock('.')
     await lock.release()
-    expect(readdirSync(root), 'old claims are cleared away').toHaveLength(1)
+    expect(readdirSync(root), 'old lock files are deleted').toHaveLength(1)
   })
 
   test('is locked by only one of several contenders that find its owner dead at the same time', async () => {
@@ -253,7 +253,7 @@ describe('a real folder', () => {
       const attempts = run.mock.calls.filter(([operation]) => operation === 'lock')
       expect(attempts, 'one finds the claim and one replaces it, with no polling in between').toHaveLength(2)
       await lock.release()
-      expect(readdirSync(root), 'what the dead left is cleared away').toHaveLength(1)
+      expect(readdirSync(root), 'the files of the dead owner are deleted').toHaveLength(1)
     })
 
     test('is never taken over while the holder exists, even if it is frozen', async () => {
@@ -346,7 +346,7 @@ describe('a real folder', () => {
     await own.lock('.')
     const file = await own.open('data', 'create')
     const written = file.writeDurably(0, bytes('here'))
-    expect(readFileSync(join(root, 'own', 'data'), 'utf8'), 'before anything else had its turn').toBe('here')
+    expect(readFileSync(join(root, 'own', 'data'), 'utf8'), 'before the event loop has run').toBe('here')
     await written
     const [claim] = readdirSync(join(root, 'own')).filter((name) => /^lock\.\d+$/.test(name))
     writeFileSync(join(root, 'own', `lock.${Number(extname(claim!).slice(1)) + 1}`), '{}')

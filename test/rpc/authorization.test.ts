@@ -64,7 +64,7 @@ describe('authorize', () => {
   })
 
   it.each<[string, () => unknown]>([
-    ['a promise, as if there were time', async () => true],
+    ['a promise instead of a boolean', async () => true],
     [
       'a promise that fails',
       async () => {

@@ -129,7 +129,7 @@ const ATTACKS: readonly Attack[] = [
     },
   },
   {
-    name: 'goes away 1 000 times and answers all the same',
+    name: 'sends GOAWAY 1 000 times and still answers',
     heldMib: 8,
     ends: /^ok$|LOST|UNREACHABLE|DRAINING|DEADLINE/,
     answer(callId, connection) {
@@ -180,7 +180,7 @@ describe('a client of a hostile server', () => {
   )
 
   it.each<[string, (socket: Socket) => void, RegExp]>([
-    ['never says anything', () => {}, /DEADLINE|UNREACHABLE/],
+    ['never sends anything', () => {}, /DEADLINE|UNREACHABLE/],
     [
       'sends its first words byte by byte and never ends them',
       (socket) => {
@@ -197,14 +197,14 @@ describe('a client of a hostile server', () => {
     ['takes no calls', greets({ maxInFlight: 0 }), /UNREACHABLE/],
     ['takes no methods', greets({ maxDefinitions: 0 }), /UNREACHABLE/],
     ['takes no bytes', greets({ maxFrameBytes: 0 }), /UNREACHABLE/],
-    ['speaks of versions from high to low', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
+    ['announces a reversed version range', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
     [
       'offers unknown codecs',
       greets({ codecs: Uint8Array.from({ length: 255 }, (_, i) => 255 - (i % 200)) }),
       /CODEC/,
     ],
     [
-      'says HELLO again and again',
+      'sends HELLO repeatedly',
       (socket) => {
         greets({})(socket)
         for (let i = 0; i < 1_000; i++) socket.write(frameBytes('HELLO', 0, { ...HELLO, ...STREAMS }))

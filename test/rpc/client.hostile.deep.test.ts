@@ -44,7 +44,7 @@ describe('a client that meets a server', () => {
   it.each([
     ['announces a frame of four gigabytes', Uint8Array.of(...PREFACE, 0xff, 0xff, 0xff, 0xff)],
     ['announces a frame of no bytes', Uint8Array.of(...PREFACE, 0, 0, 0, 0)],
-    ['sends a hello that is none', Uint8Array.of(...PREFACE, 0, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0)],
+    ['sends an invalid HELLO', Uint8Array.of(...PREFACE, 0, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0)],
     ['sends 64 MiB of nothing', new Uint8Array(64 << 20)],
     [
       'sends chance behind its preface',

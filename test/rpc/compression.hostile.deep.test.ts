@@ -51,23 +51,23 @@ const BOMB = deflateRawSync(new Uint8Array(64 * MiB))
 
 /** Bodies that a receiver refuses, with the error code. */
 const REFUSED: readonly [what: string, bytes: Uint8Array, code: string][] = [
-  ['inflates to more than it says', body(DEFLATED, LIST.length - 1), 'RPC_COMPRESSION_INVALID'],
-  ['inflates to less than it says', body(DEFLATED, LIST.length + 1), 'RPC_COMPRESSION_INVALID'],
-  ['inflates later to more than it says', body(LONG_DEFLATED, 299_000), 'RPC_COMPRESSION_INVALID'],
-  ['inflates later to less than it says', body(LONG_DEFLATED, 301_000), 'RPC_COMPRESSION_INVALID'],
-  ['inflates to 64 MiB and says 1 MiB', body(BOMB, INFLATION_FREE_BYTES), 'RPC_COMPRESSION_INVALID'],
+  ['inflates to more than it declares', body(DEFLATED, LIST.length - 1), 'RPC_COMPRESSION_INVALID'],
+  ['inflates to less than it declares', body(DEFLATED, LIST.length + 1), 'RPC_COMPRESSION_INVALID'],
+  ['inflates later to more than it declares', body(LONG_DEFLATED, 299_000), 'RPC_COMPRESSION_INVALID'],
+  ['inflates later to less than it declares', body(LONG_DEFLATED, 301_000), 'RPC_COMPRESSION_INVALID'],
+  ['inflates to 64 MiB and declares 1 MiB', body(BOMB, INFLATION_FREE_BYTES), 'RPC_COMPRESSION_INVALID'],
   [
-    'says that it is a hundred times longer',
+    'declares a hundred times its length',
     body(DEFLATED, INFLATION_FREE_BYTES + 1),
     'RPC_COMPRESSION_INVALID',
   ],
   [
-    'is all that it says, a thousand times its length',
+    'inflates to a thousand times its length, as declared',
     body(deflateRawSync(listOf(2 * MiB)), 2 * MiB + 6),
     'RPC_COMPRESSION_INVALID',
   ],
-  ['says more than its receiver takes', body(BOMB, 64 * MiB), 'RPC_PAYLOAD_TOO_LARGE'],
-  ['says 4 GiB', body(DEFLATED, 0xffff_ffff), 'RPC_PAYLOAD_TOO_LARGE'],
+  ['declares more than its receiver accepts', body(BOMB, 64 * MiB), 'RPC_PAYLOAD_TOO_LARGE'],
+  ['declares 4 GiB', body(DEFLATED, 0xffff_ffff), 'RPC_PAYLOAD_TOO_LARGE'],
   ['is cut short', body(DEFLATED.subarray(0, 20), LIST.length), 'RPC_COMPRESSION_INVALID'],
   [
     'goes on behind its end',

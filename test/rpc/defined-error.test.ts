@@ -58,10 +58,10 @@ describe('an error that a definition makes', () => {
     ['a lower-case code', () => defineError('shopClosed')],
     ['no code', () => defineError(undefined as never)],
     ['a code of 101 characters', () => defineError('X'.repeat(101))],
-    ['an outcome that is none', () => defineError('SHOP_CLOSED', { outcome: 'maybe' as never })],
+    ['an invalid outcome', () => defineError('SHOP_CLOSED', { outcome: 'maybe' as never })],
     ['data that is no schema', () => defineError('SHOP_CLOSED', { data: { left: Number } as never })],
     ['an unknown option', () => defineError('SHOP_CLOSED', { status: 404 } as never)],
-    ['an outcome of its own that is none', () => Closed('x', undefined, { outcome: 'maybe' as never })],
+    ['an invalid outcome of its own', () => Closed('x', undefined, { outcome: 'maybe' as never })],
   ])('is refused with %s', (_what, define) => {
     expect(define).toThrow(expect.objectContaining({ code: expect.stringMatching(/^OPTION_/) }))
   })

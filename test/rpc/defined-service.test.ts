@@ -468,7 +468,7 @@ describe('a definition', () => {
   it.each<[string, unknown, string]>([
     ['no methods', { methods: {} }, 'RPC_METHODS_INVALID'],
     ['no object of methods', { methods: undefined }, 'OPTION_INVALID'],
-    ['a version that is none', { version: '1', methods: { a: {} } }, 'OPTION_INVALID'],
+    ['an invalid version', { version: '1', methods: { a: {} } }, 'OPTION_INVALID'],
     ['an unknown option', { methods: { a: {} }, group: 'x' }, 'OPTION_UNKNOWN'],
     ['a misspelled option of a method', { methods: { a: { idempotant: true } } }, 'OPTION_UNKNOWN'],
     ['a name that proxies keep', { methods: { with: {} } }, 'RPC_METHODS_INVALID'],

@@ -152,7 +152,7 @@ describe('a request that is not a valid call', () => {
       `${POST}${JSON_TYPE}transfer-encoding: chunked\r\n\r\nfffffffffffffffff\r\n[1]`,
     ],
     [
-      'a chunk that is longer than it says',
+      'a chunk that is longer than declared',
       `${POST}${JSON_TYPE}transfer-encoding: chunked\r\n\r\n2\r\n[1]\r\n0\r\n\r\n`,
     ],
     ['a folded header', `${POST}a: b\r\n c: d\r\n\r\n${NEXT}`],

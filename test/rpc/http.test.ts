@@ -196,7 +196,7 @@ describe('an error over HTTP', () => {
     ['what is not for callers', '/fail/secret', 500, 'RPC_INTERNAL', 'unknown'],
     ['an error of the application', '/fail/app', 500, 'SHOP_BROKEN', 'unknown'],
     ['one that says nothing was done', '/fail/declared', 409, 'SHOP_SOLD_OUT', 'not-executed'],
-    ['an answer that JSON cannot say', '/fail/map', 500, 'RPC_VALUE_UNENCODABLE', 'executed'],
+    ['a result that JSON cannot encode', '/fail/map', 500, 'RPC_VALUE_UNENCODABLE', 'executed'],
   ])('says %s', async (_title, path, status, code, outcome) => {
     const { post } = await open(
       {

@@ -151,7 +151,7 @@ describe('the bounds of a server', () => {
 
   it.each([
     ['says nothing', new Uint8Array(0)],
-    ['says half a HELLO', frameBytes('HELLO', 0, HELLO).subarray(0, 12)],
+    ['sends half a HELLO', frameBytes('HELLO', 0, HELLO).subarray(0, 12)],
   ])('close a peer that %s at the handshake timeout', async (_what, bytes) => {
     const server = await serve(undefined, { handshakeTimeoutMs: 30 })
     const peer = await RawClient.connect(server.address)

@@ -59,13 +59,13 @@ interface Kill {
 
 const KILLS: readonly Kill[] = [
   {
-    title: 'before it is asked for its promise',
+    title: 'before it is asked to prepare',
     statement: /prepare transaction.*right/,
     when: 'before',
     ends: 'aborted',
   },
   {
-    title: 'while it gives its promise',
+    title: 'while it prepares',
     statement: /prepare transaction.*right/,
     when: 'sent',
     ends: 'either',
@@ -77,7 +77,7 @@ const KILLS: readonly Kill[] = [
     ends: 'aborted',
   },
   {
-    title: 'after its promise',
+    title: 'after its prepare',
     statement: /insert into fenbu_decision/,
     when: 'before',
     ends: 'committed',

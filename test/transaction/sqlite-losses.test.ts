@@ -51,7 +51,7 @@ async function expectAborted(
 describe('a full disk', () => {
   it.each([
     ['at a statement', (right: SqliteClient) => fill(right).then(() => right.query(LARGE))],
-    ['at the promise', (right: SqliteClient) => right.query(LARGE).then(() => fill(right))],
+    ['at the prepare', (right: SqliteClient) => right.query(LARGE).then(() => fill(right))],
   ])('%s rolls back everywhere, and names the file', async (_, overflow) => {
     const bank = await openBank()
     const transactions = await bank.start(LONG_TIMEOUTS)

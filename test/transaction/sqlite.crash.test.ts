@@ -34,7 +34,7 @@ const POINTS: readonly CrashPoint[] = [
   { after: 'the first write', dies: 'left: update account', kept: [], ends: 'aborted' },
   { after: 'all writes', dies: 'right: update account', kept: [], ends: 'aborted' },
   {
-    after: 'a file has taken back what it will promise',
+    after: 'a file has rolled back the changes that it will prepare',
     dies: 'left: rollback to',
     kept: [],
     ends: 'aborted',
