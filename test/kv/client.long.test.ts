@@ -49,7 +49,7 @@ test('a standalone server has no map, and the timeout explains that', async ({ e
   onTestFinished(() => map.close())
   await expect(map.get('colour')).rejects.toMatchObject({
     code: 'KV_UNAVAILABLE',
-    message: expect.stringContaining('kv is spoken by members of a cluster (fenbu server --cluster) alone'),
+    message: expect.stringContaining('kv is served only by members of a cluster (fenbu server --cluster)'),
   })
 })
 
