@@ -55,7 +55,7 @@ export class MessageStream {
     format: StreamFormat,
     stallMs: number,
     messageBytesMax: number,
-    { outgoing, upkeep }: ResponseLimits,
+    { outgoing, unrefTimers }: ResponseLimits,
   ) {
     this.#response = response
     this.#format = format
@@ -68,8 +68,8 @@ export class MessageStream {
       'x-content-type-options': 'nosniff',
     })
     response.flushHeaders()
-    this.#timers = upkeep
-    this.#nextHeartbeat = upkeep.after(HEARTBEAT_MS, this.#heartbeat)
+    this.#timers = unrefTimers
+    this.#nextHeartbeat = unrefTimers.after(HEARTBEAT_MS, this.#heartbeat)
     response.once('close', () => {
       this.#nextHeartbeat.cancel()
       this.#share.release()
@@ -107,7 +107,7 @@ export class MessageStream {
   }
 }
 
-function drained(response: ServerResponse, waitMs: number, upkeep: Timers): Promise<boolean> {
+function drained(response: ServerResponse, waitMs: number, unrefTimers: Timers): Promise<boolean> {
   return new Promise((resolve) => {
     const settle = (taken: boolean): void => {
       timer.cancel()
@@ -117,7 +117,7 @@ function drained(response: ServerResponse, waitMs: number, upkeep: Timers): Prom
     }
     const onDrain = (): void => settle(true)
     const onClose = (): void => settle(false)
-    const timer = upkeep.after(waitMs, () => settle(false))
+    const timer = unrefTimers.after(waitMs, () => settle(false))
     response.once('drain', onDrain)
     response.once('close', onClose)
   })

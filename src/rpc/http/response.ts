@@ -44,7 +44,7 @@ export function answer(
   status: number,
   contentType: string,
   body: string | Uint8Array,
-  { outgoing, upkeep }: ResponseLimits,
+  { outgoing, unrefTimers }: ResponseLimits,
 ): void {
   if (response.headersSent || response.destroyed) return
   response.writeHead(status, {
@@ -58,7 +58,7 @@ export function answer(
   // The response to a pipelined request has no socket of its own yet.
   const destroy = (): void => void response.req.socket.destroy()
   const share = outgoing.share(destroy)
-  const cut = upkeep.after(WRITE_TIMEOUT_MS, destroy)
+  const cut = unrefTimers.after(WRITE_TIMEOUT_MS, destroy)
   response.once('close', () => {
     cut.cancel()
     share.release()
