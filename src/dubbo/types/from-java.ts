@@ -22,7 +22,11 @@ export function fromJava(value: HessianValue, root: string, types: JavaTypes): u
 }
 
 /** Maps a `Throwable` and its causes. Its own fields are left out where they cannot be mapped. */
-export function exceptionFrom(value: HessianValue, types: JavaTypes): JavaException {
+export function exceptionFrom(
+  value: HessianValue,
+  types: JavaTypes,
+  redact = (message: string): string => message,
+): JavaException {
   if (!isThrowable(value))
     throw dubboError('DUBBO_MESSAGE_INVALID', 'the provider threw, but sent no exception')
   const chain = new Set<HessianNode>()
@@ -36,7 +40,10 @@ export function exceptionFrom(value: HessianValue, types: JavaTypes): JavaExcept
   for (const thrown of [...chain].reverse()) {
     const message = fieldOf(thrown, 'detailMessage')
     const fields = mapping.ownFields(thrown)
-    cause = new JavaException(thrown.type, typeof message === 'string' ? message : null, { fields, cause })
+    cause = new JavaException(thrown.type, typeof message === 'string' ? redact(message) : null, {
+      fields,
+      cause,
+    })
   }
   return cause!
 }

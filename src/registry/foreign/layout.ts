@@ -20,6 +20,8 @@ export interface TreeLayout {
   znodes(instance: Instance): readonly Znode[]
   /** Ephemeral znodes that describe all own instances together, in the order of their creation. */
   sharedZnodes?(instances: readonly Instance[]): readonly Znode[]
+  /** Removes secrets from the text of an error, which may quote the path of an own znode. */
+  redact?(text: string): string
   /** Writes the persistent znodes of an own instance. Idempotent. */
   prepare?(instance: Instance, client: CoordinationClient, signal: AbortSignal): Promise<void>
 }
