@@ -20,12 +20,34 @@ const JVM = ['-XX:TieredStopAtLevel=1', '-Xshare:auto', '-XX:+UseSerialGC']
  */
 export const LOOPBACK = '2130706433'
 
-/** Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server. */
-export async function startDubboPeer(registry) {
+/** The tested versions of Dubbo, newest first, each with a version of Curator that it can use. */
+export const DUBBO_VERSIONS = { '3.3.4': '5.7.1', '3.2.16': '5.7.1', '2.7.23': '4.3.0' }
+
+/**
+ * Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server. `settings` may have `group`,
+ * `token` and `tag`.
+ */
+export async function startDubboPeer(
+  registry,
+  { version = Object.keys(DUBBO_VERSIONS)[0], ...settings } = {},
+) {
   const [triplePort, dubboPort] = await freePorts(2)
-  const addresses = [`-DDUBBO_IP_TO_BIND=${LOOPBACK}`, `-DDUBBO_IP_TO_REGISTRY=${LOOPBACK}`]
+  const flags = [
+    '-Xmx256m',
+    `-DDUBBO_IP_TO_BIND=${LOOPBACK}`,
+    `-DDUBBO_IP_TO_REGISTRY=${LOOPBACK}`,
+    ...Object.entries(settings).map(([name, value]) => `-Dpeer.${name}=${value}`),
+    // Before 3.3, Hessian reads the private fields of JDK classes by reflection.
+    ...(version < '3.3' ? ['lang', 'math', 'util', 'util.concurrent.atomic'] : []).map(
+      (name) => `--add-opens=java.base/java.${name}=ALL-UNNAMED`,
+    ),
+  ]
+  const variant = {
+    target: `target/${version}`,
+    properties: [`-Ddubbo.version=${version}`, `-Dcurator.version=${DUBBO_VERSIONS[version]}`],
+  }
   const args = ['demo.DubboPeer', registry, triplePort, dubboPort]
-  return { ...(await start('dubbo', [...addresses, ...args])), triplePort, dubboPort }
+  return { ...(await start('dubbo', [...flags, ...args], variant)), triplePort, dubboPort }
 }
 
 /** Starts the Spring Cloud peer. `discovery` is `zookeeper` or `consul`, and `address` its `host:port`. */
@@ -52,8 +74,8 @@ export async function startSpringPeer(discovery, address) {
   return { ...(await start('spring', ['demo.SpringPeer', ...args])), port }
 }
 
-async function start(module, args) {
-  const classPath = await build(module)
+async function start(module, args, variant) {
+  const classPath = await build(module, variant)
   const home = mkdtempSync(join(tmpdir(), 'fenbu-java-'))
   writeFileSync(join(home, 'hosts'), `127.0.0.1 localhost ${hostname()}\n`)
   const settings = [
@@ -84,6 +106,7 @@ async function start(module, args) {
       child.stdin.write(`${command}\n`)
       return answer()
     },
+    pid: child.pid,
     log: () => log,
     async kill() {
       child.kill('SIGKILL')
@@ -93,15 +116,15 @@ async function start(module, args) {
 }
 
 /** Lets Maven resolve the dependencies, compiles what has changed, and returns the class path. */
-async function build(module) {
+async function build(module, { target = 'target', properties = [] } = {}) {
   const folder = join(here, module)
-  const list = join(folder, 'target/classpath.txt')
+  const list = join(folder, target, 'classpath.txt')
   if (isOutdated(list, [join(folder, 'pom.xml')])) {
-    const goal = ['dependency:build-classpath', '-Dmdep.outputFile=target/classpath.txt']
+    const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${list}`, ...properties]
     const env = { MAVEN_OPTS: JVM.join(' '), ...process.env }
     await run('mvn', ['-B', '-q', ...goal, '-Dmdep.regenerateFile'], { cwd: folder, env })
   }
-  const classes = join(folder, 'target/classes')
+  const classes = join(folder, target, 'classes')
   const classPath = classes + delimiter + readFileSync(list, 'utf8').trim()
   const sourceFolder = join(folder, 'src/main/java/demo')
   const sources = readdirSync(sourceFolder).map((name) => join(sourceFolder, name))

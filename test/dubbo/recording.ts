@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { ClassicFrames } from '../../src/dubbo/wire/classic.ts'
 import { openCoordinationEngine } from '../../src/engines/index.ts'
 
-export const RECORDING = new URL('./dubbo-3.3.4.json', import.meta.url)
+export const recordingOf = (version) => new URL(`./dubbo-${version}.json`, import.meta.url)
 
 const withoutHost = ({ ':authority': _, date: __, ...headers }) => Object.fromEntries(Object.entries(headers))
 

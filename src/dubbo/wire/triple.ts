@@ -22,7 +22,8 @@ export const FRAME_HEADER_BYTES = 5
 
 /**
  * The HTTP/2 connection window. Dubbo 3.2 drops a connection whose window reaches 0, and Dubbo 3.3 one whose window is
- * the maximum, 2^31 - 1. Both sides read every stream at once and limit its size, so the window does not bound memory.
+ * the maximum, 2^31 - 1, because it starts counting one byte too high. Both sides read every stream at once and limit
+ * its size, so the window does not bound memory.
  */
 export const CONNECTION_WINDOW_BYTES: number = 2 ** 30
 
