@@ -227,7 +227,10 @@ describe.each(Object.keys(DUBBO_VERSIONS))('Dubbo %s', (version) => {
         )
         const fail = () => JSON.parse('secret')
         await provider.provide(GREETER, { ...nodeGreeter('app'), fail }, { group: 'by-application' })
-        expect(await java.ask('hello by-application x')).toBe('app greets x')
+        // Java learns of a new application some time after its registration.
+        await expect
+          .poll(() => java.ask('hello by-application x'), { timeout: 40_000, interval: 500 })
+          .toBe('app greets x')
         expect(await java.ask('fail by-application x')).toMatch(
           /^threw java.lang.RuntimeException: RPC_INTERNAL: /,
         )
