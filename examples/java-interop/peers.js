@@ -50,8 +50,11 @@ export async function startDubboPeer(
   return { ...(await start('dubbo', [...flags, ...args], variant)), triplePort, dubboPort }
 }
 
-/** Starts the Spring Cloud peer. `discovery` is `zookeeper` or `consul`, and `address` its `host:port`. */
-export async function startSpringPeer(discovery, address) {
+/**
+ * Starts the Spring Cloud peer. `discovery` is `zookeeper`, `consul` or `eureka`, and `address` its `host:port`. `more` has
+ * further Spring properties.
+ */
+export async function startSpringPeer(discovery, address, more = {}) {
   const [port] = await freePorts(1)
   const [host, registryPort] = address.split(':')
   const settings = {
@@ -69,9 +72,39 @@ export async function startSpringPeer(discovery, address) {
     'spring.cloud.consul.discovery.hostname': '127.0.0.1',
     'spring.cloud.consul.discovery.health-check-path': '/stock/health',
     'spring.cloud.consul.discovery.health-check-interval': '1s',
+    'eureka.client.enabled': discovery === 'eureka',
+    'eureka.client.service-url.defaultZone': `http://${address}/eureka`,
+    'eureka.client.registry-fetch-interval-seconds': 1,
+    'eureka.instance.hostname': '127.0.0.1',
+    'eureka.instance.ip-address': '127.0.0.1',
+    ...more,
   }
+  return { ...(await startSpringBoot('spring', 'demo.SpringPeer', settings)), port }
+}
+
+/** Starts a single Eureka server, by default on a free port. `more` has further Spring properties. */
+export async function startEurekaServer(more = {}) {
+  const port = more['server.port'] ?? (await freePorts(1))[0]
+  const settings = {
+    'spring.main.banner-mode': 'off',
+    'server.address': '127.0.0.1',
+    'server.port': port,
+    'eureka.instance.hostname': '127.0.0.1',
+    'eureka.client.register-with-eureka': false,
+    'eureka.client.fetch-registry': false,
+    // Its own address, so that it has no peer to replicate to.
+    'eureka.client.service-url.defaultZone': `http://127.0.0.1:${port}/eureka/`,
+    'eureka.server.my-url': `http://127.0.0.1:${port}/eureka/`,
+    'eureka.server.response-cache-update-interval-ms': 1_000,
+    ...more,
+  }
+  const server = await startSpringBoot('eureka', 'demo.EurekaServer', settings)
+  return { ...server, port, url: `eureka://127.0.0.1:${port}` }
+}
+
+function startSpringBoot(module, mainClass, settings) {
   const args = Object.entries(settings).map(([name, value]) => `--${name}=${value}`)
-  return { ...(await start('spring', ['demo.SpringPeer', ...args])), port }
+  return start(module, ['-Xmx192m', mainClass, ...args])
 }
 
 async function start(module, args, variant) {

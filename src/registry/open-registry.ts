@@ -57,7 +57,8 @@ async function openPart(
   options: ResolvedRegistryOptions,
   layout: ForeignLayout | undefined,
 ): Promise<RegistryPart> {
-  if (schemeOf(url, 'registry') === 'static') {
+  const isEureka = layout?.eureka !== undefined && /^eureka:/.test(url)
+  if (!isEureka && schemeOf(url, 'registry') === 'static') {
     const { openStaticRegistry } = await import('./static-registry.ts')
     return openStaticRegistry(url)
   }

@@ -1,5 +1,6 @@
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { Instance } from '../core/index.ts'
+import type { ConsulLayout } from '../leased/consul-layout.ts'
 import type { LeaseStore } from '../leased/lease-store.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 
@@ -9,7 +10,8 @@ export interface ForeignLayout {
   readonly name: string
   /** Returns the layout in ZooKeeper or a fenbu server. */
   tree(options: ResolvedRegistryOptions): TreeLayout
-  consul?(url: string, options: ResolvedRegistryOptions): LeaseStore
+  consul?(namespace: string): ConsulLayout
+  eureka?(url: string, options: ResolvedRegistryOptions): LeaseStore
 }
 
 export interface TreeLayout {
