@@ -7,7 +7,6 @@
   <packaging>pom</packaging>
   <modules>
     <module>dubbo</module>
-    <module>eureka</module>
     <module>spring</module>
   </modules>
   <properties>

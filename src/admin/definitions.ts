@@ -114,8 +114,7 @@ class ImportPlan {
 
   constructor(call: Call) {
     this.#call = call
-    // The document may be an export of fenbu.
-    this.#document = call.fields('javascript')
+    this.#document = call.fields()
     for (const host of call.hosts()) this.#addHost(host)
     if (call.path.vhost === undefined) {
       this.#each('vhosts', (entry, label) => this.#host(entry, label))

@@ -1,4 +1,3 @@
-import { stringifyExactJson } from '../base/index.ts'
 import { cliError } from './errors.ts'
 import { escapeControls } from './escape.ts'
 import { formatTable } from './table.ts'
@@ -27,7 +26,7 @@ export function printTable(heading: readonly string[], rows: readonly (readonly 
 
 /** Writes a JSON document; `indent` 0 puts it on one line. */
 export function printJson(value: unknown, indent: number = 2): void {
-  printText(stringifyExactJson(value, { indent })?.text ?? 'null')
+  printText(JSON.stringify(value, undefined, indent) ?? 'null')
 }
 
 /** Writes text whose line breaks are its own formatting, such as JSON. Returns false as `print` does. */

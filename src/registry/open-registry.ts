@@ -30,19 +30,15 @@ export async function openRegistry(
   return await openRegistries(registryUrls(given).map((url) => ({ url, options })))
 }
 
-/** Opens one registry, or several that each have their own options and perhaps their own layout. */
+/** Opens one registry, or several that each have their own options. */
 export async function openRegistries(
-  wanted: readonly {
-    readonly url: string
-    readonly options: RegistryOptions
-    readonly layout?: ForeignLayout
-  }[],
+  wanted: readonly { readonly url: string; readonly options: RegistryOptions }[],
   layout?: ForeignLayout,
 ): Promise<Registry> {
   const parts: RegistryPart[] = []
-  const all = wanted.map((one) => ({ ...one, options: resolveRegistryOptions(one.options) }))
+  const all = wanted.map(({ url, options }) => ({ url, options: resolveRegistryOptions(options) }))
   try {
-    for (const one of all) parts.push(await openPart(one.url, one.options, one.layout ?? layout))
+    for (const { url, options } of all) parts.push(await openPart(url, options, layout))
   } catch (error) {
     await Promise.allSettled(parts.map((part) => part.close()))
     throw error
@@ -57,8 +53,7 @@ async function openPart(
   options: ResolvedRegistryOptions,
   layout: ForeignLayout | undefined,
 ): Promise<RegistryPart> {
-  const isEureka = layout?.eureka !== undefined && /^eureka:/.test(url)
-  if (!isEureka && schemeOf(url, 'registry') === 'static') {
+  if (schemeOf(url, 'registry') === 'static') {
     const { openStaticRegistry } = await import('./static-registry.ts')
     return openStaticRegistry(url)
   }

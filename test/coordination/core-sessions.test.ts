@@ -123,7 +123,7 @@ describe('a session', () => {
     expect(alice.open).toBe(true)
   })
 
-  test('does not expire if it was active after the leader last checked it', () => {
+  test('does not expire if it did anything since the leader looked', () => {
     const coordinator = new MemoryCoordinator()
     const { session } = coordinator.connect('alice')
     const seen = session.lastIndex

@@ -7,7 +7,7 @@ import type { ConnectionOptions, Listener, ListenerOptions } from '../../src/hos
 import { MemoryBudget } from '../../src/host/index.ts'
 import { RawPeer, rawPeer, untilEnded, WAITING } from './support.ts'
 
-/** The description of a protocol that the suite needs to test its server. */
+/** What the suite has to know of a protocol to attack a server of it. */
 export interface HostileFacts {
   readonly name: string
   /** Starts a server, with these limits for its listener, that the end of the test closes. */
@@ -40,11 +40,11 @@ export interface HonestClient {
   roundTrip(): Promise<void>
 }
 
-/** The listener under test, and factories of hostile peers. */
+/** What an attack is carried out with. */
 interface Field {
   readonly listener: Listener
   readonly receiveBudget: MemoryBudget
-  /** A raw socket; `attacker` has also completed the handshake. */
+  /** A bare socket; `attacker` also has the handshake behind it. */
   outsider(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
   attacker(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
 }
@@ -138,7 +138,7 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
   })
 
-  describe(`${name}: an unusual peer`, () => {
+  describe(`${name}: a peer of a strange kind`, () => {
     it('that sends byte by byte is served', () =>
       attack({}, async ({ outsider }) => {
         const peer = await outsider()

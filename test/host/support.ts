@@ -144,5 +144,5 @@ export async function untilEnded(listener: Listener, code: string, count = 1): P
   }, WAITING)
 }
 
-/** A short poll interval and a long timeout. */
+/** Looks often, gives up late. */
 export const WAITING = { interval: 2, timeout: 30_000 }

@@ -2,15 +2,6 @@ import type { Mutant } from './mutant.ts'
 
 export const RPC_MUTANTS: readonly Mutant[] = [
   {
-    id: 'rpc reads the integers of Java as those of JavaScript',
-    file: 'src/base/exact-json.ts',
-    find: "sender === 'exact' && BigInt(number) !== BigInt(digits)",
-    replace: 'false',
-    why: 'One Long in a few hundred would reach the handler as another id.',
-    tests: ['test/spring-cloud/integers.test.ts'],
-    title: 'passes a Long',
-  },
-  {
     id: 'cached result shared between users',
     file: 'src/rpc/client/retry/fallback.ts',
     find: '[method, key, metadata]',
@@ -35,7 +26,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '(keysMax === undefined ? 0 : 1)',
     why: 'A customer who calls in a loop would exhaust the limit of all other customers.',
     tests: ['test/governance/guard.test.ts'],
-    title: 'applies several limits',
+    title: 'takes several limits at once',
   },
   {
     id: "coordination request outlives its handler's call",
@@ -44,7 +35,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Handlers would go on for seconds for callers that have gone.',
     tests: ['test/app/app.long.test.ts'],
-    title: 'ends the coordination requests of a handler',
+    title: 'ends what a handler asks',
   },
   {
     id: 'call retried though it may have run',
@@ -88,7 +79,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'true',
     why: 'A loop of calls to oneself would stop every timer and socket of the process.',
     tests: ['test/rpc/in-process.test.ts'],
-    title: 'does not starve timers and sockets',
+    title: 'lets timers and sockets have their turn',
   },
   {
     id: 'certificates not asked for in process',
@@ -106,7 +97,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'false',
     why: 'An overloaded instance would get every rejected call again at once.',
     tests: ['test/rpc/governance.test.ts'],
-    title: 'is not retried before its retry-after period',
+    title: 'is not asked before its time',
   },
   {
     id: 'onCallTrace error reaches the call',
@@ -167,7 +158,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '      begun.catch(() => undefined)\n',
     why: 'A provider that dies after the work would do it once more when the same key comes again.',
     tests: ['test/rpc/deduplication.crash.test.ts'],
-    title: 'refuses a key that cannot be written',
+    title: 'takes no key that the disk does not',
   },
   {
     id: 'result sent before it is durable',
@@ -272,7 +263,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Every second call would wait for a frozen provider.',
     tests: ['test/rpc/slow-instances.test.ts'],
-    title: 'later calls avoid that instance',
+    title: 'the next ones do not follow it there',
   },
   {
     id: 'deadline before what has arrived',
@@ -343,7 +334,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'value instanceof Promise',
     why: 'A schema library with promises of its own would let every value pass.',
     tests: ['test/rpc/defined-service.test.ts'],
-    title: 'if a schema itself throws',
+    title: 'survives schemas that fail',
   },
   {
     id: 'refusal without a reason taken for consent',
@@ -352,7 +343,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'issues.slice(0, ISSUES_MAX)',
     why: 'Arguments that a schema refused would reach the method.',
     tests: ['test/rpc/defined-service.test.ts'],
-    title: 'if a schema itself throws',
+    title: 'survives schemas that fail',
   },
   {
     id: 'method run for a caller that left during validation',
@@ -380,7 +371,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
       '(definition as (...given: unknown[]) => DefinedError)(error.message, value, { outcome: error.outcome })',
     why: 'A handler would declare for its whole method an outcome that holds only for its inner call.',
     tests: ['test/rpc/defined-error.test.ts'],
-    title: 'rethrows the declared error',
+    title: 'declares nothing by it',
   },
   {
     id: 'source of a refused message left open',
@@ -389,7 +380,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Whatever the source of a stream holds open would stay open.',
     tests: ['test/rpc/defined-service.test.ts'],
-    title: 'ends at the first invalid message',
+    title: 'stays at the provider, and so does its source',
     hangs: true,
   },
   {
@@ -524,7 +515,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A provider whose database hangs would look healthy: no breaker would open and no fallback apply.',
     tests: ['test/rpc/deadline.test.ts'],
-    title: 'a handler whose deadline has passed is not sent',
+    title: 'what a handler says when it has run out of time',
   },
   {
     id: 'body sent after its call was cancelled',
@@ -542,7 +533,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A flood of unread messages would close the connections of active clients.',
     tests: ['test/rpc/message-budget.test.ts'],
-    title: 'a flooding client with stalled streams',
+    title: 'a flooder whose streams stall',
     hangs: true,
   },
   {
@@ -552,7 +543,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '    if (due',
     why: 'A client that is quiet after all it sent was read would be closed for what others hold.',
     tests: ['test/rpc/message-budget.test.ts'],
-    title: 'messages that were read do not count',
+    title: 'nothing counts that was read',
     hangs: true,
   },
   {
@@ -607,7 +598,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A client could end the process of any provider whose handler does not await a callback.',
     tests: ['test/rpc/callbacks.test.ts'],
-    title: 'later use rejects',
+    title: 'a handler that waits for nothing is not hurt',
   },
   {
     id: 'callbacks outlive their call',

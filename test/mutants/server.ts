@@ -62,7 +62,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'false',
     why: 'Any local process could add a server that requires none.',
     tests: ['test/server/required-authentication.test.ts'],
-    title: 'without a cluster secret',
+    title: 'joining its cluster',
   },
   {
     id: 'server serves who has shown no password',
@@ -80,7 +80,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'false',
     why: 'One user could find the password of another.',
     tests: ['test/coordination/logins.test.ts'],
-    title: 'an authenticated client can try',
+    title: 'who was admitted',
   },
   {
     id: 'restore begins a ledger in any folder',

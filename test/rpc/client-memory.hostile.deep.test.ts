@@ -129,7 +129,7 @@ const ATTACKS: readonly Attack[] = [
     },
   },
   {
-    name: 'sends GOAWAY 1 000 times and still answers',
+    name: 'goes away 1 000 times and answers all the same',
     heldMib: 8,
     ends: /^ok$|LOST|UNREACHABLE|DRAINING|DEADLINE/,
     answer(callId, connection) {
@@ -153,7 +153,7 @@ const ATTACKS: readonly Attack[] = [
   },
 ]
 
-/** All cases share one process, so that leaks would add up. */
+/** One process for all of them: what each leaves must not add up. */
 describe('a client of a hostile server', () => {
   let client: AttackedProcess
   beforeAll(async () => {
@@ -180,7 +180,7 @@ describe('a client of a hostile server', () => {
   )
 
   it.each<[string, (socket: Socket) => void, RegExp]>([
-    ['never sends anything', () => {}, /DEADLINE|UNREACHABLE/],
+    ['never says anything', () => {}, /DEADLINE|UNREACHABLE/],
     [
       'sends its first words byte by byte and never ends them',
       (socket) => {
@@ -197,21 +197,21 @@ describe('a client of a hostile server', () => {
     ['takes no calls', greets({ maxInFlight: 0 }), /UNREACHABLE/],
     ['takes no methods', greets({ maxDefinitions: 0 }), /UNREACHABLE/],
     ['takes no bytes', greets({ maxFrameBytes: 0 }), /UNREACHABLE/],
-    ['announces a reversed version range', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
+    ['speaks of versions from high to low', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
     [
       'offers unknown codecs',
       greets({ codecs: Uint8Array.from({ length: 255 }, (_, i) => 255 - (i % 200)) }),
       /CODEC/,
     ],
     [
-      'sends HELLO repeatedly',
+      'says HELLO again and again',
       (socket) => {
         greets({})(socket)
         for (let i = 0; i < 1_000; i++) socket.write(frameBytes('HELLO', 0, { ...HELLO, ...STREAMS }))
       },
       /UNREACHABLE|LOST/,
     ],
-  ])('that %s is disconnected, and retried only with backoff', async (_what, greet, ends) => {
+  ])('that %s is left, and not tried without a pause', async (_what, greet, ends) => {
     let connections = 0
     const sockets = new Set<Socket>()
     const server = createServer((socket) => {

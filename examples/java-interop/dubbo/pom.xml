@@ -7,21 +7,16 @@
     <version>1.0.0</version>
   </parent>
   <artifactId>dubbo-peer</artifactId>
-  <!-- peers.js overrides these for the other versions of Dubbo. -->
-  <properties>
-    <dubbo.version>3.3.4</dubbo.version>
-    <curator.version>5.7.1</curator.version>
-  </properties>
   <dependencies>
     <dependency>
       <groupId>org.apache.dubbo</groupId>
       <artifactId>dubbo</artifactId>
-      <version>${dubbo.version}</version>
+      <version>3.3.4</version>
     </dependency>
     <dependency>
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-x-discovery</artifactId>
-      <version>${curator.version}</version>
+      <version>5.7.1</version>
     </dependency>
     <dependency>
       <groupId>com.google.protobuf</groupId>

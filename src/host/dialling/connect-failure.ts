@@ -20,8 +20,7 @@ export function silentEndAdvice(
   { name, servedBy }: Pick<Protocol, 'name' | 'servedBy'>,
   isPlain: boolean,
 ): string | undefined {
-  const served =
-    servedBy === undefined ? [] : [`${name} is served only by ${servedBy}: is this such a server?`]
+  const served = servedBy === undefined ? [] : [`${name} is spoken by ${servedBy} alone: is it one?`]
   const advice = isPlain ? [...served, WANTS_TLS] : served
   return advice.length === 0 ? undefined : advice.join(' ')
 }

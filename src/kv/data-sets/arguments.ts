@@ -1,7 +1,6 @@
 // Validation of the arguments that all data sets share, and the conversion of values to and from JSON.
 import {
   checkKnownOptions,
-  parseExactJson,
   type StandardSchema,
   shown,
   shownError,
@@ -109,7 +108,7 @@ export class ValueFormat<Value> {
   async decode(key: string, text: string): Promise<Value> {
     let value: unknown
     try {
-      value = parseExactJson(text, 'javascript')
+      value = JSON.parse(text)
     } catch (cause) {
       throw this.#invalid(key, 'is not JSON; another program has written it', cause)
     }

@@ -133,10 +133,7 @@ export class Requests {
       return
     }
     try {
-      // Every reply of fenbu has a message id.
-      waiting.answered(
-        waiting.format.decode(body, properties.messageId === undefined ? 'exact' : 'javascript'),
-      )
+      waiting.answered(waiting.format.decode(body))
     } catch (error) {
       waiting.failed(error)
     }

@@ -1,11 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { FenbuError } from '../../base/index.ts'
-import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
+import { type RemoteFailure, rpcError } from '../core/index.ts'
 import type { AnswerStream, Backend, CallAnswer, CallHead, OpenedCall } from './backend.ts'
 import { argumentsOf, readBody } from './body.ts'
 import type { BodyBudget } from './body-budget.ts'
+import { jsonBytes } from './json.ts'
 import { MessageStream, streamFormatFor } from './message-stream.ts'
-import { answerFailure, answerValue } from './response.ts'
+import { answerFailure, answerJson } from './response.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
 export interface ExchangeLimits {
@@ -37,7 +38,7 @@ export class Exchange implements CallAnswer {
     try {
       const body = await readBody(this.#request, this.#limits.bodyBytesMax, budget)
       call.hold(body.length)
-      call.run(argumentsOf(this.#request, body))
+      call.run(argumentsOf(body))
     } catch (error) {
       call.abandon(error instanceof FenbuError ? error : gone())
       throw error
@@ -45,18 +46,17 @@ export class Exchange implements CallAnswer {
   }
 
   result(value: unknown): void {
-    const json = toJson(value)
-    const bytes = Buffer.byteLength(json.text)
+    const bytes = jsonBytes(value)
     const { answerBytesMax, responseLimits } = this.#limits
-    if (bytes > answerBytesMax)
+    if (bytes.length > answerBytesMax)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `the result has ${bytes} bytes; the limit is ${answerBytesMax} (maxFrameBytes)`,
+        `the result has ${bytes.length} bytes; the limit is ${answerBytesMax} (maxFrameBytes)`,
         {
           outcome: 'executed',
         },
       )
-    answerValue(this.#response, 200, json, responseLimits)
+    answerJson(this.#response, 200, bytes, responseLimits)
   }
 
   failure(failure: RemoteFailure): void {

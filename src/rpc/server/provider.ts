@@ -139,7 +139,7 @@ export class Provider {
     this.#http = await HttpEndpoint.open(options, this.backend(), {
       ...this.#state.limits,
       outgoing: this.#state.messages.outgoing,
-      unrefTimers: this.#state.world.upkeep,
+      upkeep: this.#state.world.upkeep,
     })
     return this.#http
   }

@@ -65,7 +65,7 @@ export function checkHistory(cluster: VirtualCluster<MapNode>, history: History)
   if (problems.length > 0) throw new Error(problems.map(String).join('\n'))
 }
 
-/** Injects or repairs one random fault. */
+/** Something happens to a node, or is mended. */
 export function injectFault(cluster: VirtualCluster<VirtualNode>, random: Random, seen: Set<string>): void {
   const node = pick(random, cluster.nodes)
   const other = pick(random, cluster.nodes)
@@ -105,7 +105,7 @@ export async function runClient(
     const { map } = pick(random, cluster.nodes)
     if (!map) continue
     const operation = doSomething(mapClientOf(map), client, random, `${name} ${number}`)
-    // A crashed node never answers, so the client continues as a new process of the history.
+    // A node that dies never answers: the client goes on as another.
     await Promise.race([operation, pause(cluster, 300 + below(random, 1_000))])
     if (client.isBusy) client = history.client()
   }

@@ -6,7 +6,7 @@ import { World } from '../../by-hand/world.ts'
 import { PaxosDriver, paxosRole, shownBallot, textOf } from './paxos-driver.ts'
 
 /**
- * The setups of a scenario: `paxos a b d`, or `hasty a b d`, whose nodes retry without backoff. They add the command
+ * Who can play: `paxos a b d`, or `hasty a b d`, who try again at once when they are refused. The command of their own is
  *
  *     propose a red
  */

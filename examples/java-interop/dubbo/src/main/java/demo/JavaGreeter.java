@@ -41,7 +41,7 @@ public class JavaGreeter implements Greeter {
   }
 
   public String attachment(String key) {
-    return RpcContext.getContext().getAttachment(key);
+    return RpcContext.getServerAttachment().getAttachment(key);
   }
 
   public void fail(String message) {
@@ -56,25 +56,9 @@ public class JavaGreeter implements Greeter {
     }
   }
 
-  public Values values() {
-    return Values.filled();
-  }
-
-  public String describeValues(Values values) {
-    return values.toString();
-  }
-
-  public String lane() {
-    return RpcContext.getContext().getInvocation().getAttachment("dubbo.tag");
-  }
-
-  public Object immutable() {
-    return Map.of("field", List.of(Set.of(1)));
-  }
-
-  public Object cycle() {
+  public Object unmappable(String kind) {
     Map<String, Object> map = new HashMap<>();
-    map.put("field", new ArrayList<>(List.of(map)));
+    map.put("field", kind.equals("cycle") ? new ArrayList<>(List.of(map)) : Currency.getInstance("CNY"));
     return map;
   }
 }
