@@ -43,8 +43,6 @@ export interface ShardingSupport {
   adopt(lent: unknown, label: string, control: Pool): Session
   /** The columns of a table in their order; empty if it does not exist. */
   columnsOf(session: Session, table: string): Promise<ColumnInfo[]>
-  /** Counts the prepared transactions of `fenbu/transaction`. */
-  countInDoubt(session: Session): Promise<number>
 }
 
 export interface ReplicationSupport {

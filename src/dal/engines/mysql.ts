@@ -282,7 +282,5 @@ export const mysql: Engine = {
         }
       })
     },
-    /** The server lists the branches of all its databases. */
-    countInDoubt: async (session) => (await session.query(statementOf('xa recover'))).rows.length,
   },
 }

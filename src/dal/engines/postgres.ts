@@ -280,10 +280,6 @@ export const postgres: Engine = {
         }),
       )
     },
-    countInDoubt: async (session) =>
-      Number(
-        await session.scalar('select count(*) from pg_prepared_xacts where database = current_database()'),
-      ),
   },
 
   replication: {
