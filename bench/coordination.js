@@ -21,7 +21,10 @@ export const help = '--only fenbu   without ZooKeeper and etcd'
 const FULL = {
   rounds: 5,
   roundMs: { full: 1_000, alone: 200 },
-  /** Of each engine in a round: a slow moment of the machine is enough for a p99, and should meet all alike. */
+  /**
+   * Measurements of each engine in a round, interleaved: one slow moment of the machine decides a p99, and should affect
+   * all alike.
+   */
   turns: { full: 1, alone: 5 },
   warmUpMs: 10_000,
   strokes: 21,
@@ -36,11 +39,11 @@ const QUICK = {
   sessions: 200,
 }
 const COUNTS = [1, 3]
-/** What etcd does, too. */
+/** The operations that etcd supports too. */
 const ETCD_OPERATIONS = ['get', 'set']
 /** Faults of the leader of three servers. */
 const FAULTS = { 'kill -9': 'SIGKILL', frozen: 'SIGSTOP' }
-/** Of ratios to ZooKeeper: our operations per second divided by its. */
+/** Target ratios: fenbu's operations per second divided by ZooKeeper's. */
 const GOALS = { get1: 3, set1: 1.5, create1: 1.3, get3: 2, set3: 1.2 }
 
 /** As the ratios are named: `get1` with one server each under full load, `getAlone1` with one request at a time. */
@@ -93,7 +96,7 @@ async function measure(engines, { rounds, roundMs, turns, warmUpMs }, log) {
   for (const engine of engines) {
     await engine.prepare()
     const eachMs = warmUpMs / OPERATIONS.length
-    // Both: what is done once for a whole batch is not compiled under the full load.
+    // Warm up under both loads: the full load alone does not get the per-batch code compiled.
     for (const load of Object.keys(LOADS))
       for (const operation of engine.operations) await engine.run(operation, load, eachMs, true)
   }
@@ -111,7 +114,7 @@ function inTurns(engines, operation, round, turns) {
   return Array.from({ length: turns }, () => (round % 2 === 0 ? able : able.toReversed())).flat()
 }
 
-/** What the rounds have shown. */
+/** Records the results of the rounds. */
 function note(result, engines, load, count) {
   for (const engine of engines)
     for (const operation of engine.operations) {
@@ -168,7 +171,7 @@ async function compareIdle(result, engines, { rounds, roundMs, sessions }, log) 
   if (engines.length > 1) result.ratios.getIdle1 = rounded(rates[0] / rates[1])
 }
 
-/** Medians, by what befell the leader. */
+/** Median fail-over times, by the fault of the leader. */
 async function strike(name, servers, { strokes }, log) {
   const gaps = {}
   for (const [stroke, signal] of Object.entries(FAULTS)) {

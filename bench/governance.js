@@ -7,7 +7,7 @@ import { median, rounded } from './harness/statistics.js'
 
 export const title = 'Governance'
 
-/** What each of them does for a call. */
+/** The policies that each guard applies to a call. */
 const GUARDS = {
   bare: 'nothing: the call of the function',
   'fenbu breaker': 'breaker',

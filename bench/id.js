@@ -12,7 +12,7 @@ export const title = 'Ids'
 
 const FULL = { rounds: 11, roundMs: 100, million: 1_000_000 }
 const QUICK = { rounds: 1, roundMs: 10, million: 10_000 }
-/** Between two looks at the clock. */
+/** Ids that are generated between two reads of the clock. */
 const AT_ONCE = 1_000
 
 /** What is compared with what: ours first. */

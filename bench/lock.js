@@ -30,7 +30,7 @@ async function rate(cycle, atATime, forMs) {
   return (cycles * 1000) / (performance.now() - startedMs)
 }
 
-/** As Curator's InterProcessMutex: it learns its node first, and then looks who stands before it. */
+/** Like Curator's InterProcessMutex: it creates its node, and then lists the nodes before it. */
 async function curatorRecipe(client, name) {
   const folder = `/curator/${name}`
   const { path } = await client.create(`${folder}/lock-`, NOTHING, { mode: 'ephemeral-sequential' })

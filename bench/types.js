@@ -55,7 +55,7 @@ written by hand. The counts below are the compiler's own and the same in every r
 ${table(['program', 'types', 'instantiations'], rows)}`
 }
 
-/** Of the fastest rounds: whatever else the machine does only adds time, and a compiler has no luck. */
+/** Ratios of the fastest rounds, because other load on the machine can only add time. */
 function ratiosOf(seconds) {
   const least = (at) => Math.min(...seconds[NAMES[at]])
   return { interface: rounded(least(1) / least(0)), schemas: rounded(least(3) / least(2)) }

@@ -1,4 +1,4 @@
-// A process that does nothing: how long it stands still is the machine's doing.
+// An idle process, whose stalls are caused by the machine alone.
 import { reportStops } from '../harness/stops.js'
 
 reportStops()

@@ -11,7 +11,7 @@ export const LOADS = {
   alone: { connections: 1, inFlight: 1 },
 }
 
-/** Servers that agree, connections to all of them, and what was measured there. */
+/** A cluster under test, with connections to all its servers and its measurements. */
 export class Engine {
   #loads = []
   #rates = new Map()
@@ -27,7 +27,7 @@ export class Engine {
 
   async prepare() {
     const { ports } = this.servers
-    // Who asks alone asks a follower, as most clients do: an election must not decide which engine has the shorter way.
+    // A single client uses a follower, as most clients do: the election must not decide which engine saves a hop.
     const first = ports.length > 1 && this.servers.leader ? (await this.servers.leader()) + 1 : 0
     const open = (_, connection) => this.open(ports[(first + connection) % ports.length], connection)
     this.#loads = await Promise.all(Array.from({ length: CONNECTIONS }, open))

@@ -1,13 +1,13 @@
 import { connect } from 'fenbu/coordination'
 
 const CALL_MS = 30_000
-/** Writes before the stroke, and time after it in which the longest gap is looked for. */
+/** Number of writes before the fault, and the time after it in which the longest gap is measured. */
 const BEFORE = 50
 const AFTER_MS = 1_000
 
 /**
- * The longest time between two writes, one after the other, of a client that knows only servers that survive, while the
- * leader is struck, ms.
+ * The longest gap between two sequential writes while the leader fails, in ms. The client knows only the surviving
+ * servers.
  */
 export async function failOverGapMs(servers, signal) {
   const leader = await servers.leader()

@@ -2,10 +2,10 @@ import { Load } from './load.js'
 import { createNode, requestsOf, watchForGood } from './requests.js'
 
 export const WATCHERS = 100
-/** Its node is that of a connection of which there is no other. */
+/** A connection name that no other load uses, so that its node is private. */
 const WRITER = 'fan-out'
 
-/** How often per second one change reaches all who watch, when the next one is made only then. */
+/** Changes per second that reach all watchers, each made only after the previous one has reached them. */
 export async function fanOutPerSecond({ ports }, forMs) {
   const [port] = ports
   let heard = 0

@@ -2,12 +2,12 @@ import { Load } from './load.js'
 import { ping } from './requests.js'
 
 const AT_A_TIME = 200
-/** A client with nothing to say speaks after a third of its session's time, or earlier. */
+/** An idle client pings after a third of its session timeout, or earlier. */
 const PING_EVERY_MS = 10_000
-/** Between two who speak there is so much time that all have spoken by then. */
+/** Interval of the timer that spreads the pings over that period. */
 const TURN_MS = 100
 
-/** Opens so many sessions that do nothing but live on; resolves with what they cost, and a function that ends them. */
+/** Opens `count` idle sessions; resolves with their cost and a function that closes them. */
 export async function openIdleSessions({ ports, memoryKib }, count) {
   const before = memoryKib()
   const startedMs = performance.now()

@@ -19,7 +19,7 @@ export class Latencies {
     return this
   }
 
-  /** The latency that so large a share of them is not above, ms. */
+  /** The latency at this quantile, in ms. */
   quantile(share) {
     let left = this.#total * share
     let at = 0

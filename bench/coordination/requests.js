@@ -39,7 +39,7 @@ export const ping = frame(PING_XID, CODE.ping)
 
 const set = (path) => [string(path), DATA, int(-1)]
 
-/** What the requests of a connection are about; they are sent before anything is timed. */
+/** Requests that create the nodes of a connection; they are sent before anything is timed. */
 export const nodesOf = (connection) => {
   const path = `/bench-${connection}`
   const names = Array.from({ length: SEVERAL }, (_, i) => `${path}-list/n${i}`)

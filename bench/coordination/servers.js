@@ -11,10 +11,10 @@ import { freePort } from '../harness/ports.js'
 
 const JARS = '/usr/share/java'
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
-/** What ours say of the bench's own doing. */
+/** Log lines of fenbu that the benchmark's own faults cause. */
 const NO_NEWS = /^\S+ (INFO |WARN {2}.* event=(member\.|leader\.|cluster\.problem problem="member ))/
 
-/** Servers that agree, each a process of its own. */
+/** The servers of one cluster, each in its own process. */
 export class Servers {
   #folder
   #commands
@@ -32,7 +32,7 @@ export class Servers {
     return this
   }
 
-  /** Where the one is that all others follow: one that was frozen believes for a moment that it still leads. */
+  /** Index of the leader that all others follow. A leader that was frozen reports itself as leader for a moment too. */
   async leader() {
     for (;;) {
       const reports = await Promise.all(this.ports.map((port) => fourLetterWord(port, 'srvr')))
@@ -42,7 +42,7 @@ export class Servers {
     }
   }
 
-  /** What the first of them has in memory, KiB; not where there is no Linux. */
+  /** Resident memory of the first server, in KiB. Linux only. */
   memoryKib = () => {
     const status = readFileSync(`/proc/${this.#processes[0].pid}/status`, 'utf8')
     return Number(/^VmRSS:\s+(\d+)/m.exec(status)[1])
@@ -56,7 +56,7 @@ export class Servers {
     return join(this.#folder, `${this.ports[place]}`, 'coordination/snapshots')
   }
 
-  /** Names of the snapshots that one of ours has of its tree. */
+  /** File names of the tree snapshots of a fenbu server. */
   snapshots(place) {
     return readdirSync(this.snapshotFolder(place)).filter((name) => /^\d+\.snapshot$/.test(name))
   }
@@ -96,7 +96,7 @@ export class Servers {
   }
 }
 
-/** So many of Debian's ZooKeeper. */
+/** Starts `count` servers of Debian's ZooKeeper. */
 export async function startZooKeeper(count) {
   if (!existsSync(`${JARS}/zookeeper.jar`))
     throw new Error('this bench compares with ZooKeeper: apt-get install zookeeper default-jre-headless')
@@ -124,7 +124,7 @@ export async function startZooKeeper(count) {
   return await new Servers(folder, ports, commands).start()
 }
 
-/** So many of ours. */
+/** Starts `count` fenbu servers. */
 export async function startFenbu(count) {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-bench-'))
   const program = fileURLToPath(new URL('./server.js', import.meta.url))

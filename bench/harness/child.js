@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 
-/** A program in a process of its own that answers every question with one message. */
+/** A child process that answers each request with one message. */
 export class Child {
   #process
 
@@ -14,7 +14,7 @@ export class Child {
     return this.answer()
   }
 
-  /** Its next message; what it says first needs no question. */
+  /** The next message of the child, which sends its first one without a request. */
   async answer() {
     const listening = new AbortController()
     const { signal } = listening

@@ -6,7 +6,7 @@ export function machine() {
   const memory = `${Math.round(totalmem() / 2 ** 30)} GiB`
   return {
     description: `${availableParallelism()} cores (${cpus()[0].model}, ${arch()}${virtual() ? ', virtual' : ''}), ${memory}, ${system()}, Node ${process.version}`,
-    /** Others were at work at the same time when it is well above what the bench itself keeps busy. */
+    /** A load well above the benchmark's own shows that other processes were running. */
     loadBefore: loadavg().map((load) => Math.round(load * 10) / 10),
   }
 }

@@ -1,5 +1,5 @@
-// node server.js STACK: serves echo, says on which port, and answers every question with the CPU time that it has used
-// since the last one, in microseconds.
+// node server.js STACK: serves echo and reports its port. It answers each message with the CPU time that it has used since
+// the previous one, in microseconds.
 const { serve } = await import(`./stacks/${process.argv[2]}.js`)
 const port = await serve()
 let last = process.cpuUsage()

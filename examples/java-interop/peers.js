@@ -20,16 +20,41 @@ const JVM = ['-XX:TieredStopAtLevel=1', '-Xshare:auto', '-XX:+UseSerialGC']
  */
 export const LOOPBACK = '2130706433'
 
-/** Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server. */
-export async function startDubboPeer(registry) {
+/** The tested versions of Dubbo, newest first, each with a version of Curator that it can use. */
+export const DUBBO_VERSIONS = { '3.3.4': '5.7.1', '3.2.16': '5.7.1', '2.7.23': '4.3.0' }
+
+/**
+ * Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server. `settings` may have `group`,
+ * `token` and `tag`.
+ */
+export async function startDubboPeer(
+  registry,
+  { version = Object.keys(DUBBO_VERSIONS)[0], ...settings } = {},
+) {
   const [triplePort, dubboPort] = await freePorts(2)
-  const addresses = [`-DDUBBO_IP_TO_BIND=${LOOPBACK}`, `-DDUBBO_IP_TO_REGISTRY=${LOOPBACK}`]
+  const flags = [
+    '-Xmx256m',
+    `-DDUBBO_IP_TO_BIND=${LOOPBACK}`,
+    `-DDUBBO_IP_TO_REGISTRY=${LOOPBACK}`,
+    ...Object.entries(settings).map(([name, value]) => `-Dpeer.${name}=${value}`),
+    // Before 3.3, Hessian reads the private fields of JDK classes by reflection.
+    ...(version < '3.3' ? ['lang', 'math', 'util', 'util.concurrent.atomic'] : []).map(
+      (name) => `--add-opens=java.base/java.${name}=ALL-UNNAMED`,
+    ),
+  ]
+  const variant = {
+    target: `target/${version}`,
+    properties: [`-Ddubbo.version=${version}`, `-Dcurator.version=${DUBBO_VERSIONS[version]}`],
+  }
   const args = ['demo.DubboPeer', registry, triplePort, dubboPort]
-  return { ...(await start('dubbo', [...addresses, ...args])), triplePort, dubboPort }
+  return { ...(await start('dubbo', [...flags, ...args], variant)), triplePort, dubboPort }
 }
 
-/** Starts the Spring Cloud peer. `discovery` is `zookeeper` or `consul`, and `address` its `host:port`. */
-export async function startSpringPeer(discovery, address) {
+/**
+ * Starts the Spring Cloud peer. `discovery` is `zookeeper`, `consul` or `eureka`, and `address` its `host:port`. `more` has
+ * further Spring properties.
+ */
+export async function startSpringPeer(discovery, address, more = {}) {
   const [port] = await freePorts(1)
   const [host, registryPort] = address.split(':')
   const settings = {
@@ -47,13 +72,43 @@ export async function startSpringPeer(discovery, address) {
     'spring.cloud.consul.discovery.hostname': '127.0.0.1',
     'spring.cloud.consul.discovery.health-check-path': '/stock/health',
     'spring.cloud.consul.discovery.health-check-interval': '1s',
+    'eureka.client.enabled': discovery === 'eureka',
+    'eureka.client.service-url.defaultZone': `http://${address}/eureka`,
+    'eureka.client.registry-fetch-interval-seconds': 1,
+    'eureka.instance.hostname': '127.0.0.1',
+    'eureka.instance.ip-address': '127.0.0.1',
+    ...more,
   }
-  const args = Object.entries(settings).map(([name, value]) => `--${name}=${value}`)
-  return { ...(await start('spring', ['demo.SpringPeer', ...args])), port }
+  return { ...(await startSpringBoot('spring', 'demo.SpringPeer', settings)), port }
 }
 
-async function start(module, args) {
-  const classPath = await build(module)
+/** Starts a single Eureka server, by default on a free port. `more` has further Spring properties. */
+export async function startEurekaServer(more = {}) {
+  const port = more['server.port'] ?? (await freePorts(1))[0]
+  const settings = {
+    'spring.main.banner-mode': 'off',
+    'server.address': '127.0.0.1',
+    'server.port': port,
+    'eureka.instance.hostname': '127.0.0.1',
+    'eureka.client.register-with-eureka': false,
+    'eureka.client.fetch-registry': false,
+    // Its own address, so that it has no peer to replicate to.
+    'eureka.client.service-url.defaultZone': `http://127.0.0.1:${port}/eureka/`,
+    'eureka.server.my-url': `http://127.0.0.1:${port}/eureka/`,
+    'eureka.server.response-cache-update-interval-ms': 1_000,
+    ...more,
+  }
+  const server = await startSpringBoot('eureka', 'demo.EurekaServer', settings)
+  return { ...server, port, url: `eureka://127.0.0.1:${port}` }
+}
+
+function startSpringBoot(module, mainClass, settings) {
+  const args = Object.entries(settings).map(([name, value]) => `--${name}=${value}`)
+  return start(module, ['-Xmx192m', mainClass, ...args])
+}
+
+async function start(module, args, variant) {
+  const classPath = await build(module, variant)
   const home = mkdtempSync(join(tmpdir(), 'fenbu-java-'))
   writeFileSync(join(home, 'hosts'), `127.0.0.1 localhost ${hostname()}\n`)
   const settings = [
@@ -84,6 +139,7 @@ async function start(module, args) {
       child.stdin.write(`${command}\n`)
       return answer()
     },
+    pid: child.pid,
     log: () => log,
     async kill() {
       child.kill('SIGKILL')
@@ -93,15 +149,15 @@ async function start(module, args) {
 }
 
 /** Lets Maven resolve the dependencies, compiles what has changed, and returns the class path. */
-async function build(module) {
+async function build(module, { target = 'target', properties = [] } = {}) {
   const folder = join(here, module)
-  const list = join(folder, 'target/classpath.txt')
+  const list = join(folder, target, 'classpath.txt')
   if (isOutdated(list, [join(folder, 'pom.xml')])) {
-    const goal = ['dependency:build-classpath', '-Dmdep.outputFile=target/classpath.txt']
+    const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${list}`, ...properties]
     const env = { MAVEN_OPTS: JVM.join(' '), ...process.env }
     await run('mvn', ['-B', '-q', ...goal, '-Dmdep.regenerateFile'], { cwd: folder, env })
   }
-  const classes = join(folder, 'target/classes')
+  const classes = join(folder, target, 'classes')
   const classPath = classes + delimiter + readFileSync(list, 'utf8').trim()
   const sourceFolder = join(folder, 'src/main/java/demo')
   const sources = readdirSync(sourceFolder).map((name) => join(sourceFolder, name))

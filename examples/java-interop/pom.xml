@@ -7,6 +7,7 @@
   <packaging>pom</packaging>
   <modules>
     <module>dubbo</module>
+    <module>eureka</module>
     <module>spring</module>
   </modules>
   <properties>

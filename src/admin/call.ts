@@ -1,3 +1,4 @@
+import type { JsonSender } from '../base/index.ts'
 import { type Broker, type Changed, hostsOf, mqError, type User, type VirtualHost } from '../mq/core/index.ts'
 import { type Fields, parseBody, toJson } from './json.ts'
 import type { ManagedBroker, ManagedConnection } from './managed-broker.ts'
@@ -58,8 +59,8 @@ export class Call {
   }
 
   /** Returns the fields of the body, overridden by the parameters of the path. */
-  fields(): Fields {
-    return { ...parseBody(this.#body), ...this.path }
+  fields(sender: JsonSender = 'exact'): Fields {
+    return { ...parseBody(this.#body, sender), ...this.path }
   }
 
   hasRole(role: Role): boolean {

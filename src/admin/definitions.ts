@@ -114,7 +114,8 @@ class ImportPlan {
 
   constructor(call: Call) {
     this.#call = call
-    this.#document = call.fields()
+    // The document may be an export of fenbu.
+    this.#document = call.fields('javascript')
     for (const host of call.hosts()) this.#addHost(host)
     if (call.path.vhost === undefined) {
       this.#each('vhosts', (entry, label) => this.#host(entry, label))

@@ -1,4 +1,5 @@
 // JSON of the management API: AMQP tables as objects, and the checks of request bodies.
+import { type JsonSender, parseExactJson } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
 import { type FieldTable, type FieldValue, mqError, writeTable } from '../mq/core/index.ts'
 
@@ -24,10 +25,10 @@ export function invalid(reason: string): Error {
   return mqError('MQ_PRECONDITION_FAILED', reason)
 }
 
-export function parseBody(body: string): Fields {
+export function parseBody(body: string, sender: JsonSender): Fields {
   let value: unknown
   try {
-    value = body.trim() === '' ? {} : JSON.parse(body.replace(/^\uFEFF/, ''))
+    value = body.trim() === '' ? {} : parseExactJson(body.replace(/^\uFEFF/, ''), sender)
   } catch {
     // The parser's message would quote the body, which may hold a password.
     throw invalid('the body is not valid JSON')
@@ -99,6 +100,8 @@ export function table(fields: Fields, key: string): FieldTable {
 }
 
 function fieldValue(value: unknown, key: string, depth: number): FieldValue {
+  if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)
+    throw invalid(`'${key}' has an integer beyond 64 bits; send it as a string`)
   if (typeof value !== 'object' || value === null) return value as FieldValue
   if (depth > DEPTH_MAX) throw invalid(`'${key}' is nested more than ${DEPTH_MAX} deep`)
   if (Array.isArray(value)) return value.map((inner) => fieldValue(inner, key, depth + 1))

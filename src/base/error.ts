@@ -85,7 +85,11 @@ export function shownError(error: unknown): string {
     // Node's error for a host whose addresses all failed has an empty message.
     if (error instanceof AggregateError && error.message === '')
       return error.errors.map(shownError).join(', ')
-    return isFenbuError(error) ? `${error.code}: ${error.message}` : String(error)
+    if (isFenbuError(error)) return `${error.code}: ${error.message}`
+    const text = String(error)
+    // Some libraries reject with a plain object. Its other fields may hold credentials.
+    const message = text === '[object Object]' && (error as { message?: unknown }).message
+    return typeof message === 'string' ? message : text
   } catch {
     return 'a value that cannot be printed'
   }

@@ -26,6 +26,14 @@ export {
   shownError,
   unlessCode,
 } from './error.ts'
+export {
+  EXACT_INTEGERS_HEADER,
+  endOfJsonString,
+  type JsonSender,
+  type JsonText,
+  parseExactJson,
+  stringifyExactJson,
+} from './exact-json.ts'
 export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
 export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'

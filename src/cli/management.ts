@@ -1,4 +1,4 @@
-import { runWithTimeout, urlOption, withoutCredentials } from '../base/index.ts'
+import { parseExactJson, runWithTimeout, urlOption, withoutCredentials } from '../base/index.ts'
 import { nodeTimers } from '../host/index.ts'
 import { cliError } from './errors.ts'
 
@@ -39,7 +39,7 @@ export async function fetchList<Reply>(
   })
   if (!response.ok) throw failed(`${response.status} ${body.slice(0, 200)}`)
   try {
-    return JSON.parse(body) as Reply
+    return parseExactJson(body, 'javascript') as Reply
   } catch (cause) {
     throw failed('the response is not JSON; check that this is the management port', cause)
   }

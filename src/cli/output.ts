@@ -1,3 +1,4 @@
+import { stringifyExactJson } from '../base/index.ts'
 import { cliError } from './errors.ts'
 import { escapeControls } from './escape.ts'
 import { formatTable } from './table.ts'
@@ -26,7 +27,7 @@ export function printTable(heading: readonly string[], rows: readonly (readonly 
 
 /** Writes a JSON document; `indent` 0 puts it on one line. */
 export function printJson(value: unknown, indent: number = 2): void {
-  printText(JSON.stringify(value, undefined, indent) ?? 'null')
+  printText(stringifyExactJson(value, { indent })?.text ?? 'null')
 }
 
 /** Writes text whose line breaks are its own formatting, such as JSON. Returns false as `print` does. */

@@ -10,15 +10,15 @@ import type {
 } from 'kysely'
 import { checkKnownOptions, invalidOption } from '../base/index.ts'
 import { DATABASE_GROUP } from '../transaction/internal.ts'
+import { withMigrationLock, withPoolerSafeLock } from './migration-lock.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
 import { Cluster } from './runtime/cluster.ts'
-import { command, type Router } from './runtime/connection.ts'
+import type { Router } from './runtime/connection.ts'
 import { databaseGroupOf } from './runtime/database-group.ts'
 import { DalDriver } from './runtime/driver.ts'
 import { COMPILED, type Query, takeHint } from './runtime/query.ts'
 import type { ReplicaStatus } from './runtime/replicas.ts'
 import { SingleRouter } from './runtime/single-router.ts'
-import type { DdlJournal } from './sharding/ddl-journal.ts'
 import { logicalIntrospector } from './sharding/introspector.ts'
 import { resolveShardedOptions, type ShardedOptions } from './sharding/options.ts'
 import { type Preview, previewOn } from './sharding/preview.ts'
@@ -116,10 +116,11 @@ class FenbuDialect implements DalDialect {
   }
 
   createAdapter(): DialectAdapter {
-    const adapter = this.#cluster.engine.createAdapter()
+    const { engine } = this.#cluster
+    const adapter = engine.createAdapter()
     // Kysely's adapter for SQLite has no lock, because its own driver has one connection.
-    const needsLock = this.#shards || this.#cluster.engine.name === 'sqlite'
-    return needsLock ? withMigrationLock(adapter, this.#shards?.journal) : adapter
+    if (this.#shards || engine.name === 'sqlite') return withMigrationLock(adapter, this.#shards?.journal)
+    return engine.name === 'postgres' ? withPoolerSafeLock(adapter) : adapter
   }
 
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {
@@ -129,23 +130,4 @@ class FenbuDialect implements DalDialect {
       [DATABASE_GROUP]: databaseGroupOf(this.#cluster, db, this.#shards !== undefined),
     })
   }
-}
-
-/** Migrations run outside a transaction, under a lock in the first source. On shards, the journal makes them resumable. */
-function withMigrationLock(adapter: DialectAdapter, journal: DdlJournal | undefined): DialectAdapter {
-  const step = (which: 'acquire' | 'release') => async (db: Kysely<unknown>) => {
-    const query = command(`-- ${which} the migration lock`, async (connection) => {
-      if (which === 'acquire') journal?.migrations.set(connection, { seen: new Set() })
-      else journal?.migrations.delete(connection)
-      await connection.use(0, { isSticky: true }, async (session) =>
-        session.setMigrationLock?.(which === 'acquire'),
-      )
-    })
-    await db.executeQuery(query)
-  }
-  return Object.create(adapter, {
-    supportsTransactionalDdl: { value: false },
-    acquireMigrationLock: { value: step('acquire') },
-    releaseMigrationLock: { value: step('release') },
-  })
 }

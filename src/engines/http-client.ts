@@ -4,7 +4,7 @@ import { checkClientTls, type TlsOptions } from '../host/index.ts'
 import { nodeTlsOptions } from './tls.ts'
 
 export interface HttpRequest {
-  readonly method: 'GET' | 'POST' | 'PUT'
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
   /** `host:port`. */
   readonly host: string
   /** With its query, percent-encoded. */
@@ -15,7 +15,7 @@ export interface HttpRequest {
   readonly signal: AbortSignal
 }
 
-/** HTTP client of etcd's JSON gateway and Consul's API, with keep-alive connections and optional TLS. */
+/** HTTP client of etcd's JSON gateway and the APIs of Consul and Eureka, with keep-alive connections and optional TLS. */
 export class HttpClient {
   readonly #scheme: 'http' | 'https'
   readonly #agent: PlainAgent

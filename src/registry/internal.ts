@@ -1,5 +1,7 @@
+export { registryError } from './errors.ts'
 export type { ForeignLayout, TreeLayout, TreeView, Znode } from './foreign/layout.ts'
+export type { ConsulEntry, ConsulLayout } from './leased/consul-layout.ts'
 export type { LeaseStore, ReadChanges } from './leased/lease-store.ts'
 export { openRegistries } from './open-registry.ts'
-export { cacheTimeoutName } from './options.ts'
+export { cacheTimeoutName, type ResolvedRegistryOptions } from './options.ts'
 export { registryUrls } from './registry-urls.ts'

@@ -30,15 +30,19 @@ export async function openRegistry(
   return await openRegistries(registryUrls(given).map((url) => ({ url, options })))
 }
 
-/** Opens one registry, or several that each have their own options. */
+/** Opens one registry, or several that each have their own options and perhaps their own layout. */
 export async function openRegistries(
-  wanted: readonly { readonly url: string; readonly options: RegistryOptions }[],
+  wanted: readonly {
+    readonly url: string
+    readonly options: RegistryOptions
+    readonly layout?: ForeignLayout
+  }[],
   layout?: ForeignLayout,
 ): Promise<Registry> {
   const parts: RegistryPart[] = []
-  const all = wanted.map(({ url, options }) => ({ url, options: resolveRegistryOptions(options) }))
+  const all = wanted.map((one) => ({ ...one, options: resolveRegistryOptions(one.options) }))
   try {
-    for (const { url, options } of all) parts.push(await openPart(url, options, layout))
+    for (const one of all) parts.push(await openPart(one.url, one.options, one.layout ?? layout))
   } catch (error) {
     await Promise.allSettled(parts.map((part) => part.close()))
     throw error
@@ -53,7 +57,8 @@ async function openPart(
   options: ResolvedRegistryOptions,
   layout: ForeignLayout | undefined,
 ): Promise<RegistryPart> {
-  if (schemeOf(url, 'registry') === 'static') {
+  const isEureka = layout?.eureka !== undefined && /^eureka:/.test(url)
+  if (!isEureka && schemeOf(url, 'registry') === 'static') {
     const { openStaticRegistry } = await import('./static-registry.ts')
     return openStaticRegistry(url)
   }

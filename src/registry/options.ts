@@ -35,7 +35,7 @@ export interface RegistryOptions {
   /** Time after which the registrations of a dead process expire, in ms; the registry may clamp it. Default 10 000. */
   readonly sessionTimeoutMs?: number
   /**
-   * Enables TLS for `zookeeper:`, `fenbu:`, `etcd:` and `consul:`, and configures it for `rediss:`. `ca` verifies the
+   * Enables TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `eureka:`, and configures it for `rediss:`. `ca` verifies the
    * servers; `cert` and `key` identify this client.
    */
   readonly tls?: TlsOptions

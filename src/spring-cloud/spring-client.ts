@@ -8,6 +8,7 @@ import {
   type ServiceOptions,
 } from '../rpc/client/index.ts'
 import { rpcError } from '../rpc/core/index.ts'
+import { withExactJson } from './exact-response.ts'
 import { encodeRequest, HttpLink, type HttpRequest, HttpResponse } from './http-link.ts'
 
 /** Options of `createSpringClient`. `registry` comes from `openSpringRegistry`. */
@@ -31,7 +32,8 @@ export interface SpringRequestInit extends Omit<CallOptions, 'streamTimeoutMs' |
 export interface SpringService {
   /**
    * Sends a request to one instance, and resolves with its complete response, whatever the status. A status of 500 or
-   * more counts as a failure for the circuit breaker. Redirects are not followed.
+   * more counts as a failure for the circuit breaker. Redirects are not followed. The response's `json()` returns a
+   * `bigint` for an integer that a `number` would round.
    */
   fetch(path: string, init?: SpringRequestInit): Promise<Response>
 }
@@ -120,10 +122,8 @@ async function responseOf(call: Promise<unknown>): Promise<Response> {
   })
   if (answer instanceof HttpResponse) {
     const { status, headers, body } = answer
-    return new Response(WITHOUT_BODY.includes(status) ? null : body, {
-      status: Math.min(status, 599),
-      headers,
-    })
+    const init = { status: Math.min(status, 599), headers }
+    return withExactJson(new Response(WITHOUT_BODY.includes(status) ? null : body, init))
   }
   // The substitute of a fallback, a mock or the failsafe mode.
   if (answer instanceof Response) return answer.clone()

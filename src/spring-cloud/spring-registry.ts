@@ -1,13 +1,20 @@
 import type { Registry, RegistryOptions } from '../registry/index.ts'
 import { openRegistries, registryUrls } from '../registry/internal.ts'
-import { SpringConsulStore } from './consul-store.ts'
+import { springConsulLayout } from './consul-layout.ts'
+import { EurekaStore } from './eureka-store.ts'
 import { springTree } from './tree-layout.ts'
 
-/** Options of `openSpringRegistry`. */
+/** Options of `openSpringRegistry`. On Eureka, `sessionTimeoutMs` and `confirmGraceMs` default to 90 000. */
 export type SpringRegistryOptions = Omit<RegistryOptions, 'root'>
 
 /**
- * Opens the registry of Spring Cloud in ZooKeeper, a fenbu server or Consul. Services are named by their
+ * Eureka's default lease, in ms. It also covers the time for which a restarted server lists too few instances: 30 s until
+ * the next heartbeat of a Java instance, and 30 s in the server's cache.
+ */
+const EUREKA_LEASE_MS = 90_000
+
+/**
+ * Opens the registry of Spring Cloud in ZooKeeper, a fenbu server, Consul or Eureka. Services are named by their
  * `spring.application.name`. `register` announces an HTTP endpoint, which Feign clients then find by name.
  */
 export async function openSpringRegistry(
@@ -15,11 +22,20 @@ export async function openSpringRegistry(
   options: SpringRegistryOptions = {},
 ): Promise<Registry> {
   return await openRegistries(
-    registryUrls(url).map((one) => ({ url: one, options })),
+    registryUrls(url).map((one) => ({
+      url: one,
+      options: /^eureka:/.test(one) ? forEureka(options) : options,
+    })),
     {
       name: 'Spring Cloud',
       tree: () => springTree,
-      consul: (consulUrl, resolved) => new SpringConsulStore(consulUrl, resolved),
+      consul: springConsulLayout,
+      eureka: (eurekaUrl, resolved) => new EurekaStore(eurekaUrl, resolved),
     },
   )
+}
+
+function forEureka(options: SpringRegistryOptions): SpringRegistryOptions {
+  const { sessionTimeoutMs = EUREKA_LEASE_MS, confirmGraceMs = EUREKA_LEASE_MS } = options
+  return { ...options, sessionTimeoutMs, confirmGraceMs }
 }

@@ -1,8 +1,9 @@
-import type { Instance } from '../registry/index.ts'
 import type { TreeLayout } from '../registry/internal.ts'
-import { instanceOf, metadataOf } from './instance.ts'
+import { instancesOf, metadataOf, type SpringInstance, takesCalls } from './instance.ts'
 
 const PAYLOAD_CLASS = 'org.springframework.cloud.zookeeper.discovery.ZookeeperInstance'
+/** Spring Cloud's ids are UUIDs. */
+const FENBU_ID = /^[0-9a-f]{16}$/
 const URI_SPEC = {
   parts: ['scheme', '://', 'address', ':', 'port'].map((value, at) => ({ value, variable: at % 2 === 0 })),
 }
@@ -14,17 +15,20 @@ export const springTree: TreeLayout = {
   async instances(service, tree) {
     const paths = (await tree.children(folderOf(service))).map((id) => `${folderOf(service)}/${id}`)
     const texts = await Promise.all(paths.map((path) => tree.text(path)))
-    return texts.flatMap((text, at) => {
+    const found = texts.flatMap((text, at) => {
       try {
-        return text === undefined ? [] : instancesIn(service, text)
+        return text === undefined ? [] : instancesIn(text)
       } catch {
         tree.ignored(paths[at]!)
         return []
       }
     })
+    return instancesOf(service, found)
   },
 
   znodes(instance) {
+    // Not `OUT_OF_SERVICE`: Spring Cloud checks that status only in its default supplier, which has no weights.
+    if (!takesCalls(instance)) return []
     const { id, service: name, host: address, port, registeredMs } = instance
     const metadata = { ...metadataOf(instance), instance_status: 'UP' }
     const payload = { '@class': PAYLOAD_CLASS, id: name, name, metadata }
@@ -39,10 +43,11 @@ function folderOf(service: string): string {
 }
 
 /** Skips an instance that is out of service, and one of Dubbo, which uses the same folder. Throws if it is malformed. */
-function instancesIn(service: string, text: string): Instance[] {
+function instancesIn(text: string): SpringInstance[] {
   const { id, address, port, payload, registrationTimeUTC } = JSON.parse(text)
   const metadata = payload?.metadata ?? {}
-  if ((payload && payload['@class'] !== PAYLOAD_CLASS) || (metadata.instance_status ?? 'UP') !== 'UP')
-    return []
-  return [instanceOf(service, { id, host: address, port, registeredMs: registrationTimeUTC ?? 0, metadata })]
+  const isUp = (metadata.instance_status ?? 'UP') === 'UP'
+  if ((payload && payload['@class'] !== PAYLOAD_CLASS) || !isUp) return []
+  const isFenbu = FENBU_ID.test(id)
+  return [{ id, host: address, port, state: 'up', registeredMs: registrationTimeUTC ?? 0, metadata, isFenbu }]
 }

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { FenbuError, invalidOption } from '../base/index.ts'
+import { FenbuError, invalidOption, parseExactJson, stringifyExactJson } from '../base/index.ts'
 
 /** A broker user for a test. */
 export interface TestUser {
@@ -69,7 +69,7 @@ export async function importDefinitions(managementPort: number, definitions: Def
   const response = await fetch(`http://127.0.0.1:${managementPort}/api/definitions`, {
     method: 'POST',
     headers: { authorization: `Basic ${btoa('guest:guest')}`, connection: 'close' },
-    body: JSON.stringify(definitions),
+    body: stringifyExactJson(definitions)!.text,
   })
   const body = await response.text()
   if (response.ok) return
@@ -89,7 +89,7 @@ async function read(definitions: object | string | URL): Promise<Definitions> {
   let content: unknown = definitions
   if (typeof definitions === 'string' || definitions instanceof URL)
     try {
-      content = JSON.parse((await readFile(definitions, 'utf8')).replace(/^\uFEFF/, ''))
+      content = parseExactJson((await readFile(definitions, 'utf8')).replace(/^\uFEFF/, ''), 'javascript')
     } catch (error) {
       throw invalidOption(
         WHERE,

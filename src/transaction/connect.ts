@@ -99,7 +99,7 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
   const file = typeof log === 'string' && log.startsWith('sqlite:') ? sqlitePathOf(log) : path
   const files = Object.values(databases).flatMap((handle) => ('path' in handle ? [handle.path] : []))
   if (file !== undefined && files.map(resolvedPath).includes(resolvedPath(file)))
-    throw invalidOption('transaction connect', 'log', file, 'an SQLite file that is none of the databases')
+    throw invalidOption('transaction connect', 'log', file, 'an SQLite file that is not one of the databases')
 }
 
 function resolvedPath(path: string): string {

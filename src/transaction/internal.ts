@@ -12,5 +12,6 @@ export {
 } from './resource/definitions.ts'
 export type { TableDatabase } from './resource/resource-manager.ts'
 export { DATABASE_GROUP } from './run/database-group.ts'
+export type { OpenTransaction } from './run/open-transaction.ts'
 
 export type DatabaseGroup = Group<Transactions>

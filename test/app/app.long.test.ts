@@ -72,7 +72,7 @@ describe('an application', () => {
     await one.idSources.segment('bill').take()
     await others.close()
     const metrics = one.metrics()
-    // Half an hour, less what was used of it.
+    // Half an hour, less the time that has passed.
     expect(metrics).toMatch(/^fenbu_id_left_seconds\{name="order"\} 1[78]\d\d(\.\d+)?$/m)
     expect(metrics).toMatch(/^fenbu_id_left_ids\{name="bill"\} 999$/m)
     const strict = two.idSources.strict('bill')
@@ -123,7 +123,7 @@ describe('an application', () => {
     expect((await later.service<OrderService>('order').buy('x')).pid).toBe(process.pid)
   })
 
-  it('ends what a handler asks of coordination with the call that it handles', async () => {
+  it('ends the coordination requests of a handler at the deadline or cancellation of its call', async () => {
     const server = await testServer()
     const app = await open(server.url)
     const { coordination } = app
@@ -158,8 +158,8 @@ describe('an application', () => {
     expect(await Promise.all(ends)).toEqual([
       'answered',
       'answered',
-      // Its own limit was a minute: it was given what was left of the call's. The side that checks the clock first reports it:
-      // the request, or the call and its caller, who no longer waits.
+      // The request's own timeout of a minute was cut to the remaining time of the call. The code depends on which side
+      // checks the clock first: the request, or the call.
       expect.stringMatching(/^(?:RPC_DEADLINE_EXCEEDED|COORDINATION_REQUEST_TIMEOUT)$/),
       'RPC_CANCELLED',
     ])
@@ -178,7 +178,7 @@ describe('an application', () => {
     for (let calls = 0; calls < 50; calls++) expect((await orders.buy('x')).pid).toBe(second.pid)
   })
 
-  it('starts on the cached list while the registry is down, and says so until it is back', async () => {
+  it('starts on the cached list while the registry is down, and reports that in its status until it is back', async () => {
     const server = await testServer()
     const cacheFolder = await temporaryFolder()
     // Another session time-out has another connection, as another process would.
@@ -230,7 +230,7 @@ describe('an application', () => {
     await orders.buy('x')
   })
 
-  it('loses no session of anyone while it blocks its event loop for 5 s beside its embedded server', async () => {
+  it('expires no session while it blocks its event loop for 5 s beside its embedded server', async () => {
     const app = await open('embedded:', { sessionTimeoutMs: 10_000 })
     const peer = await Peer.start(app.status.coordination!.url, 4_000)
     await peer.ask('provide')
@@ -268,7 +268,7 @@ describe('an application', () => {
     await provider.close()
   })
 
-  it('keeps what an embedded server with a folder was told, for the next start', async () => {
+  it('keeps the data of an embedded server with a directory across a restart', async () => {
     const folder = await temporaryFolder()
     const first = await open(`embedded:${folder}`)
     await first.coordination.create('/kept', new TextEncoder().encode('键盘'))
@@ -289,7 +289,7 @@ describe('an application', () => {
     expect(app.status).toMatchObject({ coordination: undefined, registry: { state: 'connected' }, notes: [] })
   })
 
-  it('takes its registry from elsewhere when it is told so', async () => {
+  it('uses a separate registry if one is configured', async () => {
     const { zookeeperUrl } = await testServer()
     const app = await open({ coordination: `${zookeeperUrl}/shop`, registry: 'static:order=127.0.0.1:7001' })
     await app.coordination.create('/a', new Uint8Array())
@@ -337,7 +337,7 @@ describe('an application', () => {
       })
   })
 
-  it('hands the compression of calls to both sides, each of which may say otherwise', async () => {
+  it('passes the compression option to client and server, each of which may override it', async () => {
     const wrong = { level: 99 }
     await expect(connect('static:', { compression: wrong })).rejects.toThrow('createRpcClient: compression')
     const app = await connect('static:', { compression: wrong, consume: { compression: {} } })
@@ -372,7 +372,7 @@ describe('an application', () => {
     })
   })
 
-  it('gives back what it had opened when another engine does not answer', async () => {
+  it('closes the engines that it had opened when another engine does not answer', async () => {
     const folder = await temporaryFolder()
     const targets = { coordination: `embedded:${folder}`, registry: 'zookeeper://127.0.0.1:1' }
     await expect(connect(targets, { ...FAST, timeoutMs: 200 })).rejects.toMatchObject({
@@ -381,7 +381,7 @@ describe('an application', () => {
     await open(`embedded:${folder}`)
   })
 
-  it('gives up connecting when its signal says so', async () => {
+  it('stops connecting when its signal aborts', async () => {
     const server = await testServer()
     server.faults.refuseConnections()
     const abort = new AbortController()

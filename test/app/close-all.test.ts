@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { closeAll } from '../../src/app/close-all.ts'
 
-it('what cannot be closed keeps nothing else open', async () => {
+it('a resource that fails to close does not keep the others open', async () => {
   const closed: string[] = []
   const failure = new Error('stuck')
   const failures = await closeAll([

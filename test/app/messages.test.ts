@@ -63,7 +63,7 @@ describe('the messages of an application', () => {
     await expect.poll(() => app.status.notes).toEqual([])
   })
 
-  it('fail with the way out where there is no broker', async () => {
+  it('fail with the remedy if no broker is configured', async () => {
     const app = await open('static:')
     const missing = expect.objectContaining({
       code: 'APP_NOT_CONNECTED',

@@ -1,4 +1,4 @@
-// A process of its own for the tests of applications: told by its parent what to do, answers by IPC.
+// A child process for the tests of applications. It takes commands from its parent and answers by IPC.
 import { connect } from '../../dist/index.js'
 
 const app = await connect(process.argv[2], {

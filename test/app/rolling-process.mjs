@@ -1,5 +1,5 @@
-// A provider that can be restarted at any time: it says with each answer where the work was done, writes down in a file
-// what it did, and on SIGTERM closes its application, as any program would.
+// A provider that can be restarted at any time. Each response identifies its process, and it records each call in a file. On
+// SIGTERM it closes its application, as any program would.
 import { appendFileSync } from 'node:fs'
 import { connect } from '../../dist/index.js'
 

@@ -23,7 +23,7 @@ describe('providers that are restarted under load', () => {
       for (let restart = 0; restart < 2 * effort; restart++) {
         await answered(100)
         const old = await provider(0)
-        // It is called before the next restart, so that each one takes calls away.
+        // Wait until it has served a call, so that the next restart affects calls.
         await answered(1, old.pid)
       }
     })
@@ -59,7 +59,7 @@ async function mesh() {
   const files: string[] = []
   const slots = new Map<number, ChildProcess>()
 
-  /** Starts the provider of a slot; one that is there is told to end, and gone when this resolves. */
+  /** Starts the provider of a slot, after stopping the previous one and waiting for its exit. */
   const provider = async (slot: number): Promise<{ pid: number }> => {
     const old = slots.get(slot)
     if (old) {

@@ -10,7 +10,7 @@ const ca = pem('ca.crt')
 const CLIENT = { ca, cert: pem('client.crt'), key: pem('client.key') }
 const SERVER = { ca, cert: pem('server.crt'), key: pem('server.key'), requireClientCertificate: true }
 const QUIET: ConnectOptions = { registry: { cacheFolder: false }, consume: { timeoutMs: 30_000 } }
-/** Long enough to be refused, and told why. */
+/** Long enough to get the refusal and its reason. */
 const REFUSED: ConnectOptions = { ...QUIET, timeoutMs: 1_500 }
 
 describe('an application at a server that wants client certificates', () => {
@@ -34,14 +34,14 @@ describe('an application at a server that wants client certificates', () => {
     ],
     ['without TLS', undefined, /does the server speak TLS on this port\? then set tls/],
     ['without the authority of the server', { cert: CLIENT.cert, key: CLIENT.key }, /tls\.ca/],
-  ])('is refused %s, and told why', async (_what, tls, why) => {
+  ])('is refused %s, and the error gives the reason', async (_what, tls, why) => {
     const { url } = await server()
     const error = await connect(url, { ...REFUSED, ...(tls && { tls }) }).catch((failure: unknown) => failure)
     expect(error).toMatchObject({ code: 'APP_ENGINE_UNREACHABLE' })
     expect(causesOf(error)).toMatch(why)
   })
 
-  it('is told so when it wants TLS of a server that has none', async () => {
+  it('gets an explanation if it uses TLS with a server that has none', async () => {
     const plain = await startServer({ temporary: true, port: 0, drainTimeoutMs: 100 })
     onTestFinished(() => plain.close())
     const error = await connect(plain.url, { ...REFUSED, tls: { ca } }).catch((failure: unknown) => failure)
@@ -61,7 +61,7 @@ describe('an application at a server that wants client certificates', () => {
     await app.close()
   })
 
-  it('hears of options that cannot be before anything is tried', async () => {
+  it('rejects invalid TLS options before it connects', async () => {
     const { url } = await server()
     await expect(connect(url, { tls: { cert: CLIENT.cert } })).rejects.toMatchObject({
       code: 'OPTION_INVALID',

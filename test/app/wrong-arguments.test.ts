@@ -37,7 +37,7 @@ const URL = 'fenbu://127.0.0.1:1'
 const registry = () => app.registry
 const nothing = () => undefined
 
-describe('options that are none, have a wrong name, or a controller in place of its signal', () => {
+describe('options that are not an object, have an unknown name, or have a controller in place of its signal', () => {
   it.each<[string, (options: Anything) => unknown]>([
     ['connect', (options) => connect(URL, options)],
     ['provide', (options) => app.provide('a', { buy: nothing }, options)],
@@ -87,7 +87,7 @@ describe('options that are none, have a wrong name, or a controller in place of 
     ['startServer', (options) => startServer(options)],
     ['openDiskLog', (options) => openDiskLog('nowhere', options)],
     ['testing: startServer', (options) => startTestServer(options)],
-  ])('%s refuses them, and says what it takes', async (_what, call) => {
+  ])('%s refuses them, and lists the allowed values', async (_what, call) => {
     for (const options of [null, 5, [], { nonsense: 1 }, { signal: new AbortController() }])
       expect(await refusalOf(() => call(options as Anything))).toMatch(/; (allowed|options): /)
   })
@@ -164,13 +164,13 @@ describe('an argument that would fail later, or do something else', () => {
   })
 })
 
-it('takes any name where names are the caller’s own', async () => {
+it('accepts any key where the caller chooses the names', async () => {
   const methods = { signal: {}, buy: {} } as Anything
   expect(await app.service<{ buy(): Promise<number> }>('order', { methods }).buy()).toBe(1)
   await app.queue('own-names').send(1, { headers: { signal: 'a' } })
 })
 
-/** The message of the refusal; anything but `OPTION_…` fails, and so does what is taken. */
+/** Returns the message of an `OPTION_…` error. Throws for any other error, and if the call succeeds. */
 async function refusalOf(call: () => unknown): Promise<string> {
   try {
     await call()

@@ -10,7 +10,7 @@ import type { Casting } from '../by-hand/play.ts'
 import { CommitWorld } from './commit-world.ts'
 
 /**
- * Who can play: `2pc a b`, `3pc survivors a b`; the coordinator is `c`. The command of their own is
+ * The setups of a scenario: `2pc a b`, `3pc survivors a b`; the coordinator is `c`. They add the command
  *
  *     commit a b [a=looks] [b=cannot]
  *
@@ -53,7 +53,7 @@ function workOf(args: readonly string[]): readonly (readonly [NodeId, number])[]
   const parts = args.map((arg) => arg.split('=') as [NodeId, string?])
   const givers = parts.slice(1).filter(([, how]) => how !== 'looks').length
   return parts.map(([node, how], place) => {
-    // More than there can ever be.
+    // More than the stock can ever be.
     if (how === 'cannot') return [node, INITIAL_COUNT + 1]
     if (how === 'looks') return [node, 0]
     return [node, place === 0 ? Math.max(1, givers) : -1]

@@ -41,7 +41,7 @@ export class CommitWorld extends World<AnyMessage> {
     for (const id of participants) this.add(id, participantRole(protocol, invariants), counts)
   }
 
-  /** The application did its work with these participants, and asks for the commit. Each gets so much of the one item. */
+  /** Requests the commit of the application's work: each participant's count of the item changes by the given amount. */
   commit(work: readonly (readonly [NodeId, number])[]): void {
     const branches = work.map(([node, gets]) => {
       const { incarnation } = this.process(node)
@@ -60,13 +60,13 @@ export class CommitWorld extends World<AnyMessage> {
     if (steady.length > 0) this.#invariants.checkPhases(steady)
   }
 
-  /** How many more there are at a participant than at the start; on disk if it is down. */
+  /** Change of a participant's count since the start; read from its disk if it is down. */
   gained(id: NodeId): number {
     const { driver, counts } = this.process(id)
     return (driver instanceof ParticipantDriver ? driver.counts : counts)[0]! - INITIAL_COUNT
   }
 
-  /** What a node has something left to do for; undefined while it is down. */
+  /** The unfinished transactions of a node; undefined while it is down. */
   unfinished(id: NodeId): readonly TransactionId[] | undefined {
     const { driver } = this.process(id)
     if (driver instanceof CoordinatorDriver || driver instanceof ParticipantDriver)

@@ -73,7 +73,7 @@ describe('a coordinator', () => {
     expect(() => out.of(durable, { type: 'rolled-back', id })).toThrow('not durable')
   })
 
-  test('aborts what was left open, and what is given up', () => {
+  test('aborts a transaction that times out while open, and one that the application aborts', () => {
     out.of(core, { type: 'begin', request, nowMs: 0 })
     expect(out.of(core, { type: 'tick', nowMs: 60_000 })).toEqual([
       'c/1/1 aborted: the commit was not requested in time',
@@ -100,14 +100,14 @@ describe('a coordinator', () => {
     expect(hear(B, yes)).toEqual(['write commit', 'commit to a after 2', 'commit to b after 2'])
   })
 
-  test('does not say of a transaction that it has not begun that it was aborted', () => {
+  test('does not report a transaction that it has not begun as aborted', () => {
     for (const id of ['c/1/1', 'c/2/1', 'd/1/1', 'c/0/1', 'nonsense'])
       expect(hear(A, { type: 'inquire', transaction: id as TransactionId, incarnation: 0 })).toEqual([
         'dropped: a transaction of another coordinator',
       ])
   })
 
-  test('remembers a commit for who has not acknowledged it, unless an operator says that he is gone for good', () => {
+  test('keeps a commit until every participant has acknowledged it, or an operator has removed that participant', () => {
     commit(A, B)
     for (const node of [A, B]) hear(node, yes)
     out.of(core, { type: 'written', id: 2 as WriteId })

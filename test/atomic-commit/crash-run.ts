@@ -3,7 +3,7 @@ import type { AtomicCommit, TransactionEnd } from '../../src/atomic-commit/index
 import type { NodeId, RequestId } from '../../src/consensus/index.ts'
 import { COORDINATOR, CommitWorld } from './commit-world.ts'
 
-/** A process ends and comes back. */
+/** A crash and restart of a process. */
 export interface Crash {
   readonly node: NodeId
   /** Just before one of its outputs, or between two steps; counted from its start. */
@@ -29,7 +29,7 @@ const CANNOT = -INITIAL_COUNT - 1
  */
 export class CrashRun {
   readonly crashes: readonly Crash[]
-  /** What must never be; empty if all went well. */
+  /** Violated invariants; empty if there are none. */
   readonly violations: string[] = []
   /** The crashes that happened; a process may never reach the planned output. */
   readonly windows: string[] = []
@@ -100,7 +100,7 @@ export class CrashRun {
     }
   }
 
-  /** Who has ended comes back now or later. */
+  /** Restarts each crashed node, or schedules its restart. */
   #notice(): void {
     for (const node of this.#nodes) {
       if (this.#world.process(node).driver || this.#down.has(node)) continue

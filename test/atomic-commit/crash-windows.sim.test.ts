@@ -26,7 +26,7 @@ function* singles(name: Name, participants: readonly NodeId[], transactions: num
         const [window] = first.windows
         if (window === undefined) break
         const isWriting = window.endsWith('still writing')
-        // Between two steps with nothing to lose is as good as before the first output of the second.
+        // A crash between two steps without pending writes equals one before the first output of the second step.
         if (before === 'step' && !isWriting) continue
         yield first
         yield run({ node, before, count, kept: 0, back: 'late' })
@@ -41,7 +41,7 @@ function* pairs(name: Name): Generator<CrashRun> {
     for (const second of crashes) yield new CrashRun(PROTOCOLS[name], [A, B], 1, [first, second])
 }
 
-/** The first after which something is wrong, and how many there were. */
+/** The first run with a violation, and the number of runs. */
 function judged(runs: Iterable<CrashRun>): { readonly failure: string | undefined; readonly count: number } {
   let count = 0
   for (const { crashes, violations } of runs) {
@@ -67,7 +67,7 @@ describe.each(names)('%s, with a crash between any two outputs of any node', (na
   })
 })
 
-describe('who waits for a coordinator that is gone', () => {
+describe('participants that block when the coordinator is lost', () => {
   const blocked = (name: Name, participants: readonly NodeId[]): readonly string[] => {
     const runs = [...singles(name, participants, 1)].filter(({ isBlocked }) => isBlocked)
     return [...new Set(runs.flatMap(({ windows }) => windows))]

@@ -22,7 +22,7 @@ const NO_BYTES = new Uint8Array()
 /** A replicated log in which entries wait until they are committed. */
 class SharedLog {
   readonly decisions: DecisionLog = new DecisionLog()
-  /** What all coordinators have said of each transaction: `c/1/1 commit`. */
+  /** The outcomes that all coordinators have announced: `c/1/1 commit`. */
   readonly told = new Set<string>()
   readonly #waiting: (() => void)[] = []
   #index = 0
@@ -111,7 +111,7 @@ class Host implements CoordinatorOutput<TwoPhaseMessage> {
   trace(): void {}
 }
 
-/** As soon as the log has come to it, the next coordinator starts, which has written nothing yet. */
+/** Starts the next coordinator, which has written nothing yet, once the log has applied the fencing entry. */
 function replace(log: SharedLog, started: (next: Host) => void): void {
   log.propose(log.decisions.fenceEntry(C), (isAccepted) => {
     if (isAccepted) started(new Host(log))
@@ -174,7 +174,7 @@ describe('coordinators that share a replicated log', () => {
     expect(late.lines).toEqual([])
   })
 
-  test('of two that want to replace it only one is let start', () => {
+  test('only one of two concurrent successors may start', () => {
     const log = new SharedLog()
     const accepted: boolean[] = []
     for (const data of [log.decisions.fenceEntry(C), log.decisions.fenceEntry(C)])
@@ -183,7 +183,7 @@ describe('coordinators that share a replicated log', () => {
     expect(accepted).toEqual([true, false])
   })
 
-  test('one that was only slow cannot commit any more what the next has presumed to be aborted', () => {
+  test('a slow predecessor cannot commit a transaction that its successor has presumed aborted', () => {
     const log = new SharedLog()
     const slow = new Host(log)
     slow.begin()
@@ -282,7 +282,7 @@ describe('the state of the log', () => {
     expect(log.recordsOf(C)).toHaveLength(2)
   })
 
-  test('is not changed by what is no entry', () => {
+  test('is not changed by a malformed entry', () => {
     const log = filled()
     const accepted: boolean[] = []
     const out = { recorded: (_: LogIndex, isAccepted: boolean) => void accepted.push(isAccepted) }

@@ -42,7 +42,7 @@ function vote(transaction: TransactionId, answer: Vote): readonly string[] {
 beforeEach(() => start())
 
 describe('a participant', () => {
-  test('refuses more than it can hold, and stays with that', () => {
+  test('votes no above transactionsMax, and repeats that vote when capacity is free again', () => {
     start([], { transactionsMax: 1 })
     expect(prepare(id(1))).toEqual(['vote on c/1/1'])
     expect(prepare(id(2))).toEqual(['no to c'])
@@ -50,7 +50,7 @@ describe('a participant', () => {
     expect(prepare(id(2))).toEqual(['no to c'])
   })
 
-  test('is asked by the coordinator that began the transaction, and only if it takes part', () => {
+  test('drops a PREPARE from the wrong coordinator, or one that does not list it as a participant', () => {
     const message = { type: 'prepare', transaction: id(1), openFrom: 1, work: bytes } as const
     for (const [from, others] of [
       [B, participants],

@@ -12,11 +12,11 @@ import type { NodeId, RequestId } from '../../src/consensus/index.ts'
 
 type Output = CoordinatorOutput<TwoPhaseMessage> & ParticipantOutput<TwoPhaseMessage>
 
-/** What one side asks for, a line each. */
+/** Records the outputs of a coordinator or participant, one line each. */
 export class Recorder implements Output {
   #lines: string[] = []
 
-  /** What it asks for because of this input. */
+  /** The outputs that this input causes. */
   of(core: Coordinator<TwoPhaseMessage>, input: CoordinatorInput<TwoPhaseMessage>): readonly string[]
   of(core: Participant<TwoPhaseMessage>, input: ParticipantInput<TwoPhaseMessage>): readonly string[]
   of(core: { step(input: unknown, out: Output): void }, input: unknown): readonly string[] {

@@ -17,7 +17,7 @@ const shopError = errorFactory({
 })
 
 describe('a FenbuError', () => {
-  it('carries the code and the outcome of its table, unless the thrower knows better', () => {
+  it('carries the code and the outcome of its table, unless the constructor is given another outcome', () => {
     expect(shopError('SHOP_SOLD_OUT', 'no HHKB键盘 left')).toMatchObject({
       name: 'FenbuError',
       code: 'SHOP_SOLD_OUT',

@@ -2,7 +2,7 @@ import type { NodeId } from '../../src/consensus/index.ts'
 import type { Shown } from './process.ts'
 import type { HandEvent, World } from './world.ts'
 
-/** What a scenario is about: who takes part, and the commands that are its own. */
+/** The processes of a scenario, and the commands of its protocol. */
 export interface Cast<M extends Shown> {
   readonly world: World<M>
   /** Time step, shorter than any timeout. */
@@ -57,7 +57,7 @@ class Play<M extends Shown> {
   #lines: string[] = []
   /** Patterns of the events that are held back. */
   #held: readonly string[] = []
-  /** Who is on one side of a partition; empty: there is none. */
+  /** The nodes on one side of a partition; empty if there is none. */
   #side: readonly string[] = []
 
   constructor(castings: Readonly<Record<string, Casting<M>>>) {

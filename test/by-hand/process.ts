@@ -5,18 +5,18 @@ export interface Shown {
   readonly type: string
 }
 
-/** A core with what its host would do around it. */
+/** A protocol core with the behaviour of its host. */
 export interface Driver<M, W> {
   tick(): void
   receive(from: NodeId, message: M): void
   written(id: WriteId): void
   /** Work that took a while is done. */
   vote?(work: string): void
-  /** What must lie on disk beside this write. */
+  /** The counts that are stored together with this write. */
   countsWith?(write: W): readonly number[]
 }
 
-/** How a process comes to life from what is on disk, and what others learn from it. */
+/** Starts a process from its disk, and describes its writes and messages. */
 export interface Role<M extends Shown, W extends { readonly id: WriteId }> {
   run(process: Process<M, W>): Driver<M, W>
   /** It is on disk, whatever happens from now on. */
@@ -24,7 +24,7 @@ export interface Role<M extends Shown, W extends { readonly id: WriteId }> {
   shown(write: W): readonly string[]
 }
 
-/** What a process finds around it. */
+/** The environment of a process. */
 export interface Environment<M> {
   readonly nowMs: number
   send(from: NodeId, to: NodeId, message: M): void
@@ -94,7 +94,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
     this.#kept = kept
   }
 
-  /** Ends after so many more steps, before anything else happens to it. */
+  /** Crashes after `steps` more steps, before any other input. */
   crashAfterStep(steps: number, kept: number): void {
     this.#stepsLeft = steps
     this.#kept = kept
@@ -138,7 +138,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
     if (this.reaches('answers')) this.#around.answer(request, end)
   }
 
-  /** Asked before everything that is seen from outside: false if it ended first. */
+  /** Called before each visible output; false if the process has crashed first. */
   reaches(output = 'tells its host'): boolean {
     if (this.#outputsLeft-- === 0) this.#end(`ends before it ${output}`)
     return this.driver !== undefined

@@ -6,7 +6,7 @@ import type { Shown } from './process.ts'
 
 const UPDATE = process.env['FENBU_UPDATE_TRACES'] === '1'
 
-/** A test for each text file of a folder: what is played is what it says. */
+/** Defines a test for each text file of a directory, which compares the trace of its commands with the file. */
 export function describeScenarios<M extends Shown>(
   who: string,
   folder: string,

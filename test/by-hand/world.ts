@@ -1,7 +1,7 @@
 import type { NodeId, RequestId, WriteId } from '../../src/consensus/index.ts'
 import { type Environment, Process, type Role, type Shown } from './process.ts'
 
-/** What will happen unless something goes wrong. */
+/** A pending event, which happens unless a fault prevents it. */
 export type HandEvent<M> =
   | { readonly type: 'arrival'; readonly from: NodeId; readonly to: NodeId; readonly message: M }
   /** The oldest write of a process is durable (`disk`), or its work is done. */

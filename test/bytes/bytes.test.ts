@@ -90,7 +90,7 @@ describe('a byte writer and a byte reader', () => {
 })
 
 describe('a byte reader of hostile bytes', () => {
-  it('refuses to read past its range, whatever a length field claims', () => {
+  it('refuses to read past its range, whatever length a field declares', () => {
     const bytes = new Uint8Array(16).fill(0xff)
     for (const claim of [-1, 17, 2 ** 31, Number.MAX_SAFE_INTEGER]) {
       expect(codeOf(() => new ByteReader(bytes).bytes(claim))).toBe('BYTES_TRUNCATED')

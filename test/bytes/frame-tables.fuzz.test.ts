@@ -74,7 +74,7 @@ describe.each(TABLES)('frames %s', (_name, table, read, code) => {
     expect(new Set(Object.values(table).map(({ number }) => number)).size).toBe(Object.keys(table).length)
   })
 
-  test('are refused with one code where they are none, whatever a peer sends', () => {
+  test('are refused with one error code if they are malformed, whatever a peer sends', () => {
     const edits = fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 4 })
     const changed = fc.tuple(framesOf(table), edits, fc.nat(4)).map(([frame, changes, cut]) => {
       const bytes = encoded(frame)

@@ -18,8 +18,8 @@ describe('text that is read again and again', () => {
     )
   })
 
-  test('is told apart from text that is kept in the same place', () => {
-    // More texts than there are places for them, each read until it is kept.
+  test('is distinguished from other text in the same cache slot', () => {
+    // More texts than the cache has slots, each read until it is cached.
     const texts = Array.from({ length: 20_000 }, (_, i) => `/registry/service-${i}`)
     for (const text of texts) {
       expect(read(text)).toBe(text)

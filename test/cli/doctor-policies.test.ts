@@ -38,6 +38,8 @@ describe("fenbu doctor and RabbitMQ's policies", () => {
     ['jobs|other', { overflow: 'drop-head' }, 'unsafe', 'jobs'],
     ['^steps', { 'delivery-limit': 5 }, 'unsafe', 'steps'],
     ['^jobs', { 'message-ttl': 1 }, 'advice', 'jobs'],
+    ['^jobs', { 'max-length': 5 }, 'advice', 'jobs'],
+    ['^jobs', { 'max-length-bytes': 5 }, 'advice', 'jobs'],
     ['^idle', { expires: 1 }, 'advice', 'idle'],
   ])('reports %s with %j, and a pattern that passes', async (pattern, definition, severity, queue) => {
     for (const kind of ['policies', 'operator-policies']) {

@@ -24,7 +24,7 @@ console.log(JSON.stringify({ small, large, smallAgain: hasRoom() }))`
 test.each([
   ['while the heap is small; a large one is left to V8', [], true],
   ['only if the flag is not set already', ['--heap-growing-percent=50'], false],
-])('the collector gets room %s', async (_, flags, isGiven) => {
+])('the heap growth factor is raised %s', async (_, flags, isGiven) => {
   const args = [...flags, '--expose-gc', '--input-type=module', '--eval', PROGRAM]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
   // Where V8 complains of a flag that it does not know.

@@ -16,7 +16,7 @@ describe('fenbu id', () => {
     ['uuidv4', /^[0-9a-f-]{36}$/],
     ['objectid', /^[0-9a-f]{24}$/],
     ['snowflake', /^\d{17,19}$/],
-  ])('makes ids of the scheme %s, which say what they are', async (scheme, pattern) => {
+  ])('generates ids of the scheme %s, which fenbu id inspect decodes', async (scheme, pattern) => {
     const { stdout } = await fenbu('id', 'next', '--scheme', scheme, '--count', '3', '--engine', server.url)
     const ids = stdout.trimEnd().split('\n')
     expect(new Set(ids).size).toBe(3)

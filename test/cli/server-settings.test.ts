@@ -40,7 +40,7 @@ describe('a server takes its options', () => {
     const client = connect(own, { sessionTimeoutMs: 60_000 })
     onTestFinished(() => client.close())
     await client.ready()
-    // Twenty ticks of those in the file.
+    // Twenty times the tick in the file.
     expect(client.session?.timeoutMs).toBe(10_000)
   })
 
@@ -172,7 +172,7 @@ describe('a server takes its options', () => {
     expect(JSON.parse(warning).problem).toContain('the key "pasword" of user "clerk" is ignored')
   })
 
-  it('and refuses a file that is none', async () => {
+  it('and refuses a file that does not exist', async () => {
     expect(await fenbu('server', '--config', '/nowhere')).toMatchObject({
       exitCode: EXIT.USAGE,
       stderr: expect.stringContaining('--config /nowhere cannot be read as JSON'),

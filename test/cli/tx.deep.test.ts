@@ -172,7 +172,7 @@ describe('fenbu tx', () => {
     expect(await balances()).toEqual([100, 110])
   })
 
-  it('is preceded by fenbu doctor, which says what is not safe with a server', async () => {
+  it('has its unsafe server settings reported by fenbu doctor', async () => {
     const { exitCode, stdout } = await fenbu('doctor', (await server.open()).urls.left)
     expect(stdout).toMatch(
       /^postgres:.* PostgreSQL \d+.*\n +UNSAFE +fsync is off.*\n +fix +run "alter system set/,

@@ -50,7 +50,7 @@ function answersOf(...answers: readonly Answer[]): Map<string, NodeReport | Erro
 }
 
 describe('servers without data', () => {
-  test('found the same cluster, each by itself, once all are there', () => {
+  test('independently bootstrap the same cluster once all seeds respond', () => {
     const verdicts = SEEDS.map((seed) =>
       decideBootstrap(
         newServer(seed),
@@ -67,14 +67,14 @@ describe('servers without data', () => {
     expect(verdicts[2]).toEqual(verdicts[0])
   })
 
-  test('wait while one is missing: it may be the only one that has data', () => {
+  test('wait while a seed is missing, because it may be the only one with data', () => {
     const missing = new Error('nothing listens at c:1')
     expect(decideBootstrap(newServer('a:1'), answersOf(report('b:1'), ['c:1', missing]))).toEqual({
       waiting: [expect.stringContaining('nothing listens at c:1')],
     })
   })
 
-  test('join the cluster that others have founded with them', () => {
+  test('join a cluster that lists them as initial members', () => {
     const founders = SEEDS.map((address) => ({ id: `id of ${address}`, address }))
     const running = report('b:1', { clusterId: CLUSTER, founders })
     expect(decideBootstrap(newServer('a:1'), answersOf(running, report('c:1')))).toEqual({
@@ -91,7 +91,7 @@ describe('servers without data', () => {
     })
   })
 
-  test('never take the place of a member whose folder is gone, and say what to do', () => {
+  test('never replace a member whose data directory is lost, and name the commands that do', () => {
     const groups = [groupOf({ id: 'lost', address: 'a:1' })]
     const verdict = decideBootstrap(
       newServer('a:1'),
@@ -107,7 +107,7 @@ describe('servers without data', () => {
   })
 })
 
-describe('a cluster is not founded, but explained,', () => {
+describe('bootstrap fails with an explanation', () => {
   const explained = (answers: Map<string, NodeReport | Error>, what: RegExp): void =>
     expect(() => decideBootstrap(newServer('a:1'), answers)).toThrow(
       expect.objectContaining({ code: 'CLUSTER_MISCONFIGURED', message: expect.stringMatching(what) }),

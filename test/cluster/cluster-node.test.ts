@@ -13,7 +13,7 @@ const TIMEOUT_MS = 120_000
 const IDLE_MS = 1_500
 const DEAD: Member = { id: 'dead' as NodeId, address: '127.0.0.1:1' }
 
-/** A server that makes no pause between its attempts. */
+/** A server that retries without backoff. */
 async function started(id: string, ...groups: readonly Group[]): Promise<Member> {
   const node = new ClusterNode({
     world: {
@@ -38,7 +38,7 @@ async function started(id: string, ...groups: readonly Group[]): Promise<Member>
   return { id: id as NodeId, address: formatAddress(listener.address) }
 }
 
-/** Of the server `a` and these others; `changes` are those that it was asked for. */
+/** A group of the server `a` and the given members; `changes` records the requested membership changes. */
 function groupWith(
   others: readonly Member[],
   outgoing: readonly Member[] = [],

@@ -6,7 +6,7 @@ import { runDiskChaos } from './simulation/disk-chaos.ts'
 const GIVEN = process.env['FENBU_SEED']
 const SEEDS = GIVEN === undefined ? Math.max(4, Math.round(24 * effort)) : 1
 
-/** In at least such a share of the runs this happens: what never happens is not tested. */
+/** Minimum share of the runs in which each event must occur, or it would be untested. */
 const SHARES: Readonly<Record<string, number>> = {
   'put ok': 0.7,
   'put info': 0.2,
@@ -44,7 +44,7 @@ const DAMAGE = [
 ]
 const TEARS = ['torn tail', 'lost write', 'reordered sectors']
 const ERRORS = ['failed datasync', 'failed write', 'failed read', 'stopped for an error of the disk']
-/** What has not happened in so many runs is not tested. */
+/** Maximum number of runs in which each fault must occur. */
 const DISK_SEEDS_MAX = 300
 
 test.each([

@@ -16,7 +16,7 @@ const transcript: Transcript = {
 const nearby = { remoteHost: '127.0.0.1', peerCertificate: undefined }
 const NOTHING = new Uint8Array(0)
 
-test('the proof of one side is of no use to the other', () => {
+test('the challenge response of one side is not valid for the other', () => {
   const [dialler, accepter] = (['dialler', 'accepter'] as const).map((side) =>
     challengeResponse({ secret }, side, transcript),
   )
@@ -27,13 +27,13 @@ test('the proof of one side is of no use to the other', () => {
   expect(() => checkPeer({ secret }, nearby, dialler!, dialler!)).not.toThrow()
 })
 
-test('a proof is for one connection between two nodes, and no other', () => {
+test('a challenge response is valid for only one connection between two nodes', () => {
   const proof = challengeResponse({ secret }, 'dialler', transcript)
   for (const change of [{ dialler: ['c'] }, { accepter: ['c'] }, { diallerNonce: Uint8Array.of(3) }])
     expect(challengeResponse({ secret }, 'dialler', { ...transcript, ...change })).not.toEqual(proof)
 })
 
-test('without a secret only nodes of the same machine are believed', () => {
+test('without a secret, only nodes on the same machine are accepted', () => {
   expect(() => checkPeer({}, nearby, NOTHING, NOTHING)).not.toThrow()
   expect(() => checkPeer({}, { ...nearby, remoteHost: '10.0.0.7' }, NOTHING, NOTHING)).toThrow(
     expect.objectContaining({

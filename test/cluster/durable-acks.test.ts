@@ -27,7 +27,7 @@ test('an acknowledgement is sent in order, and only once its write is durable', 
   expect(sent).toEqual(['first', 'again', 'second'])
 })
 
-test('what was sent to the member that last asked for an entry leaves before entries are applied', () => {
+test('messages to the member that last proposed an entry are flushed before entries are applied', () => {
   const flushed: NodeId[] = []
   let hosts!: GroupListener
   const group = (_name: string, listener: GroupListener) => {

@@ -56,7 +56,7 @@ test('new rules come into force by one entry, once every member can follow them,
   }
   await pass(500)
   await opening
-  expect(machine.texts, 'one member has not said what it can').toEqual([])
+  expect(machine.texts, 'one member has not reported its level').toEqual([])
   common = 2
   await pass(500)
   expect([machine.texts, machine.levelInForce]).toEqual([['level 2'], 2])

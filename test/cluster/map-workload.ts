@@ -15,7 +15,7 @@ interface Change {
 
 export const KEYS = ['a', 'b', 'c'] as const
 
-/** Does one thing to the map and writes down what came of it. `text` is put nowhere else. False if it failed. */
+/** Runs one random operation on the map and records it in the history. `text` is a unique value. False if it failed. */
 export async function doSomething(
   map: MapClient,
   client: HistoryClient,

@@ -171,7 +171,7 @@ it('an impostor on the port of a dead member, without the secret, cannot stop a 
   expect(node.events).toEqual([])
 })
 
-it('nor can he with the welcome of a living member, to whom he hands on the hello', async () => {
+it('an impostor that relays the handshake to a running member cannot stop a node either', async () => {
   const { listener } = await PeerNode.open('living', { credentials })
   const node = await callerOfImpostor((socket) => {
     const living = connect(listener.address.port, '127.0.0.1').on('error', () => socket.destroy())
@@ -183,7 +183,7 @@ it('nor can he with the welcome of a living member, to whom he hands on the hell
   expect(node.events).toEqual([])
 })
 
-/** A node that takes a port for that of a member. */
+/** A node that connects to an impostor at the address of a member. */
 async function callerOfImpostor(called: (socket: Socket) => void): Promise<PeerNode> {
   const impostor = createServer((socket) => called(socket.on('error', () => socket.destroy())))
   onTestFinished(() => void impostor.close())

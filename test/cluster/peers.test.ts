@@ -24,7 +24,7 @@ function ask(from: PeerNode, to: PeerNode, question: string): Promise<string | u
 }
 
 test.each([{}, SECRET])(
-  'members talk and answer in the order in which they were spoken to',
+  'members receive messages and requests in the order in which they were sent',
   async (credentials) => {
     const [a, b] = [await PeerNode.open('a', { credentials }), await PeerNode.open('b', { credentials })]
     await pair(a, b)
@@ -73,14 +73,14 @@ test('a node with the wrong secret or cluster id is refused with the reason', as
     code: 'CLUSTER_NODE_DUPLICATED',
     message: expect.stringContaining('a data directory was copied'),
   })
-  // One that does mean this node is refused by it.
+  // A node of another cluster that connects to this one is refused.
   const foreign = await PeerNode.open('d', { credentials: SECRET, clusterId: 'f'.repeat(32) })
   foreign.group.members([host.member])
   await expect.poll(() => foreign.problems.map(({ code }) => code)).toContain('CLUSTER_FOREIGN')
   expect(host.received).toEqual([])
 })
 
-test('a second node under the identity of a living one is refused, and let in once that is gone', async () => {
+test('a second node with the identity of a running one is refused, and admitted once that has stopped', async () => {
   const host = await PeerNode.open('host')
   const first = await PeerNode.open('a')
   first.group.members([host.member])
@@ -133,7 +133,7 @@ test('a removed node is refused, and a new member is admitted', async () => {
   await expect.poll(() => newcomer.events).toContain('reachable host')
 })
 
-test('a node that is removed while it is connected is told so', async () => {
+test('a node that is removed while it is connected is notified', async () => {
   const [host, a] = [
     await PeerNode.open('host', { catchUp: async () => undefined }),
     await PeerNode.open('a'),
@@ -208,7 +208,7 @@ test('a restarted peer is reconnected, and pending requests end without an answe
   expect(answers).toEqual([undefined])
 })
 
-test('a peer that is gone is said to have fallen silent behind the last thing it said', async () => {
+test('the disconnect of a peer is reported after its last message', async () => {
   const [a, b] = [await PeerNode.open('a'), await PeerNode.open('b')]
   await pair(a, b)
   for (let i = 0; i < 3; i++) a.group.send(b.member.id, bytes(`${i}`))
@@ -216,7 +216,7 @@ test('a peer that is gone is said to have fallen silent behind the last thing it
   await expect.poll(() => b.received).toEqual(['a: 0', 'a: 1', 'a: 2', 'a disconnected'])
 })
 
-test('what a slow peer has no room for is dropped and counted, never piled up', async () => {
+test('messages above the queue limit of a slow peer are dropped and counted', async () => {
   const [a, b] = [await PeerNode.open('a', { peers: { maxQueuedBytes: 2 ** 17 } }), await PeerNode.open('b')]
   await pair(a, b)
   for (const connection of b.listener.connections) connection.pause()

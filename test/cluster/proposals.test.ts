@@ -90,20 +90,20 @@ test('a report is acknowledged at once, because no entry confirms it', () => {
   expect(ends).toEqual([{ type: 'committed', index: 10 }])
 })
 
-test('a member that asks for much need not wait for a tick', () => {
+test('a member with many committed proposals gets its acknowledgements before the next tick', () => {
   const { commit, heard } = askedByMember(256)
   for (let id = 1; id <= 256; id++) commit(id)
   expect(heard()).toHaveLength(256)
 })
 
-test('a leader that stops says what it has kept back', () => {
+test('a leader that stops sends its pending acknowledgements', () => {
   const { proposals, commit, heard } = askedByMember(1)
   commit(1)
   proposals.endAll('closed')
   expect(heard()).toEqual(['committed'])
 })
 
-test('without a leader nothing is asked', () => {
+test('without a leader, a proposal fails and is not sent', () => {
   const { proposals, ended, asked } = node(undefined)
   expect(() => proposals.ask(wish, ended)).toThrow(expect.objectContaining({ code: 'CLUSTER_NO_LEADER' }))
   expect(asked).toEqual([])
@@ -128,7 +128,7 @@ test('a proposal whose response is lost is final once a later leader has begun',
   expect(ends).toEqual([{ type: 'unknown', reason: expect.any(String), isFinal: true }])
 })
 
-test('a change whose answer is lost stays in doubt where no other leader comes', () => {
+test('a proposal whose response is lost has an unknown outcome if the leader does not change', () => {
   const { proposals, asked, ends, ended, pass } = node('b')
   proposals.ask(wish, ended)
   asked[0]!({ type: 'unknown', reason: 'the connection broke' })
@@ -136,7 +136,7 @@ test('a change whose answer is lost stays in doubt where no other leader comes',
   expect(ends).toEqual([{ type: 'unknown', reason: expect.any(String) }])
 })
 
-test('nothing is said to be over that a snapshot may have brought unseen', () => {
+test('a pending proposal has an unknown outcome after a snapshot has replaced the state', () => {
   const { proposals, ends, ended } = node('b')
   proposals.ask(wish, ended)
   proposals.replaced()

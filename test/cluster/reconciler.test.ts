@@ -96,7 +96,7 @@ test('a learner that is removed while it is polled is not promoted', async () =>
   expect(first.changes).toEqual([])
 })
 
-test('a long copy is no problem, neither for the member that asked for it nor for the others', async () => {
+test('a long snapshot transfer is not reported as a problem, by the member that requested it or by the others', async () => {
   for (const answer of [
     () => new Promise(() => undefined),
     () => Promise.reject(clusterError('CLUSTER_REJECTED', 'busy')),

@@ -42,7 +42,7 @@ class Node {
     this.random = seededRandom(`${firstSeed} ${number}`)
   }
 
-  /** Everything that a process managed to say counts; the last line may have no end, and was never said. */
+  /** Reads every complete line of a process. A last line without a newline is ignored. */
   heard(text: string): void {
     for (const line of text.split('\n').slice(0, -1)) {
       const [verb, number = 0] = line.split(' ').map((word, i) => (i === 0 ? word : Number(word)))

@@ -22,7 +22,7 @@ describe('a replica', () => {
     expect(replica.status()).toMatchObject({ role: 'leader', commitIndex: 2 })
   })
 
-  test('may propose while it applies: the next entry waits for its turn', async () => {
+  test('accepts a proposal while it applies an entry, and applies it afterwards', async () => {
     const run = new ReplicaRun(1)
     const applied: string[] = []
     let opened: OpenReplica | undefined
@@ -55,7 +55,7 @@ describe('a replica', () => {
     expect(again.replica.status().epoch).toBe(2)
   })
 
-  test('refuses what is too much, at once and without a trace', async () => {
+  test('refuses a proposal above maxUnwrittenBytes at once, and writes nothing of it', async () => {
     const run = new ReplicaRun(1)
     const { replica } = await run.open({ maxUnwrittenBytes: 1000 })
     expect(() => replica.submit(new Uint8Array(2000), () => undefined)).toThrowError(
@@ -65,7 +65,7 @@ describe('a replica', () => {
     expect(await run.until(replica.propose(bytes('a')))).toBe(1)
   })
 
-  test('takes entries up to the size it names, also when they fill a batch to the brim', async () => {
+  test('accepts entries up to maxEntryBytes, also when they fill a whole batch', async () => {
     const run = new ReplicaRun(1)
     const { replica, machine } = await run.open()
     const largest = new Uint8Array(replica.maxEntryBytes).fill(65)
@@ -165,7 +165,7 @@ describe('a replica', () => {
     await run.until(Promise.all(ends))
   })
 
-  test('takes no more than it may when an entry, as it is applied, makes it propose many', async () => {
+  test('enforces maxUnwrittenBytes on proposals that are made while an entry is applied', async () => {
     const run = new ReplicaRun(1)
     const ends: string[] = []
     let opened: OpenReplica | undefined
@@ -183,7 +183,7 @@ describe('a replica', () => {
     expect(opened.failures).toEqual([])
   })
 
-  test('asks for nothing more once it failed, not even for the time', async () => {
+  test('leaves no timer scheduled after it has failed', async () => {
     const run = new ReplicaRun(1)
     const { failures } = await run.open({}, undefined, (recovered) => {
       const log = new LocalLog('one' as NodeId, recovered)
@@ -198,7 +198,7 @@ describe('a replica', () => {
     expect(run.time.runNext(), 'something is still planned').toBe(false)
   })
 
-  test('refuses a snapshot that is not what it was taken of', async () => {
+  test('refuses a snapshot whose state does not match its digest', async () => {
     const run = new ReplicaRun(1)
     const first = await run.open({ snapshotAfterEntries: 5 })
     for (let i = 0; i < 6; i++) await run.until(first.replica.propose(bytes(`entry ${i}`)))
@@ -207,7 +207,7 @@ describe('a replica', () => {
     const [name] = run.disk.list('snapshots')
     const path = `snapshots/${name}`
     const content = run.disk.contents(path)!
-    // A state of another machine, correctly written: only the digest knows.
+    // Another digest under a valid checksum, so that only the digest check can notice.
     content.set([0, 0, 0, 1], 40)
     content.set(unseededCrc(content.subarray(0, 44)), 44)
     run.disk.place(path, content)
@@ -242,7 +242,7 @@ test('over any sequence of crashes every acknowledged entry is applied, once, in
   expect(crashes).toBeGreaterThan(SEEDS)
 }, 120_000)
 
-/** Proposes numbered texts over several lives of the node; returns how many lives began from a snapshot. */
+/** Proposes numbered texts across several restarts of the node; returns how many starts loaded a snapshot. */
 async function crashStory(seed: number, crashed: () => void): Promise<number> {
   const run = new ReplicaRun(seed)
   const random = seededRandom(`story ${seed}`)

@@ -13,7 +13,7 @@ class ForgetfulMachine extends CountingMachine {
   }
 }
 
-test('a state that is not what its snapshot was taken of is refused, though every byte of the file is right', async () => {
+test('a restored state that does not match the digest of its snapshot is refused, although the file is intact', async () => {
   const time = new VirtualTime()
   const disk = new VirtualDisk(time, seededRandom('disk'), { capacityBytes: 2 ** 28 })
   const until = async <Result>(work: Promise<Result>): Promise<Result> => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { ArrivedSnapshot } from '../../src/cluster/group-peers.ts'
 import { type InstallerSetup, SnapshotInstaller } from '../../src/cluster/snapshot-installer.ts'
 
-test('what the log does not want is removed at once, and what it does want is installed, whatever else arrives', async () => {
+test('snapshots that the log rejects are deleted at once, and the accepted one is installed', async () => {
   const done: string[] = []
   const arrived = (index: number): ArrivedSnapshot =>
     ({

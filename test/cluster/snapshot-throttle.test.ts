@@ -57,7 +57,7 @@ test('a quiet server writes 8 MiB of a snapshot at once, and then ten slices a s
   expect([await snapshot.writtenMib(), snapshot.time.nowMs]).toEqual([STATE_MIB, 9_200])
 })
 
-test('a busy one writes eight times what its log grows by, and makes up for no more than 8 MiB afterwards', async () => {
+test('a busy server writes eight times the growth of its log, and at most 8 MiB in one burst', async () => {
   const snapshot = new LargeSnapshot()
   await settle()
   snapshot.apply(MIB / 2)
@@ -66,7 +66,7 @@ test('a busy one writes eight times what its log grows by, and makes up for no m
   expect(await snapshot.writtenMib()).toBe(8 + 4 + 8)
 })
 
-test('between requests a slice is no longer than they have earned, and a whole one once they have stopped', async () => {
+test('between requests, a slice is limited by the growth of the log, and unlimited once requests have stopped', async () => {
   const snapshot = new LargeSnapshot()
   const allowedAfter = async (happen: () => unknown): Promise<number> => {
     await settle()
@@ -84,7 +84,7 @@ test.each<[string, (snapshot: LargeSnapshot) => unknown]>([
   ['a caller waits for it', ({ snapshotter }) => snapshotter.idle()],
   ['the replica has failed', ({ snapshotter }) => snapshotter.stop(new Error('failed'))],
   ['the log has no room', (snapshot) => Object.assign(snapshot, { isLogFull: true }).snapshotter.retry()],
-])('a snapshot rests no more once %s', async (_, happen) => {
+])('a snapshot is no longer throttled once %s', async (_, happen) => {
   const snapshot = new LargeSnapshot()
   snapshot.snapshotter.retry()
   expect(await snapshot.writtenMib()).toBe(8)
@@ -92,6 +92,6 @@ test.each<[string, (snapshot: LargeSnapshot) => unknown]>([
   expect(await snapshot.writtenMib()).toBe(STATE_MIB)
 })
 
-test('that of a machine with files of its own never rests', async () => {
+test('the snapshot of a state machine with files of its own is never throttled', async () => {
   expect(await new LargeSnapshot(async () => undefined).writtenMib()).toBe(STATE_MIB)
 })

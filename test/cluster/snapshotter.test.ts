@@ -44,10 +44,10 @@ test('peers may be one snapshot behind', async () => {
   expect(await firstEntries(true)).toEqual([1, 11, 21, 31, 41, 51, 61])
 })
 
-test('a peer that was sent a snapshot has the time of three more to install it, and no longer', async () => {
+test('the log is kept for a peer that installs a snapshot, for three more snapshots and no longer', async () => {
   expect(await firstEntries(true, [20])).toEqual([1, 11, 21, 21, 21, 51, 61])
 })
 
-test('it does not lose that time to another peer, which is sent a later one', async () => {
+test('a later snapshot for another peer does not shorten that period', async () => {
   expect(await firstEntries(true, [20, 30])).toEqual([1, 11, 21, 21, 21, 31, 61])
 })

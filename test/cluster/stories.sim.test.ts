@@ -108,11 +108,11 @@ describe.each(PROTOCOLS)('a cluster of three on %s', (consensus) => {
       await cluster.until(() => cluster.leader !== undefined)
       gapsMs.push(Math.round(cluster.time.nowMs - before))
     }
-    // Now and then two stand at once, and the vote is split.
+    // Sometimes two candidates start at once, and the vote is split.
     expect(gapsMs.sort((a, b) => a - b)[4], `${gapsMs}`).toBeLessThan(250)
   })
 
-  test('knows what became of a change whose leader fell silent, so that it can be repeated', async () => {
+  test('reports a write as not executed if its leader became unreachable, so that it can be retried', async () => {
     const cluster = await startedOn(consensus, ['a', 'b', 'c'])
     const leader = cluster.leader!
     const asked = follower(cluster)
@@ -126,7 +126,7 @@ describe.each(PROTOCOLS)('a cluster of three on %s', (consensus) => {
     expect(await textOf(cluster, asked, 'key')).toBeUndefined()
   })
 
-  test('knows what became of a change whose leader died: it was made, or it can be repeated', async () => {
+  test('reports the true outcome of a write whose leader died: executed or not executed', async () => {
     const outcomes = new Set<unknown>()
     for (let delayMs = 0; delayMs < 14; delayMs += 2) {
       const cluster = await startedOn(consensus, ['a', 'b', 'c'])
@@ -162,7 +162,7 @@ describe.each(PROTOCOLS)('a cluster of three on %s', (consensus) => {
 })
 
 describe.each(PROTOCOLS)('a server that was away, on %s', (consensus) => {
-  test('gets a snapshot where the log does not reach back, over a way that breaks, and goes on from there', async () => {
+  test('catches up from a snapshot if the log is compacted, although connections keep breaking', async () => {
     const cluster = await startedOn(consensus, ['a', 'b', 'c'], 20)
     const late = follower(cluster)
     late.kill(true)
@@ -210,7 +210,7 @@ describe.each(PROTOCOLS)('a server that was away, on %s', (consensus) => {
 })
 
 describe('a map that is restored from a backup', () => {
-  test('gives no version again, serves who has seen what is lost, and takes in a newcomer', async () => {
+  test('repeats no version, serves clients that have seen lost writes, and admits a new member', async () => {
     const cluster = await started(['a', 'b', 'c'])
     const saved = cluster.leader!
     const kept = await cluster.settled(put(saved, 'key', 'kept'))
@@ -299,7 +299,7 @@ describe('the members', () => {
   })
 })
 
-test('the lead is handed to who has it already, since another group of that server may not', async () => {
+test('a transfer to the current leader succeeds, since that server may not lead its other groups', async () => {
   const cluster = await started(['a', 'b', 'c'])
   const leader = cluster.leader!
   for (const node of cluster.nodes) await cluster.settled(node.map!.replica.transfer(leader.member.id))

@@ -143,7 +143,10 @@ class Scenario {
       this.#write()
       this.#traceOnly(before, /becomes leader|steps down/)
     },
-    /** Everything on its way arrives, disks write, until nothing moves. `deliver n1 n2`: what is on that way now. */
+    /**
+     * Delivers all messages and completes all writes, until none is left. `deliver n1 n2`: only those now in flight on
+     * that link.
+     */
     deliver: ([from, to]) => {
       if (from === undefined) this.#settle()
       else for (const envelope of this.#take(from, to)) this.#deliver(envelope)
@@ -152,7 +155,7 @@ class Scenario {
       for (const envelope of this.#take(from!, to))
         this.#lines.push(`${envelope.from} -x ${envelope.to} ${envelope.text}`)
     },
-    /** `repeat n1 n2`: the messages on that way arrive, and will again. */
+    /** `repeat n1 n2`: delivers the messages on that link, and keeps them in flight. */
     repeat: ([from, to]) => {
       const envelopes = this.#take(from!, to)
       this.#envelopes.push(...envelopes)

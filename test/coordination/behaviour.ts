@@ -102,7 +102,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       expect(fresh.state).toBe('closed')
     })
 
-    it('keeps what is created, with its figures', async () => {
+    it('stores a created node with its stat', async () => {
       const path = `${await root()}/node`
       const created = await client.create(path, utf8('HHKB键盘'))
       expect(created.path).toBe(path)
@@ -155,7 +155,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       })
     })
 
-    it('refuses paths that are none', async () => {
+    it('refuses invalid paths', async () => {
       const path = await root()
       for (const wrong of [`${path}//a`, `${path}/./a`, `${path}/../a`, `${path}/a\u0001`])
         expect(await failure(client.create(wrong, EMPTY)), wrong).toMatchObject({
@@ -246,7 +246,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       expect(await client.ephemerals(`${path}/none`)).toEqual([])
     })
 
-    it('lets no child grow under an ephemeral node', async () => {
+    it('refuses to create a child of an ephemeral node', async () => {
       const path = `${await root()}/ephemeral`
       await client.create(path, EMPTY, { mode: 'ephemeral' })
       expect(await failure(client.create(`${path}/child`, EMPTY))).toMatchObject({
@@ -543,7 +543,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       await closing.close()
     })
 
-    it('says whom it takes a client for', async () => {
+    it('returns the identities of a client from whoAmI', async () => {
       expect(await client.whoAmI()).toEqual([{ scheme: 'ip', user: '127.0.0.1' }])
       const known = open({ credentials: [{ scheme: 'digest', secret: 'alice:secret' }] }, '', 'b%40b:p%2Fw@')
       await known.addAuth({ scheme: 'digest', secret: 'carol:secret' })
@@ -562,7 +562,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       expect(await own.whoAmI()).toHaveLength(2 + added.length)
     })
 
-    it('lets only those near a node whom its ACL names', async () => {
+    it('grants access to a node only to the identities in its ACL', async () => {
       const path = await root()
       const alice = open({ acl: [acl.auth('all')] }, path, 'alice:secret@')
       await alice.create('/mine', utf8('1'))
@@ -715,7 +715,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       ])
       expect(await later.event).toEqual({ type: 'data-changed', path })
       expect(await created.event).toEqual({ type: 'created', path: `${path}/created` })
-      // Others have come and gone on the server meanwhile: it may say that this may have been missed, too.
+      // Other clients have changed the server meanwhile, so the watch may also report a missed change.
       const told: string[] = []
       for await (const { type } of changes) if (type !== 'missed' && told.push(type) === 2) break
       expect(told).toEqual(['data-changed', 'created'])

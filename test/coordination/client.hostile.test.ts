@@ -3,10 +3,10 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/index.ts'
 
 const MIB = 1 << 20
-/** What a client may take beyond what it has: less than one call that believes these servers. */
+/** Allowed memory growth of a client: less than one call would allocate if it trusted these servers. */
 const GROWTH_BYTES_MAX = 48 * MIB
 
-/** A typed error of ours, whichever of them says best what happened. */
+/** Any typed error of these three areas. */
 const TYPED = { name: 'FenbuError', code: expect.stringMatching(/^(?:COORDINATION|HOST|BYTES)_/) }
 
 const int = (value: number): Buffer => {

@@ -18,7 +18,7 @@ describe('sessions of many nodes that are closed together', () => {
     endings.finished(gone)
     endings.finished(small)
     endings.finished(first)
-    expect(begun, 'others have their turn').toHaveLength(2)
+    expect(begun, 'other requests are served').toHaveLength(2)
     await new Promise(setImmediate)
     expect(begun).toEqual(['first', 'small', 'last'])
     endings.finished(last)
@@ -47,7 +47,7 @@ describe('sessions of many nodes that are closed together', () => {
   })
 })
 
-it('a client that closes its session behind answers which it has not taken yet gets them all', async () => {
+it('a client that closes its session with unread responses receives them all', async () => {
   const engine = await startEmbedded()
   onTestFinished(() => engine.stop())
   const { client } = await RawClient.join(engine.port)

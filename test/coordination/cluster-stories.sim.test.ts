@@ -7,7 +7,7 @@ import { VirtualCluster } from '../cluster/simulation/virtual-cluster.ts'
 import { TreeClient, type TreeCluster, TreeSession } from './simulation/tree-client.ts'
 import { TreeNode } from './simulation/tree-node.ts'
 
-/** What no server may do, seen by any client of the test. */
+/** The protocol violations that any client of the test has seen. */
 let faults: string[]
 
 async function started(seed = 'tree', snapshotAfterEntries = 100_000): Promise<TreeCluster> {
@@ -36,7 +36,7 @@ async function joinedAll(cluster: TreeCluster): Promise<TreeClient[]> {
   return clients
 }
 
-/** Its client says something every second, and nothing else. */
+/** The client pings every second, and sends nothing else. */
 async function pinging(cluster: TreeCluster, client: TreeClient, forMs: number): Promise<void> {
   for (let ms = 0; ms < forMs; ms += 1_000) {
     client.ping()
@@ -98,7 +98,7 @@ describe('a tree on three servers', () => {
     for (const node of cluster.nodes) node.start()
     await cluster.until(() => cluster.isWell && cluster.nodes.every(isServing))
 
-    // The leader looks once a minute, and takes the time from the last entry.
+    // The leader scans once a minute, and takes the time from the last entry.
     const client = await joined(cluster, followers(cluster)[0]!)
     await cluster.settled(client.get('/a/over'))
     await pinging(cluster, client, 50_000)
@@ -127,7 +127,7 @@ describe('a tree on three servers', () => {
     }
   })
 
-  test('goes on without a word to the clients when its leader is stopped as planned', async () => {
+  test('keeps serving its clients without an error when its leader resigns', async () => {
     const cluster = await started()
     const client = await joined(cluster, followers(cluster)[0]!)
     await cluster.settled(client.create('/a'))
@@ -211,7 +211,7 @@ describe('a session', () => {
   )
 })
 
-test('a server that dies again and again keeps no sessions of the dead alive', async () => {
+test('a server that crashes repeatedly does not keep the sessions of dead clients alive', async () => {
   const cluster = await started()
   const [unsteady, steady] = followers(cluster) as [TreeNode, TreeNode]
   const observer = await joined(cluster, steady)
@@ -248,7 +248,7 @@ test('a server that was away for many snapshots is back soon, though clients go 
 })
 
 describe('a server that is cut off', () => {
-  test('lets its clients go, and in again once it is back', async () => {
+  test('disconnects its clients, and accepts them again after the partition has healed', async () => {
     const cluster = await started()
     const cutOff = cluster.leader!
     const client = await joined(cluster, cutOff)
@@ -264,7 +264,7 @@ describe('a server that is cut off', () => {
     expect(faults).toEqual([])
   })
 
-  test('shows what it has to those who want no more than to read, until it is back', async () => {
+  test('serves reads to read-only clients until the partition has healed', async () => {
     const cluster = await started()
     const cutOff = followers(cluster)[0]!
     const client = await joined(cluster, cutOff)
@@ -389,7 +389,7 @@ describe('a tree that is restored from a backup', () => {
       const backup = saved.copyOfDisk()
       saved.start()
 
-      // Tokens of later reigns, which only their holders and the fences will remember.
+      // Tokens of later epochs, which only their holders and the fences will remember.
       for (const name of ['/after', '/later', '/last']) {
         await lock(name)
         await changeLeader()
@@ -408,7 +408,7 @@ describe('a tree that is restored from a backup', () => {
         saved.kill(true)
       }
 
-      // The leap is on its disk.
+      // The jump of the epoch is on its disk.
       saved.start()
       await lock('/restarted')
       expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => Number(a - b)))

@@ -5,7 +5,7 @@ import { runTreeChaos } from './simulation/tree-chaos.ts'
 const GIVEN = process.env['FENBU_SEED']
 const SEEDS = GIVEN === undefined ? Math.max(3, Math.round(16 * effort)) : 1
 
-/** In at least such a share of the runs this happens: what never happens is not tested. */
+/** Minimum share of the runs in which each event must occur, or it would be untested. */
 const SHARES: Readonly<Record<string, number>> = {
   'put ok': 0.7,
   'put info': 0.05,

@@ -81,7 +81,7 @@ const step = fc.oneof(
 )
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
 
-test('whatever is done, replies, events and the tree are those of a model that is slow and plain', () => {
+test('for any operations, replies, events and the tree match a simple reference model', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const pair = new Pair()
@@ -137,7 +137,7 @@ class Pair {
     this.#compareSessions()
   }
 
-  /** The same entries give the same state and say the same; a snapshot of it is it. */
+  /** The same entries give the same state and output, and a snapshot restores that state. */
   compareCopies(): void {
     const again = new MemoryCoordinator()
     for (const { data } of this.#machine.entries) again.apply(data)

@@ -11,7 +11,7 @@ const NO_DATA = new Uint8Array(0)
 const LENGTH_BYTES = 4
 const at = (epoch: number, counter: number): Zxid => ({ epoch, counter })
 
-describe('the figures of a node at their limits', () => {
+describe('the stat fields of a node at their limits', () => {
   test('a version skips -1, which would mean any, and goes on below', () => {
     expect(versionAfter(-2)).toBe(0)
     expect(versionAfter(2_147_483_647)).toBe(-2_147_483_648)
@@ -45,7 +45,7 @@ describe('the figures of a node at their limits', () => {
 })
 
 describe('the memory of a tree', () => {
-  test('is given back by nodes that go, data that are replaced, and transactions, whether they are taken back or not', () => {
+  test('is freed by deleted nodes, replaced data, and transactions that commit or roll back', () => {
     const coordinator = new MemoryCoordinator()
     const client = coordinator.connect('client')
     const part = (name: 'create' | 'setData' | 'deleteNode' | 'check', request: object) => ({

@@ -171,7 +171,7 @@ describe('watches', () => {
     return { watches, fired, alice, bob }
   }
 
-  test('fire once, to all who watch at once, and are gone', () => {
+  test('fire once, for all watchers together, and are then removed', () => {
     const { watches, fired, alice, bob } = recorded()
     watches.add('data', '/a', alice)
     watches.add('data', '/a', alice)
@@ -202,7 +202,7 @@ describe('watches', () => {
     expect(watches.count).toBe(1)
   })
 
-  test('on what may not be read are used up in silence', () => {
+  test('on an unreadable node are removed without an event', () => {
     const { watches, fired, alice } = recorded()
     watches.add('data', '/a', alice)
     watches.add('children', '/', alice)

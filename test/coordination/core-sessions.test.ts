@@ -123,7 +123,7 @@ describe('a session', () => {
     expect(alice.open).toBe(true)
   })
 
-  test('does not expire if it did anything since the leader looked', () => {
+  test('does not expire if it was active after the leader last checked it', () => {
     const coordinator = new MemoryCoordinator()
     const { session } = coordinator.connect('alice')
     const seen = session.lastIndex

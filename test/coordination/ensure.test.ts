@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { ensureNode } from '../../src/coordination/client/ensure.ts'
 import { coordinationError } from '../../src/coordination/core/index.ts'
 
-/** A tree in which someone deletes `/a` each time that `/a/b` is about to be created, so many times. */
+/** A tree in which `/a` is deleted just before `/a/b` is created, the first `times` times. */
 function disturbed(times: number) {
   const asked: string[] = []
   const nodes = new Set<string>()

@@ -21,7 +21,7 @@ async function join(): Promise<RawClient> {
   return client
 }
 
-/** Many who watch everything, and one who is about to change much of it in one transaction. */
+/** Many recursive watchers, and a writer that is about to change many nodes in one transaction. */
 async function crowd(): Promise<{ writer: RawClient; watchers: readonly RawClient[] }> {
   engine = await startEmbedded()
   const writer = await join()
@@ -38,7 +38,7 @@ function changeMuch(writer: RawClient): void {
 
 const sent = (): number => engine.server.status().statistics.sent
 
-describe('a transaction that changes much before many who watch it', () => {
+describe('a transaction with many changes and many watchers', () => {
   it('lets other requests run in between, and every watcher receives all of it', async () => {
     const { writer, watchers } = await crowd()
     const honest = await join()
@@ -59,7 +59,7 @@ describe('a transaction that changes much before many who watch it', () => {
     const asking = [watchers[0]!, watchers.at(-2)!, watchers.at(-1)!]
     const path = '/'
     asking[0]!.send(3, op.getData, { path: '/a', watch: false })
-    // What it no longer watches it has still seen until then.
+    // A watcher that removes its watch still gets the earlier events.
     asking[1]!.send(3, op.removeWatches, { path, type: 5 })
     asking[2]!.send(3, op.sync, { path })
     for (const watcher of asking) {

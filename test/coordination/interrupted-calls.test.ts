@@ -13,7 +13,7 @@ import { type EmbeddedEngine, startEmbedded } from './embedded-engine.ts'
 
 const EMPTY = new Uint8Array(0)
 
-/** Stands before a server; keeps replies to itself, and cuts connections. */
+/** A proxy in front of a server, which withholds replies and cuts connections. */
 class Relay {
   connections = 0
   /** Whether connections are refused. */
@@ -100,7 +100,7 @@ afterEach(async () => {
 })
 
 describe('a call whose connection ends before the reply', () => {
-  it('asks again if it reads, and sets its watch', async () => {
+  it('is retried if it is a read, and sets its watch', async () => {
     cuts = 2
     const told = new Promise<WatchEvent>((resolve) => {
       void client.get('/a', { watch: resolve }).then(async ({ data }) => {
@@ -112,7 +112,7 @@ describe('a call whose connection ends before the reply', () => {
     expect(relay.connections).toBe(3)
   })
 
-  it('keeps the order of those that ask again and those that come later', async () => {
+  it('keeps the order of retried calls and later ones', async () => {
     cuts = 1
     const ended: string[] = []
     const calls = [
@@ -137,7 +137,7 @@ describe('a call whose connection ends before the reply', () => {
     expect((await client.get('/a')).stat.version).toBe(1)
   })
 
-  it('gives a read up that ends every connection', async () => {
+  it('fails a read that breaks every connection, after five attempts', async () => {
     cuts = 1_000
     await expect(client.get('/a', { timeoutMs: 20_000 })).rejects.toMatchObject({
       code: 'COORDINATION_CONNECTION_LOSS',
@@ -146,7 +146,7 @@ describe('a call whose connection ends before the reply', () => {
     expect(relay.connections).toBe(5)
   })
 
-  it('ends in its own time, however often it asks', async () => {
+  it('ends at its timeout, however often it is retried', async () => {
     await engine.listener.close({ drainTimeoutMs: 0 })
     await expect(client.get('/a', { timeoutMs: 100 })).rejects.toMatchObject({
       code: 'COORDINATION_REQUEST_TIMEOUT',
@@ -165,7 +165,7 @@ describe('a call whose connection ends before the reply', () => {
 })
 
 describe('a client whose connection ends', () => {
-  it('has its rights again before anything that waited is asked', async () => {
+  it('authenticates again before it sends the waiting calls', async () => {
     const secret = 'alice:secret'
     await client.addAuth({ scheme: 'digest', secret })
     await client.create('/a/mine', EMPTY, { acl: [acl.auth('all')] })
@@ -247,7 +247,7 @@ describe('a persistent watch whose connection ends', () => {
         })
       },
     ],
-  ])('leaves a one-shot watch behind that was set in its shadow%s', async (_when, when) => {
+  ])('keeps a one-shot watch that was set on the same node%s', async (_when, when) => {
     const changes = await client.watch('/a')
     const told: WatchEvent[] = []
     let read: Promise<unknown> | undefined

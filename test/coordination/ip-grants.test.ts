@@ -16,7 +16,7 @@ const bitsOf = (bytes: Uint8Array, count: number): string =>
     .join('')
     .slice(0, count)
 
-it('an address may do what all networks of its family may that begin as it does', () => {
+it('an address has the permissions of all networks of its family that contain it', () => {
   const lists = fc.array(grant, { maxLength: 30, size: 'max' })
   fc.assert(
     fc.property(lists, fc.array(address, { minLength: 20 }), (grants, callers) => {

@@ -13,7 +13,7 @@ it('an address gets only so many sessions without a password, until those have e
   })
   onTestFinished(() => engine.stop())
   const visit = async (): Promise<void> => (await RawClient.join(engine.port)).client.end()
-  // Who has proved itself does not count.
+  // An authenticated session does not count.
   const { client } = await RawClient.join(engine.port)
   const proof = { type: 0, scheme: 'digest', credentials: new TextEncoder().encode('alice:secret') }
   expect(await client.request(-4, operations.auth, proof)).toMatchObject({ error: ERROR_CODE.OK })
@@ -24,7 +24,7 @@ it('an address gets only so many sessions without a password, until those have e
   await visit()
 })
 
-it('who was admitted can try only so many other passwords, on however many connections', async () => {
+it('an authenticated client can try only a limited number of other passwords, over any number of connections', async () => {
   const time = new ManualTime()
   const engine = await startEmbedded({
     time,

@@ -32,7 +32,7 @@ it('ephemeral nodes with very long paths are listed only in parts', () => {
 it.each([
   ['long', 140, 1_000_000],
   ['empty', 300_000, 0],
-])('%s lists are kept for the next who asks, but not all of them', (_kind, count, nameBytes) => {
+])('%s lists are cached for later requests, up to a limit', (_kind, count, nameBytes) => {
   const { tree } = new CoordinationMachine()
   const listingOf = (i: number): Uint8Array => tree.listing(tree.get(`/${i}`)!)
   for (let i = 0; i < count; i++) {
@@ -47,7 +47,7 @@ it.each([
   expect(Buffer.compare(listingOf(0), first)).toBe(0)
 })
 
-it('reads that are too much together leave no memory with their connection, and no long list is copied for them', () => {
+it('an oversized multiRead leaves no memory with its connection, and copies no long list', () => {
   const { tree } = new CoordinationMachine()
   create(tree, '/data', new Uint8Array(1_000_000))
   for (let i = 0; i < 10; i++) create(tree, `/${i}`.padEnd(1_000_000, 'x'))

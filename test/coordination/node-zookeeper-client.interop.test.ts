@@ -166,7 +166,7 @@ for (const [name, start] of [
       })
     })
 
-    it('lists children with the figures of the parent', async () => {
+    it('lists children with the stat of the parent', async () => {
       const [children, stat] = await call<[string[], NodeStat]>((done) =>
         client.getChildren('/nzc/p', null, done),
       )

@@ -22,7 +22,7 @@ const ENGINES = [
 
 const addressOf = ({ url }: { readonly url: string }): string => url.slice(url.indexOf('//') + 2)
 
-describe.each(ENGINES)('clients of others on $name', ({ start }) => {
+describe.each(ENGINES)('third-party clients on $name', ({ start }) => {
   let engine: { readonly url: string; stop(): Promise<void> }
 
   beforeAll(async () => {

@@ -34,7 +34,7 @@ class ScriptedLog implements LogAccess {
   readonly leaderEpoch = 1
   readonly entries: number[] = []
   answers: Answer[] = []
-  /** Instead of being over at once. */
+  /** If set, barriers wait here instead of completing at once. */
   heldBarriers: (() => void)[] | undefined
   server!: Coordinator
   #later: (() => void)[] = []
@@ -174,7 +174,7 @@ function turn(): Promise<void> {
 }
 
 describe('the proposals of a coordination server', () => {
-  it('hold the requests of one turn, and a request that would make one too long starts another', async () => {
+  it('batch the requests of one tick, and start a new entry for a request that does not fit', async () => {
     const { log, peers } = await start(2)
     const [small, large] = peers as [Peer, Peer]
     small.set(10, 2)
@@ -273,7 +273,7 @@ describe('the proposals of a coordination server', () => {
     expect(server.outstanding.count).toBe(60 - refused.length)
   })
 
-  it('of an unknown end close the connections that wait for them', async () => {
+  it('with an unknown outcome close the connections that wait for them', async () => {
     const { log, peers } = await start(2)
     log.answers = ['unknown']
     peers[0]!.set(10)

@@ -14,7 +14,7 @@ import { encoded } from './memory-coordinator.ts'
 import { replyHeader } from './reference-codecs.ts'
 
 const NO_BYTES = new Uint8Array(0)
-/** Watches are said to be as old as one of the first so many transactions. */
+/** Upper bound of the zxid that a setWatches request names as last seen. */
 const ZXID_SEEN_MAX = 3_000
 
 export type Random = (below: number) => number
@@ -32,8 +32,8 @@ export function randomFrom(seed: number): Random {
 
 const PARENTS = ['/a', '/b', '/c', '/a/x', '/a/y', '/b/x', '/a/x/deep', '/b/x/deep']
 /**
- * Only here are watches that stay, on the first the recursive ones: ZooKeeper 3.8 has one watch of a connection on a path,
- * and a later one of another kind takes its place.
+ * The only paths with persistent watches, recursive on the first: ZooKeeper 3.8 keeps one watch for each connection and
+ * path, and a later one of another kind replaces it.
  */
 const WATCHED_FOR_GOOD = ['/p', '/p/x', '/p/x/y']
 const ODD_PATHS = [
@@ -237,7 +237,7 @@ function flags(random: Random): number {
   return random(15) === 0 ? [5, 6, 7, -1][random(4)]! : random(5)
 }
 
-/** What may live lives longer than the test. */
+/** A valid TTL is longer than the test. */
 function ttlMs(random: Random): number {
   return random(5) === 0 ? [0, -1, 2 ** 40 - 1, 2 ** 40][random(4)]! : 10_000_000
 }

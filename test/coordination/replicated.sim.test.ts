@@ -3,7 +3,7 @@ import { treeModel } from '../../sim/models/index.ts'
 import { randomPlan, Simulation, Tally } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
-/** In such a share of the runs it must happen, or the others prove little; with few seeds half of it is enough. */
+/** Minimum share of the runs in which each event must occur; with few seeds, half of it is enough. */
 const SHARES: Readonly<Record<string, number>> = {
   election: 0.99,
   'session moved': 0.8,

@@ -147,7 +147,7 @@ describe('a hostile client', () => {
   })
 
   it.each([false, true])(
-    'that asks for much work in few bytes leaves others their turns; behind a write: %s',
+    'that sends small but expensive requests does not starve other clients; behind a write: %s',
     async (behindWrite) => {
       const port = await start()
       const [honest, greedy] = [await join(port), await join(port)]
@@ -252,7 +252,7 @@ describe('a hostile client', () => {
     expect(await greedy.next()).toMatchObject({ xid: 2, error: 0 })
   })
 
-  it('that is many people cannot make a small transaction name all of them on every node', async () => {
+  it('with many identities cannot make a small transaction store all of them on every node', async () => {
     const client = await join(await start())
     for (let i = 0; i < 31; i++) {
       const credentials = new TextEncoder().encode(`user-${i}:password`)

@@ -71,7 +71,7 @@ describe('requests to the server', () => {
   })
 
   it('see what their own connection wrote before them and not after, on a machine however slow', async () => {
-    // Every look at the clock finds that more time has passed than the server gives one connection.
+    // Each read of the clock advances it by more than the time slice of one connection.
     const time = new ManualTime()
     time.monotonicMs = () => (time.nowMs += 1_000)
     const client = await join(await start({ time }))
@@ -159,7 +159,7 @@ describe('requests to the server', () => {
     expect(engine!.server.status().outstanding).toBe(0)
   })
 
-  it('are not answered when the disk fails; their connections end, and the server says that it must', async () => {
+  it('are not answered when the disk fails; their connections close, and the server reports the failure', async () => {
     let failed: (error: Error) => void = () => {}
     const failure = new Promise<Error>((resolve) => {
       failed = resolve

@@ -237,7 +237,7 @@ beforeAll(async () => {
   engines.push(real)
   const ours = await startEmbedded({ server: { tickMs: TICK_MS, fourLetterWords: ['dump'] } })
   engines.push(ours)
-  // The first reign of a server counts in the second epoch, ZooKeeper alone in the zeroth.
+  // fenbu's first leader has the epoch 1, a standalone ZooKeeper the epoch 0.
   sides.push(new Side(real.port, 0n), new Side(ours.port, 1n << 32n))
 })
 

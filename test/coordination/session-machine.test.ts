@@ -119,10 +119,10 @@ describe('the session of a client', () => {
     expect(machine.count).toBe(1)
   })
 
-  it('does not blame a server that was asked nothing', () => {
+  it('does not time out a server to which it has sent nothing', () => {
     connectAt(0, first)
     since()
-    // This side slept for seven seconds: what it now sends has not had its time yet.
+    // This process was paused for seven seconds, so its next ping has not timed out yet.
     machine.tick(7_000, undefined, out)
     expect(since()).toEqual(['ping'])
     machine.sent(7_000)
@@ -223,18 +223,18 @@ describe('the session of a client', () => {
     expect(since()).toEqual(['hang-up', 'closed'])
   })
 
-  it('serves no request before the server knows who asks', () => {
+  it('serves no request before authentication has completed', () => {
     joinAt(0, first)
     expect(since()).toEqual(['handshake new', 'authenticate'])
     expect(machine.connected).toBe(false)
     machine.authenticated(10, out)
     expect(since()).toEqual(['fresh', 'connected'])
-    // What is proved later changes nothing for the session.
+    // A later authentication does not affect the session.
     machine.authenticated(20, out)
     expect(since()).toEqual([])
   })
 
-  it('is asked for again, ever more slowly, where the server does not believe who asks', () => {
+  it('is requested again with increasing backoff while authentication fails', () => {
     const pausesMs: number[] = []
     for (let nowMs = 0; pausesMs.length < 3; ) {
       joinAt(nowMs, first)
@@ -250,7 +250,7 @@ describe('the session of a client', () => {
     expect(machine.count).toBe(1)
   })
 
-  it('is given up when its time passes before the server knows who asks', () => {
+  it('is abandoned if it times out before authentication has completed', () => {
     const short = { ...first, timeoutMs: 1_000 }
     joinAt(0, short)
     since()
@@ -280,7 +280,7 @@ describe('the session of a client', () => {
         joinAt(210, second)
       },
     ],
-  ])('is the only one where no other is wanted: lost %s, it is the end', (_how, lose) => {
+  ])('is not replaced if new sessions are disabled: lost %s, it closes the client', (_how, lose) => {
     start(false)
     connectAt(0, first)
     machine.disconnected(100, out)

@@ -65,7 +65,7 @@ describe('a session', () => {
     })
   })
 
-  it('is not disturbed by someone who does not know its password', async () => {
+  it('is not affected by a client with the wrong password', async () => {
     const port = await start()
     const owner = await join(port)
     for (const password of [new Uint8Array(16), owner.password.slice(0, 15), new Uint8Array(0)]) {
@@ -119,7 +119,7 @@ describe('a session', () => {
     time.stall(900)
     // The client's packet is not available at once: it could be on a connection that is not accepted yet.
     time.advance(100)
-    // A write stands in the log behind an expiry, if there is one.
+    // A write is logged after an expiry, if there is one.
     const set = await client.request(2, op.setData, { path: '/mine', data: EMPTY, version: 0 })
     expect(set).toMatchObject({ error: 0 })
     time.advance(400)
@@ -193,7 +193,7 @@ describe('the client', () => {
     await client.close()
   })
 
-  it('reads what has arrived before it calls a call too late', async () => {
+  it('reads pending responses before it times a call out', async () => {
     const server = await startServerProcess()
     const client = connect(`fenbu://127.0.0.1:${server.port}`, { callTimeoutMs: 400 })
     try {

@@ -121,7 +121,7 @@ const engines: { stop(): Promise<void> }[] = []
 beforeAll(async () => {
   const [real, ours] = await Promise.all([startRealZooKeeper(), startEmbedded()])
   engines.push(real, ours)
-  // The first reign of a server counts in the second epoch, ZooKeeper alone in the zeroth.
+  // fenbu's first leader has the epoch 1, a standalone ZooKeeper the epoch 0.
   sides.push(new Side('ZooKeeper', real.port, 0n), new Side('fenbu', ours.port, 1n << 32n))
   for (const side of sides) await side.watch()
 })
@@ -131,7 +131,7 @@ afterAll(async () => {
   await Promise.all(engines.map((engine) => engine.stop()))
 })
 
-it(`answers thousands of clients that say all they want at once as ZooKeeper does (FENBU_SEED=${firstSeed})`, async () => {
+it(`answers thousands of clients that send all their requests at once as ZooKeeper does (FENBU_SEED=${firstSeed})`, async () => {
   const random = randomFrom(firstSeed)
   const history: string[] = []
   const when = (): string => `seed ${firstSeed}, after:\n${history.slice(-6).join('\n')}\n`

@@ -7,7 +7,7 @@ import { Watches } from '../../src/coordination/core/watches.ts'
 import { OPEN_ACL } from '../../src/coordination/core/wire/acl.ts'
 import { EVENT_TYPE } from '../../src/coordination/core/wire/watch-event.ts'
 
-it('paths that were chosen to meet in the index of one server do not in that of another', () => {
+it('paths that collide in the index of one server do not collide in that of another', () => {
   const paths: string[] = []
   for (let i = 0; paths.length < 500; i++) if ((seededHash(`/${i}`, 1) & 511) === 0) paths.push(`/${i}`)
   const looks = (seed: number): number => {
@@ -75,7 +75,7 @@ it('short lists that stand for long names of their author take bounded memory', 
   expect(listOf(0, 8), 'one that is there costs nothing').toBeDefined()
 })
 
-it('a transaction that is taken back does not read the data of the nodes that it touched', () => {
+it('a transaction that is rolled back does not read the data of the nodes that it touched', () => {
   const { tree } = new CoordinationMachine()
   const stamp = { zxid: { epoch: 1, counter: 1 }, wallMs: 0, leaseMs: 0 }
   const node = tree.create('/a', tree.get('/')!, new Uint8Array(100), tree.acls.intern(OPEN_ACL), {}, stamp)
@@ -89,7 +89,7 @@ it('a transaction that is taken back does not read the data of the nodes that it
   expect([looks, tree.digest]).toEqual([0, digest])
 })
 
-it('a caller who is many people is looked up in a long list, not compared with each entry', () => {
+it('the identities of a caller are looked up in a long ACL, not compared with each entry', () => {
   const entryOf = (i: number) => ({ permissions: 1, id: { scheme: 'digest', id: `${i}:x` } })
   const list = new AclTable().intern(Array.from({ length: 1_000 }, (_, i) => entryOf(i)))
   let looks = 0

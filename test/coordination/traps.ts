@@ -258,7 +258,7 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
       client.end()
     })
 
-    it('lists connections, sessions and watches to those who may ask', async () => {
+    it('lists connections, sessions and watches to permitted clients', async () => {
       const { client, answer } = await RawClient.join(engine.port)
       const id = `0x${answer.sessionId.toString(16)}`
       await client.create('/listed', EMPTY, 1)

@@ -52,7 +52,7 @@ describe('events that wait for their watchers', () => {
     expect(watchers.map(({ received }) => received)).toEqual(watchers.map(() => 2_500))
   })
 
-  it('count by the length of their paths, too: who lags behind is closed', () => {
+  it('count by the length of their paths too, and a lagging watcher is disconnected', () => {
     const { watchers, write } = crowd()
     write(undefined, 70, '/'.padEnd(1_000_000, 'x'))
     expect(watchers.every(({ isClosed }) => isClosed)).toBe(true)

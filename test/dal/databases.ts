@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kysely } from 'kysely'
 import { createConnection } from 'mysql2/promise'
+import pg from 'pg'
 import { afterAll } from 'vitest'
 import { dialect, sharded } from '../../src/dal/index.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
@@ -13,9 +14,9 @@ import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
  * `describe`: it closes and removes them after the tests.
  *
  * `ownMySql` starts a private MariaDB or MySQL. A rebalance needs that: it refuses while `XA RECOVER` lists any branch of the
- * server, such as one of another test file.
+ * server, such as one of another test file. `timeZone` becomes the default zone of each PostgreSQL database.
  */
-export function databases(engine, { ownMySql = false } = {}) {
+export function databases(engine, { ownMySql = false, timeZone } = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-dal-'))
   const closers = []
   let files = 0
@@ -28,7 +29,7 @@ export function databases(engine, { ownMySql = false } = {}) {
   const file = () => `sqlite:${join(directory, `${files++}.db`)}`
   const url = async () => {
     if (engine === 'sqlite') return file()
-    if (engine === 'postgres') return (await sharedPostgres()).url
+    if (engine === 'postgres') return postgresIn(timeZone)
     const build = engine === 'mysql' ? 'conda' : undefined
     if (!ownMySql) return (await sharedMariaDb(build)).url
     server ??= startRealMariaDb(build)
@@ -55,6 +56,17 @@ export function databases(engine, { ownMySql = false } = {}) {
     plain: (url, options) => kysely(dialect(url, options)),
     sharded: (options, config) => kysely(sharded(options), config),
   }
+}
+
+async function postgresIn(timeZone) {
+  const { url } = await sharedPostgres()
+  if (!timeZone) return url
+  const admin = new pg.Client(url)
+  await admin.connect()
+  await admin
+    .query(`alter database ${admin.database} set timezone = '${timeZone}'`)
+    .finally(() => admin.end())
+  return url
 }
 
 /** The error with which a query, or a function, fails. */

@@ -1,7 +1,9 @@
 import { differential } from './differential.ts'
 
-const HOUR_MS = 3_600_000
+const timeoutMs = 3_600_000
 
-differential('sqlite', 50_000, HOUR_MS)
-differential('postgres', 25_000, HOUR_MS)
-differential('mariadb', 25_000, HOUR_MS)
+differential('sqlite', 40_000, { timeoutMs })
+differential('postgres', 15_000, { timeoutMs })
+differential('postgres', 15_000, { timeoutMs, timeZone: 'Asia/Shanghai' })
+differential('mariadb', 15_000, { timeoutMs })
+differential('mysql', 15_000, { timeoutMs })

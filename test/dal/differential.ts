@@ -3,12 +3,15 @@ import { describe, expect, it } from 'vitest'
 import { preview } from '../../src/dal/index.ts'
 import { firstSeed } from '../effort.ts'
 import { databases } from './databases.ts'
+import { randomChanges } from './random-changes.ts'
 import { createTables, randomOf, randomRow, randomStatement, TABLES } from './random-statements.ts'
 
 /** The codes with which a valid statement may be refused. */
 const REFUSALS = ['DAL_CROSS_SHARD_QUERY', 'DAL_MERGE_UNSUPPORTED', 'DAL_KEY_UPDATE']
 /** The rows are replaced this often, in turn by very few, which leaves shards empty, and by many. */
 const ROUND = 125
+/** The schema changes this often, in statements. */
+const CHANGE_EVERY = 40
 
 async function outcomeOf({ query, isOrdered, isStreamed }) {
   try {
@@ -22,33 +25,41 @@ async function outcomeOf({ query, isOrdered, isStreamed }) {
   }
 }
 
-/** Sends `count` random statements to shards and to one database. Each must give equal results or be refused. */
-export function differential(engine, count, timeoutMs?) {
-  describe(`shards against one database on ${engine}`, () => {
-    const made = databases(engine)
+/**
+ * Sends `count` random statements to shards and to one database. Each must give equal results or be refused. `timeZone` is
+ * that of PostgreSQL's sessions.
+ */
+export function differential(engine, count, { timeoutMs, timeZone } = {}) {
+  describe(`shards against one database on ${engine}${timeZone ? ` in ${timeZone}` : ''}`, () => {
+    const made = databases(engine, { timeZone })
 
     it(`give equal results or a typed refusal for ${count} statements`, { timeout: timeoutMs }, async ({
       annotate,
     }) => {
       const one = made.plain(await made.url())
-      const shards = made.sharded({
-        sources: await made.sources(),
-        tables: TABLES,
-        crossSourceWrites: 'best-effort',
-      })
+      const options = { sources: await made.sources(), tables: TABLES, crossSourceWrites: 'best-effort' }
+      // The second stands for another process.
+      const [shards, other] = [made.sharded(options), made.sharded(options)]
+      const nextChange = randomChanges(engine)
       for (const db of [one, shards]) await createTables(db, engine)
       const tally = { refused: 0, failed: 0, merged: 0 }
       for (let index = 0; index < count; index++) {
         const seed = firstSeed * 1_000_003 + index
         if (index % ROUND === 0) await refill([one, shards], seed, [30, 3, 12][(index / ROUND) % 3])
         if (index > 0 && index % 5_000 === 0) console.log(`${engine}: ${index} of ${count} statements`)
+        if (index % CHANGE_EVERY === 1) await changeSchema(nextChange(seed), one, shards, other)
         const statement = randomStatement(seed, shards, engine)
-        const actual = await outcomeOf(statement)
+        const onOne = () => outcomeOf(randomStatement(seed, one, engine))
+        // A write must not reach the one database if the shards refuse it.
+        const [actual, read] = await Promise.all([
+          outcomeOf(statement),
+          statement.written ? undefined : onOne(),
+        ])
         if (REFUSALS.includes(actual.code)) {
           tally.refused++
           continue
         }
-        const expected = await outcomeOf(randomStatement(seed, one, engine))
+        const expected = read ?? (await onOne())
         const isEqual = expected.code ? actual.code === expected.code : isDeepStrictEqual(actual, expected)
         const plan = await preview(statement.query)
         if (!isEqual)
@@ -60,7 +71,8 @@ export function differential(engine, count, timeoutMs?) {
         else if (plan.route === 'merge' && expected.rows.length > 0) tally.merged++
         if (!statement.written) continue
         const contents = (db) => outcomeOf({ query: db.selectFrom(statement.written).selectAll() })
-        expect(await contents(shards), `after statement ${index}`).toEqual(await contents(one))
+        const [inShards, inOne] = await Promise.all([shards, one].map(contents))
+        if (!isDeepStrictEqual(inShards, inOne)) expect(inShards, `after statement ${index}`).toEqual(inOne)
       }
       const shares = Object.entries(tally).map(
         ([name, each]) => `${name} ${((100 * each) / count).toFixed(1)} %`,
@@ -71,6 +83,33 @@ export function differential(engine, count, timeoutMs?) {
       expect(tally.merged / count).toBeGreaterThan(0.3)
     })
   })
+}
+
+/** Reads the table before and right after the change, so that whatever is cached about it would show. */
+async function changeSchema({ table, columns, isByOther, apply }, one, shards, other) {
+  const compare = async (order) => {
+    const key = TABLES[table].key ?? 'id'
+    const [first] = await one.selectFrom(table).select(key).limit(1).execute()
+    const sorted = (db) =>
+      [...order, key, 'id'].reduce((query, name) => query.orderBy(name), db.selectFrom(table).selectAll())
+    const reads = [
+      (db) => ({
+        query: db
+          .selectFrom(table)
+          .selectAll()
+          .where(key, '=', first?.[key] ?? null),
+      }),
+      (db) => ({ query: sorted(db), isOrdered: true }),
+      (db) => ({ query: sorted(db), isOrdered: true, isStreamed: true }),
+    ]
+    for (const read of reads) {
+      const [actual, expected] = await Promise.all([shards, one].map((db) => outcomeOf(read(db))))
+      expect([actual, expected.code], `${table} with ${columns}`).toEqual([expected, undefined])
+    }
+  }
+  await compare([])
+  await Promise.all([one, isByOther ? other : shards].map(apply))
+  await compare(columns)
 }
 
 async function refill(dbs, seed, size) {

@@ -1,11 +1,17 @@
 import { differential } from './differential.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { schemaChanges } from './schema-changes.ts'
+import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
+import { sameValues } from './values.ts'
 
 portability('mariadb')
+sameValues('mariadb')
 sharding('mariadb')
+schemaChanges('mariadb')
 transactionsAcrossShards('mariadb')
+transactionSettings('mariadb')
 rebalancing('mariadb')
 differential('mariadb', 500)

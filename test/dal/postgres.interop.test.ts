@@ -1,11 +1,17 @@
 import { differential } from './differential.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { schemaChanges } from './schema-changes.ts'
+import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
+import { sameValues } from './values.ts'
 
 portability('postgres')
+sameValues('postgres')
 sharding('postgres')
+schemaChanges('postgres')
 transactionsAcrossShards('postgres')
+transactionSettings('postgres')
 rebalancing('postgres')
-differential('postgres', 500)
+differential('postgres', 500, { timeZone: 'Asia/Shanghai' })

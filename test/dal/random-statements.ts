@@ -68,6 +68,7 @@ const VALUES = {
   user_id: (random) => random.pick(KEYS),
   label: (random) => random.pick(TEXTS),
   at: (random) => new Date(`${random.pick(TIMES)}Z`),
+  seen: (random) => new Date(`${random.pick(TIMES)}Z`),
   note: (random) => random.pick(TEXTS),
   qty: (random) => random.below(9) - 3,
   price: (random) =>
@@ -91,6 +92,7 @@ export async function createTables(db, engine) {
     user_id: 'bigint',
     label,
     at: 'timestamptz',
+    seen: 'timestamp(3)',
     note,
     qty: 'integer',
     price: 'decimal(12, 2)',
@@ -139,6 +141,22 @@ function condition(random, eb, table, alias, depth = 0) {
     () => eb(column, random.pick(['is', 'is not']), null),
     () => eb(column, 'not in', [value(), value()]),
     () => sql`${sql.ref(`${alias}.qty`)} = 1 or ${sql.ref(`${alias}.region`)} = 2`,
+    () =>
+      translated(random, eb, alias, () =>
+        eb(column, random.pick(['is distinct from', 'is not distinct from']), value()),
+      ),
+  ])()
+}
+
+/** A condition with an operator that MySQL or SQLite lacks or reads differently. `other` is one more to choose from. */
+function translated(random, eb, alias, other) {
+  const [label, note, qty] = ['label', 'note', 'qty'].map((name) => `${alias}.${name}`)
+  const pattern = random.pick(['A%', '_', '%É%', 'z_', '%\\_%', '张%'])
+  return random.pick([
+    other,
+    () => eb(random.pick([label, note]), random.pick(['ilike', 'not ilike', 'like']), pattern),
+    () => eb(eb(label, '||', random.pick(['', ' b'])), '=', VALUES.label(random)),
+    () => eb(eb(qty, '#', random.below(4)), '<', 2),
   ])()
 }
 
@@ -214,7 +232,16 @@ function rowSelect(random, db) {
   const picked = random.some(columns, 4).map((column, at) => `${column} as c${at}`)
   const computed = (eb) =>
     eb(eb.fn.coalesce(`${aliases[0]}.qty`, eb.lit(0)), '*', random.below(3)).as('product')
-  const selected = (random.chance(0.2) ? query.selectAll(aliases[0]) : query).select(picked).select(computed)
+  const extra = (eb) =>
+    random.pick([
+      () => [],
+      () => [eb.parens(condition(random, eb, 'orders', aliases[0], 1)).as('flag')],
+      () => [eb(`${aliases[0]}.label`, '||', '!').as('joined')],
+    ])()
+  const selected = (random.chance(0.2) ? query.selectAll(aliases[0]) : query)
+    .select(picked)
+    .select(computed)
+    .select(extra)
   const lowered = (eb) => eb.fn('lower', [`${aliases[0]}.label`])
   return ordered(
     random,
@@ -335,7 +362,9 @@ function write(random, db) {
     () => filtered(db.deleteFrom(table)).where('region', '=', random.below(5)),
   ])()
   return {
-    query: random.chance(0.4) ? query.returning(['id', 'user_id', 'price', 'paid']) : query,
+    query: random.chance(0.4)
+      ? query.returning((eb) => ['id', 'user_id', 'price', 'paid', eb('qty', '>', 0).as('flag')])
+      : query,
     isOrdered: false,
     written: table,
   }

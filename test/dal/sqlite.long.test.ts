@@ -6,12 +6,18 @@ import { databases } from './databases.ts'
 import { differential } from './differential.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
+import { schemaChanges } from './schema-changes.ts'
+import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
+import { sameValues } from './values.ts'
 
 portability('sqlite')
+sameValues('sqlite')
 sharding('sqlite')
+schemaChanges('sqlite')
 transactionsAcrossShards('sqlite')
+transactionSettings('sqlite')
 rebalancing('sqlite')
 differential('sqlite', 1_000)
 

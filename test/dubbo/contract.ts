@@ -1,13 +1,46 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect, it } from 'vitest'
-import { JavaException, javaClassOf } from '../../src/dubbo/index.ts'
+import { JavaException, javaClassOf, javaObject } from '../../src/dubbo/index.ts'
 import { currentCall } from '../../src/rpc/index.ts'
 import { GREETER, SAMPLE, SAMPLE_TEXT, USER } from './greeter.mjs'
 
 export const CLASSIC = { group: 'classic', version: '1.0.0' }
 
+/** `Values.filled()`. */
+export const VALUES = {
+  zoned: '2024-02-29T08:05:01.120+08:00[Asia/Shanghai]',
+  offset: '2024-02-29T08:05:01.120-03:30',
+  clock: '08:05:01.120Z',
+  duration: 'PT-1H-1.5S',
+  period: 'P1Y-2M3D',
+  zone: 'Europe/Paris',
+  shift: '+08:00',
+  year: 2024,
+  yearMonth: '2024-02',
+  monthDay: '--02-29',
+  weekday: 'MONDAY',
+  locale: 'zh_CN',
+  currency: 'CNY',
+  calendar: new Date(1700000000123),
+  bits: 3n << 63n,
+  roles: new Set(['ADMIN']),
+  byRole: new Map([['BUYER', 2]]),
+  sorted: new Set(['a', 'b']),
+  tree: new Map([['a', 1n]]),
+  deque: [1, 2],
+  counter: javaObject('java.util.concurrent.atomic.AtomicLong', { value: 7n }),
+}
+
+/** `Values.filled().toString()`. */
+const VALUES_TEXT =
+  '[2024-02-29T08:05:01.120+08:00[Asia/Shanghai], 2024-02-29T08:05:01.120-03:30, 08:05:01.120Z, PT-1H-1.5S, P1Y-2M3D, ' +
+  'Europe/Paris, +08:00, 2024, 2024-02, --02-29, MONDAY, zh_CN, CNY, 1700000000123, {63, 64}, [ADMIN], {BUYER=2}, ' +
+  '[a, b], {a=1}, [1, 2], 7]'
+
+export const hasTriple = (version) => !version.startsWith('2.')
+
 /** Calls to the Java provider, real or recorded. */
-export function itCallsJava(clientOf) {
+export function itCallsJava(version, clientOf) {
   it('selects a group and a version', async () => {
     const hello = (options) => clientOf().service(GREETER, options).hello('键盘😀')
     expect(await hello({})).toBe('java greets 键盘😀')
@@ -17,10 +50,7 @@ export function itCallsJava(clientOf) {
     await expect(hello({ group: 'blue' })).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
   })
 
-  for (const [protocol, options] of [
-    ['tri', {}],
-    ['dubbo', CLASSIC],
-  ]) {
+  for (const [protocol, options] of [...(hasTriple(version) ? [['tri', {}]] : []), ['dubbo', CLASSIC]]) {
     const greeter = () => clientOf().service(GREETER, options)
 
     it(`${protocol}: maps every type in both directions`, async () => {
@@ -31,6 +61,20 @@ export function itCallsJava(clientOf) {
       expect(await greeter().add(2, 9007199254740993n)).toBe(9007199254740995n)
       expect(await greeter().twice('0.10')).toBe('0.20')
       expect(await greeter().rename([USER], { id: 2, name: 'Wang' })).toEqual([{ ...USER, name: 'Wang' }])
+    })
+
+    it(`${protocol}: maps java.time and java.util in both directions`, async () => {
+      expect(await greeter().values()).toEqual(VALUES)
+      expect(await greeter().describeValues(VALUES)).toBe(VALUES_TEXT)
+    })
+
+    it(`${protocol}: reads immutable collections if Dubbo sends their elements`, async () => {
+      const reading = greeter().immutable()
+      if (version < '3.3')
+        await expect(reading).rejects.toThrow(
+          /without its elements|CollSer is not in allow list|Serialize response failed/,
+        )
+      else expect(await reading).toEqual(new Map([['field', [new Set([1])]]]))
     })
 
     it(`${protocol}: calls an overload, and sends attachments`, async () => {
@@ -53,17 +97,11 @@ export function itCallsJava(clientOf) {
     })
 
     it(`${protocol}: names the field that cannot be mapped`, async () => {
-      const failure = (text) => ({
+      await expect(greeter().cycle()).rejects.toMatchObject({
         code: 'DUBBO_TYPE_UNMAPPABLE',
         outcome: 'executed',
-        message: expect.stringContaining(text),
+        message: expect.stringContaining('result.field[0] is a cyclic'),
       })
-      await expect(greeter().unmappable('currency')).rejects.toMatchObject(
-        failure('result.field is a java.util.Currency'),
-      )
-      await expect(greeter().unmappable('cycle')).rejects.toMatchObject(
-        failure('result.field[0] is a cyclic'),
-      )
     })
 
     it(`${protocol}: fails for a method that Java does not have`, async () => {
@@ -84,6 +122,8 @@ export function nodeGreeter(label) {
     sample: () => SAMPLE,
     describe: (sample) => (isDeepStrictEqual(sample, SAMPLE) ? 'equal' : 'different'),
     rename: (users, model) => users.map((user) => ({ ...user, name: model.name })),
+    values: () => VALUES,
+    describeValues: (values) => (isDeepStrictEqual(values, VALUES) ? 'equal' : 'different'),
     attachment: (key) => currentCall().metadata[key],
     fail(message) {
       throw new JavaException('java.lang.IllegalStateException', message)
@@ -99,6 +139,8 @@ export const JAVA_CALLS = [
   ['twice node:2.0 0.10', '0.20'],
   ['sample node:2.0', SAMPLE_TEXT],
   ['describe node:2.0', 'equal'],
+  ['values node:2.0', VALUES_TEXT],
+  ['describeValues node:2.0', 'equal'],
   ['rename node:2.0 Wang', '1:Wang:ADMIN'],
   ['attachment node:2.0 t1', 't1'],
   ['fail node:2.0 sold-out', 'threw java.lang.IllegalStateException: sold-out'],

@@ -47,9 +47,40 @@ it('fills in the type arguments of a generic class', () => {
   expect(sent({ data: 1 }, 'demo.Result')).toEqual(objectNode('demo.Result', { data: 1 }))
 })
 
-it('names the JDK class that has no mapping, not its substitute', () => {
-  const value = objectNode('com.alibaba.com.caucho.hessian.io.java8.DurationHandle', {})
-  expect(() => fromJava(value, 'result', types)).toThrow('result is a java.time.Duration,')
+it.each([
+  ['ZonedDateTime', '2024-02-29T08:05:00Z'],
+  ['ZonedDateTime', '-0001-01-01T00:00:00.000000001+05:45:30[GMT+05:45:30]'],
+  ['Duration', 'PT0S'],
+  ['Duration', 'PT-0.000000001S'],
+  ['Duration', 'PT2562047788015215H30M7.999999999S'],
+  ['Duration', '-P1DT10M', 'PT-24H-10M'],
+  ['Period', 'P0D'],
+  ['ZoneOffset', '-00:00', 'Z'],
+  ['YearMonth', '+10000-12'],
+  ['Locale', 'zh_TW_#Hant'],
+  ['Locale', ''],
+  ['BitSet', 0n],
+  ['EnumSet<demo.Role>', new Set()],
+  ['java.sql.Date', new Date(5)],
+])('maps the %s %s there and back', (type, value, normal = value) => {
+  expect(fromJava(sent(value, type), 'value', types)).toEqual(normal)
+})
+
+it.each([
+  ['ZonedDateTime', '2024-02-29T08:05:00+08:00[Asia/Nowhere]'],
+  ['OffsetDateTime', '2024-02-29T08:05:00+08:00[Asia/Shanghai]'],
+  ['OffsetDateTime', '2023-02-29T08:05:00Z'],
+  ['ZoneOffset', '+18:01'],
+  ['Duration', 'PT'],
+  ['Duration', 'PT2562047788015215H30M8S'],
+  ['Period', 'P2147483648D'],
+  ['Year', 2024.5],
+  ['MonthDay', '--02-30'],
+  ['Locale', 'zh-CN'],
+  ['EnumSet', ['ADMIN']],
+  ['java.net.URI', { string: 'a:b' }],
+])('refuses to send as %s the value %s', (type, value) => {
+  expect(() => sent(value, type)).toThrow(expect.objectContaining({ code: 'DUBBO_TYPE_UNMAPPABLE' }))
 })
 
 it.each([

@@ -11,6 +11,7 @@ import { toJava } from '../../src/dubbo/types/to-java.ts'
 import { fromDubboVersion, toDubboVersion } from '../../src/dubbo/versions.ts'
 import { ClassicFrames, encodeClassic } from '../../src/dubbo/wire/classic.ts'
 import { decodeTriple, encodeTriple } from '../../src/dubbo/wire/triple.ts'
+import { VALUES } from './contract.ts'
 import { SAMPLE, TYPES } from './greeter.mjs'
 
 const types = new JavaTypes('test', TYPES)
@@ -56,7 +57,10 @@ it('values survive a round trip', () => {
 })
 
 it('damaged messages fail only with typed errors', () => {
-  const values = [toJava(SAMPLE, parseType('demo.Sample'), 'value', types)]
+  const values = [
+    toJava(SAMPLE, parseType('demo.Sample'), 'value', types),
+    toJava(VALUES, parseType('demo.Values'), 'value', types),
+  ]
   const [triple, classic] = [
     encodeTriple({ values, types: ['demo.Sample'] }),
     encodeClassic(0, 20, 1n, values),
@@ -66,7 +70,7 @@ it('damaged messages fail only with typed errors', () => {
     for (const [at, byte] of edits) copy[at % copy.length] = byte
     return copy
   }
-  const edits = fc.array(fc.tuple(fc.nat(2_000), fc.nat(255)), { minLength: 1, maxLength: 3 })
+  const edits = fc.array(fc.tuple(fc.nat(4_000), fc.nat(255)), { minLength: 1, maxLength: 3 })
   check(
     fc.property(edits, fc.uint8Array(), fc.string(), (changes, bytes, text) => {
       failsOnlyTyped(() =>

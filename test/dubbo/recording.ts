@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { ClassicFrames } from '../../src/dubbo/wire/classic.ts'
 import { openCoordinationEngine } from '../../src/engines/index.ts'
 
-export const RECORDING = new URL('./dubbo-3.3.4.json', import.meta.url)
+export const recordingOf = (version) => new URL(`./dubbo-${version}.json`, import.meta.url)
 
 const withoutHost = ({ ':authority': _, date: __, ...headers }) => Object.fromEntries(Object.entries(headers))
 
@@ -53,21 +53,22 @@ export function tripleTape(exchanges, upstream?) {
   return listening(server)
 }
 
+export function classicBytes({ flags, status, body }, id) {
+  const header = Buffer.from([0xda, 0xbb, flags, status, ...new Uint8Array(12)])
+  header.writeBigUInt64BE(id, 4)
+  header.writeUInt32BE(body.length, 12)
+  return Buffer.concat([header, body])
+}
+
 /** Requests come one at a time. */
 export function classicTape(exchanges, upstream?) {
   async function* framesOf(socket) {
     const frames = new ClassicFrames(1 << 20)
     for await (const chunk of socket) yield* frames.push(chunk)
   }
-  const bytesOf = ({ flags, status, body }, id) => {
-    const header = Buffer.from([0xda, 0xbb, flags, status, ...new Uint8Array(12)])
-    header.writeBigUInt64BE(id, 4)
-    header.writeUInt32BE(body.length, 12)
-    return Buffer.concat([header, body])
-  }
   const ask = async (request) => {
     const socket = connectTcp(upstream, '127.0.0.1')
-    socket.write(bytesOf(request, 1n))
+    socket.write(classicBytes(request, 1n))
     for await (const { flags, status, body } of framesOf(socket))
       return { flags, status, body: Buffer.from(body).toString('base64') }
   }
@@ -82,7 +83,7 @@ export function classicTape(exchanges, upstream?) {
         status: 60,
         body: 'Tg==',
       }
-      socket.write(bytesOf({ ...response, body: Buffer.from(response.body, 'base64') }, frame.id))
+      socket.write(classicBytes({ ...response, body: Buffer.from(response.body, 'base64') }, frame.id))
     }
   }
   return listening(createServer((socket) => serve(socket).catch(() => socket.destroy())))

@@ -25,7 +25,7 @@ const ofRedis = async (state: object): Promise<readonly Finding[]> =>
       .join('\r\n')}\r\n`,
   )
 
-describe('what is said about an engine', () => {
+describe('the findings for an engine', () => {
   it.each([
     ['PostgreSQL', ofPostgres],
     ['MariaDB', ofMariaDb],

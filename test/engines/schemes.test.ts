@@ -15,7 +15,7 @@ describe('the URL of an engine', () => {
     ['localhost', 'ENGINE_URL_INVALID', '"localhost" is not a URL'],
     ['', 'ENGINE_URL_INVALID', 'write for example fenbu://localhost'],
     ['static:order=127.0.0.1:1', 'ENGINE_WRONG_ROLE', 'cannot serve as coordination'],
-  ])('%s is refused as %s, with the way out', (url, code, text) => {
+  ])('%s is refused as %s, with the remedy', (url, code, text) => {
     expect(() => schemeOf(url, 'coordination')).toThrow(
       expect.objectContaining({ code, message: expect.stringContaining(text) }),
     )
@@ -61,7 +61,7 @@ describe('an engine', () => {
     expect(await engine.health({ timeoutMs: 50 })).toMatchObject({ state: 'down' })
   })
 
-  it('proves who its URL says it is, and does not show that', async () => {
+  it('authenticates with the credentials of its URL, and hides them', async () => {
     const server = await startServer({ only: ['coordination'] })
     onTestFinished(() => server.close())
     const engine = await openCoordinationEngine(server.url.replace('//', '//alice:secret@'))

@@ -53,7 +53,7 @@ describe('a connection to an SQLite file, whatever the driver', () => {
     expect({ status, signal }).toEqual({ status: 0, signal: null })
   })
 
-  it('takes question marks for places, as SQLite counts them', async () => {
+  it('numbers question-mark placeholders as SQLite does', async () => {
     const connection = await opened()
     const text = `select ? as a, '?' as [b?], ?3 as c, $2 as \`d?\`, /* ? */ ? as e`
     expect(connection.query(text, [1, 2, 3, 4]).rows).toEqual([{ a: 1, 'b?': '?', c: 3, 'd?': 2, e: 4 }])
@@ -76,7 +76,7 @@ describe('a connection to an SQLite file, whatever the driver', () => {
     expect(connection.query('select * from item').rows[0]).toEqual({ name: 'HHKB', price: 1 })
   })
 
-  it('leaves nothing out in silence: neither a second statement nor a value', async () => {
+  it('refuses a second statement or a wrong number of values, instead of ignoring them', async () => {
     const connection = await opened()
     const refused = (text: string, ...values: unknown[]): void => {
       expect(() => connection.query(text, values), text).toThrow(

@@ -83,17 +83,17 @@ describe('round robin', () => {
   const ids = (balancer: Balancer<Member>, choices: readonly Member[], count: number, random = () => 0) =>
     Array.from({ length: count }, () => balancer.pick(choices, draw(choices, random)).id).join('')
 
-  it('goes in turn where the weights are equal', () => {
+  it('rotates through members of equal weight', () => {
     const choices = ['a', 'b', 'c'].map((id) => member(id))
     expect('abcabcabcabc').toContain(ids(makeBalancer('round-robin'), choices, 9, seededRandom(1)))
   })
 
-  it('spreads the turns of a heavy member', () => {
+  it('interleaves the picks of a member with a high weight', () => {
     const choices = [member('a', 5), member('b', 1), member('c', 1)]
     expect(ids(makeBalancer('round-robin'), choices, 14)).toBe('aabacaaaabacaa')
   })
 
-  it('does not make everyone begin with the same member', () => {
+  it('starts different clients at different members', () => {
     const choices = ['a', 'b', 'c'].map((id) => member(id))
     expect(
       new Set([0, 1, 2].map((drawn) => ids(makeBalancer('round-robin'), choices, 1, () => drawn))).size,
@@ -135,7 +135,7 @@ describe('least active', () => {
 })
 
 describe('two choices by latency and load', () => {
-  it('is what one gets without asking', () => {
+  it('is the default balancer', () => {
     expect(BALANCER_DEFAULT).toBe('p2c')
   })
 
@@ -178,7 +178,7 @@ describe('two choices by latency and load', () => {
     )
   })
 
-  it('asks a new instance once, and waits for its answer before it asks more', () => {
+  it('sends one call to a new instance, and no more until it has answered', () => {
     const [known, fresh] = [member('known'), member('new')]
     for (const atMs of [1, 2]) {
       known.load.onStart()
@@ -266,7 +266,7 @@ describe('consistent hashing', () => {
     )
   })
 
-  it('never gives anyone more than its bound, whatever the keys', () => {
+  it('never loads an instance above its bound, whatever the keys', () => {
     const anyKeys = fc.array(fc.constantFrom('hot', 'warm', 'cold', ...keys.slice(0, 20)), { maxLength: 300 })
     fc.assert(
       fc.property(anyWeights, anyKeys, (weights, calls) => {
@@ -300,7 +300,7 @@ describe('consistent hashing', () => {
   })
 })
 
-it('a choice among 100 looks the same to every balancer whatever garbage the draw brings', () => {
+it('every balancer picks one of 100 members, also for extreme random values', () => {
   const choices = members(100)
   for (const name of BALANCER_NAMES) {
     for (const drawn of [0, 2 ** 31, 2 ** 32 - 1]) {

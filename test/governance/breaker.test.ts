@@ -93,7 +93,7 @@ describe('a breaker', () => {
     expect(one.state(5_000)).toBe('open')
   })
 
-  it('gives the place of a probe that was given up to another', () => {
+  it('frees the permit of a cancelled probe', () => {
     const one = opened({ probes: 1 })
     one.onEnd(5_000, one.acquire(5_000), 'ignored', 0)
     expect(one.wouldPermit(5_000)).toBe(true)
@@ -172,8 +172,8 @@ interface Phase {
 }
 
 /**
- * The same rules said naively: phases with lists of the calls that began in them, and everything about a phase
- * counted from its list each time.
+ * A naive model of the same rules: each phase lists the calls that began in it, and all its counts are recomputed from
+ * that list.
  */
 class BreakerModel {
   readonly #options: ResolvedBreakerOptions
@@ -235,7 +235,7 @@ class BreakerModel {
     return this.#phase.sinceMs + Math.min(openMs * 2 ** (times - 1), openMsMax)
   }
 
-  /** Whether the youngest probe has had its time. */
+  /** True if the newest probe has timed out. */
   #lost(now: number): boolean {
     return now >= Math.max(...this.#phase.calls.map(({ startMs }) => startMs)) + this.#options.probeTimeoutMs
   }

@@ -86,7 +86,7 @@ describe('adaptive concurrency', () => {
     return limits
   }
 
-  it('grows while calls stay fast, and stays near what the callee can do however long it is overloaded', () => {
+  it('grows while calls stay fast, and stays near the capacity of the callee under sustained overload', () => {
     const limits = limitsOver(new AdaptiveConcurrency(resolveAdaptiveOptions('adaptive')), 120).slice(10)
     expect(Math.max(...limits)).toBeLessThan(100)
     // Half of it while it measures how long a call takes without a queue.
@@ -108,7 +108,7 @@ describe('adaptive concurrency', () => {
     expect(adaptive.limit).toBe(5)
   })
 
-  it('learns nothing from calls that failed by themselves, and gives their places back', () => {
+  it('keeps its limit after ignored failures, and releases their permits', () => {
     const adaptive = new AdaptiveConcurrency(resolveAdaptiveOptions('adaptive'))
     for (let call = 0; call < 1_000; call++) {
       expect(adaptive.acquire('low')).toBe(true)
@@ -117,7 +117,7 @@ describe('adaptive concurrency', () => {
     expect([adaptive.limit, adaptive.inFlight]).toEqual([20, 0])
   })
 
-  it('keeps places for the more important', () => {
+  it('reserves capacity for higher priorities', () => {
     const adaptive = new AdaptiveConcurrency(resolveAdaptiveOptions('adaptive', { initialLimit: 10 }))
     const filled = PRIORITIES.toReversed().map((priority) => {
       while (adaptive.acquire(priority));
@@ -137,7 +137,7 @@ describe('adaptive concurrency', () => {
 })
 
 describe('load shedding', () => {
-  /** Has done 100 calls a second, the fastest in 50 ms: five at a time. */
+  /** A shedder that has measured 100 calls a second, the fastest in 50 ms: a capacity of five. */
   function experienced(): LoadShedder {
     const shedder = new LoadShedder(resolveSheddingOptions('shedding'))
     for (let now = 0; now < 2_000; now += 10) shedder.onEnd(now, now === 700 ? 50 : 80)
@@ -148,7 +148,7 @@ describe('load shedding', () => {
     expect(experienced().admits(2_000, 1_000, 'low')).toBe(true)
   })
 
-  it('takes, once loaded, as many at a time as it has shown it can do, the important ones first', () => {
+  it('admits under load as many concurrent calls as its measured capacity, high priorities first', () => {
     const shedder = experienced()
     expect(shedder.capacity(2_000)).toBeCloseTo(5)
     shedder.onEventLoopDelay(50)
@@ -160,13 +160,13 @@ describe('load shedding', () => {
     expect(most).toEqual([5, 5, 3])
   })
 
-  it('takes nothing but the important when the event loop hardly turns, and never nothing at all', () => {
+  it('admits only the highest priority when the event loop is nearly blocked', () => {
     const shedder = experienced()
     shedder.onEventLoopDelay(500)
     expect(PRIORITIES.map((priority) => shedder.admits(2_000, 0, priority))).toEqual([true, false, false])
   })
 
-  it('judges by the last while: old throughput and old durations are forgotten', () => {
+  it('uses only recent throughput and durations', () => {
     const shedder = experienced()
     expect(shedder.capacity(60_000)).toBe(Number.POSITIVE_INFINITY)
     shedder.onEventLoopDelay(50)

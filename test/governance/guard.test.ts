@@ -22,7 +22,7 @@ describe('a guard', () => {
     expect(guard.status()).toMatchObject({ calls: 4, succeeded: 2, failed: 2 })
   })
 
-  it('refuses over a limit, before the function is called, and says when to come back', async () => {
+  it('refuses a call above a limit before the function runs, with a retry-after period', async () => {
     const world = new FakeWorld()
     const events: GuardEvent[] = []
     const guard = govern(
@@ -55,7 +55,7 @@ describe('a guard', () => {
     expect(guard.status().keys).toEqual([2])
   })
 
-  it('takes several limits at once, and nothing from all for a call that its key may not make', async () => {
+  it('applies several limits, and takes no shared permit for a call that its per-key limit refuses', async () => {
     const limit: GuardOptions['limit'] = [
       { type: 'token-bucket', perSecond: 10, burst: 2 },
       { type: 'sliding-window', permits: 1, keysMax: 10 },
@@ -67,7 +67,7 @@ describe('a guard', () => {
     await expect(guard.run(neverCalled, { key: 'cy' })).rejects.toThrow('token-bucket limit')
   })
 
-  it('lets paced calls wait for their turn', async () => {
+  it('delays paced calls until their slot', async () => {
     const world = new FakeWorld()
     const guard = govern({ limit: { type: 'pacing', perSecond: 10 } }, world)
     const started: number[] = []
@@ -111,7 +111,7 @@ describe('a guard with a time limit', () => {
     expect(guard.status().bulkhead?.running).toBe(0)
   })
 
-  it('says of a call whose turn did not come that it did not run', async () => {
+  it('reports a call that timed out while it was paced as not executed', async () => {
     const world = new FakeWorld()
     const guard = govern({ timeoutMs: 100, limit: { type: 'pacing', perSecond: 2 } }, world)
     await guard.run(answer)
@@ -128,7 +128,7 @@ describe('a guard with a time limit', () => {
 })
 
 describe('a guard with a bulkhead', () => {
-  it('lets calls wait in order, refuses one more, and refuses who waited too long', async () => {
+  it('queues calls in order, and refuses those above maxQueued or maxWaitMs', async () => {
     const world = new FakeWorld()
     const guard = govern({ bulkhead: { maxConcurrent: 1, maxQueued: 2, maxWaitMs: 50 } }, world)
     const first = deferred<string>()
@@ -149,7 +149,7 @@ describe('a guard with a bulkhead', () => {
   })
 })
 
-it('gives the place of a call back that a later check refuses', async () => {
+it('releases the permit of a call that a later check refuses', async () => {
   const guard = govern({ bulkhead: { maxConcurrent: 2 }, adaptive: { initialLimit: 1, minLimit: 1 } })
   const first = deferred<string>()
   const run = guard.run(() => first.promise)
@@ -221,7 +221,7 @@ describe('a guard against overload', () => {
     await expect(guard.run(answer, { priority: 'urgent' as never })).rejects.toThrow('high, normal, low')
   })
 
-  it('refuses more calls at a time than go well', async () => {
+  it('refuses calls above the adaptive concurrency limit', async () => {
     const guard = govern({ adaptive: { initialLimit: 4 } }, new FakeWorld())
     const ends = [1, 2, 3, 4].map(() => deferred<string>())
     const runs = ends.map((end) => guard.run(() => end.promise, { priority: 'high' }))
@@ -337,7 +337,7 @@ describe('a guard that retries', () => {
     expect(await answered).toBe('ok')
   })
 
-  it('does not insist on what it refused itself', async () => {
+  it('does not retry its own refusals', async () => {
     const guard = govern({
       limit: { type: 'sliding-window', permits: 1 },
       retry: { when: () => true },

@@ -28,7 +28,7 @@ interface Start {
 }
 
 describe('a token bucket', () => {
-  it('admits a burst, then one whenever a token has come, and says when that will be', () => {
+  it('admits a burst, then one call for each new token, and reports when the next is due', () => {
     const bucket = limiter({ type: 'token-bucket', perSecond: 10, burst: 3 })
     expect([0, 0, 0].map((now) => bucket.take(now))).toEqual([0, 0, 0])
     const refused = bucket.take(0)
@@ -38,13 +38,13 @@ describe('a token bucket', () => {
     expect(bucket.take(100)).toBe(0)
   })
 
-  it('says of more permits than its burst that they never fit', () => {
+  it('reports that more permits than its burst can never be granted', () => {
     const bucket = limiter({ type: 'token-bucket', perSecond: 10, burst: 3 })
     expect(bucket.take(0, 4)).toBe(Number.NEGATIVE_INFINITY)
     expect(bucket.take(0, 3)).toBe(0)
   })
 
-  it('admits and refuses exactly as an account kept in whole numbers does', () => {
+  it('admits and refuses exactly as a reference model with integer arithmetic does', () => {
     fc.assert(
       fc.property(
         arrivals,
@@ -65,7 +65,7 @@ describe('a token bucket', () => {
     )
   })
 
-  it('admits in no span of time more than its burst and what the span brings', () => {
+  it('admits in any interval at most its burst plus the refill of that interval', () => {
     fc.assert(
       fc.property(
         arrivals,
@@ -83,7 +83,7 @@ describe('a token bucket', () => {
 })
 
 describe('a sliding window', () => {
-  it('admits so many, and again when they have left it', () => {
+  it('admits its permits, and more once those have left the window', () => {
     const window = limiter({ type: 'sliding-window', permits: 2, windowMs: 1_000 })
     expect([window.take(0), window.take(500)]).toEqual([0, 0])
     const refused = window.take(999)
@@ -91,7 +91,7 @@ describe('a sliding window', () => {
     expect(window.take(999 + retryAfterMsOf(refused))).toBe(0)
   })
 
-  it('admits in no span of its length more than its number, and does not count expired permits', () => {
+  it('admits at most its permits in any window, and does not count expired permits', () => {
     fc.assert(
       fc.property(
         arrivals,
@@ -120,7 +120,7 @@ describe('a sliding window', () => {
 })
 
 describe('pacing', () => {
-  it('makes calls wait for their turn, and refuses who would wait too long', () => {
+  it('delays calls until their slot, and refuses those that would wait too long', () => {
     const pacing = limiter({ type: 'pacing', perSecond: 10, maxWaitMs: 150 })
     expect(pacing.take(0)).toBe(0)
     expect(pacing.take(0)).toBe(100)
@@ -223,7 +223,7 @@ describe('every limiter', () => {
     )
   })
 
-  it.each(EVERY)('$type, rested, does what a new one does', (options) => {
+  it.each(EVERY)('$type behaves like a new limiter after a long idle period', (options) => {
     fc.assert(
       fc.property(arrivals, arrivals, (before, after) => {
         const used = limiter(options)
@@ -237,7 +237,7 @@ describe('every limiter', () => {
     )
   })
 
-  it.each(EVERY)('$type takes a clock that goes back to stand still', (options) => {
+  it.each(EVERY)('$type treats a clock that goes back as stopped', (options) => {
     const one = limiter(options)
     while (one.take(10_000) >= 0);
     expect(one.take(5_000)).toBeLessThan(0)

@@ -12,7 +12,7 @@ function ran(scenario: string, policy: string): { row: ScenarioRow; of: (column:
 }
 
 describe('the simulated mesh', () => {
-  it('keeps the tail short by latency and load where turns run into the slow instance', () => {
+  it('has less than half the tail latency with p2c than with round robin when one instance is slow', () => {
     const inTurn = ran('one slow instance', 'round-robin')
     const byLatency = ran('one slow instance', 'p2c')
     expect(byLatency.of('p99 ms')).toBeLessThan(inTurn.of('p99 ms') / 2)
@@ -21,7 +21,7 @@ describe('the simulated mesh', () => {
     expect(page).toContain(`| ${inTurn.row.join(' | ')} |`)
   })
 
-  it('does at least 90 % of what it can do when twice of it is asked', () => {
+  it('keeps at least 90 % of its capacity as goodput under twice the load', () => {
     const { row, of } = ran('twice the load', 'defaults')
     expect(of('goodput of capacity')).toBeGreaterThanOrEqual(90)
     expect(page).toContain(`| ${row.join(' | ')} |`)
@@ -33,7 +33,7 @@ describe('the simulated mesh', () => {
     expect(page).toContain(`| ${row.join(' | ')} |`)
   })
 
-  it('ejects within seconds who answers with nothing but failures', () => {
+  it('ejects an instance that only fails within seconds', () => {
     const { row, of } = ran('one instance answers with failures', 'defaults')
     expect(of('half of the clients ejected it after')).toBeLessThanOrEqual(5)
     expect(of('all after')).toBeLessThanOrEqual(10)

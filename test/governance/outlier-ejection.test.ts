@@ -58,7 +58,7 @@ describe('an instance that answers with nothing but failures', () => {
     expect(governance.ejected(EJECT_MS)).toBe(0)
   })
 
-  it('is out for longer each time, and what is long ago is forgotten', () => {
+  it('is ejected for longer each time, and old ejections are forgotten', () => {
     const { governance, end } = governed(3)
     end(0, 0, 'error', EJECT_AFTER_FAILURES)
     const secondMs = EJECT_MS + 1

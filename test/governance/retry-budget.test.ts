@@ -25,7 +25,7 @@ describe('a retry budget', () => {
     expect(budget.balance(0)).toBe(1)
   })
 
-  it('lets in the time that ends with a retry pass no more than the share of the calls of that very time', () => {
+  it('allows a retry only within the ratio of the calls in the window that ends with it', () => {
     const steps = fc.array(fc.tuple(fc.integer({ min: 0, max: 40 }), fc.boolean()), {
       maxLength: 300,
       size: 'max',

@@ -25,7 +25,7 @@ it('gives every attempt that is left its share of the time that is left', () => 
   expect(attemptTimeoutMs(20, 1, 2)).toBe(20)
 })
 
-it('never waits longer for an instance than there is time, and leaves all of it to the last attempt', () => {
+it('keeps per-attempt timeouts within the remaining time, and gives all of it to the last attempt', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 100_000 }),

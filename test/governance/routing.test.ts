@@ -140,7 +140,7 @@ describe('a rule', () => {
 describe('rules from outside', () => {
   it.each([
     ['no list', {}, 'rules is an object'],
-    ['a rule that is none', [null], 'rules[0]: rule is null'],
+    ['a malformed rule', [null], 'rules[0]: rule is null'],
     ['a misspelled field', [{ too: [] }], 'rules[0]: there is no option "too"'],
     ['no target', [{ to: [] }], 'rules[0]: to is an array; allowed: a list of 1 to 32 targets'],
     ['an unknown condition', [{ to: [{ host: 'a' }] }], 'rules[0].to[0]: there is no option "host"'],
@@ -187,7 +187,7 @@ describe('a zone', () => {
     expect(governed(members).called()).toEqual(['a0', 'b0'])
   })
 
-  it('that lost more than it can spare shares its calls in proportion', () => {
+  it('with too few healthy instances sends a proportional share of its calls to other zones', () => {
     const own = inZone('a', 10)
     const { picks } = governed([...own, ...inZone('b', 10)], { zone: 'a' })
     const nearShare = (): number => {

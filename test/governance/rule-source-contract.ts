@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import type { Rule, RuleDocument, RuleSource, RulesInForce } from '../../src/governance/index.ts'
 
-/** One place that rules come from, for the contract that all sources share. */
+/** A store of rules, for the contract that all sources share. */
 export interface RulePlace {
   /** Opens a source there; the place has rules already. */
   open(): Promise<RuleSource>
@@ -13,7 +13,7 @@ export const timeoutRules = (timeoutMs: number): RuleDocument => ({ format: 1, r
 const WRONG: Rule = { service: 'order', limit: { type: 'pacing', perSecond: -5 } }
 const REJECTING: RuleDocument = { format: 1, rules: [{ bulkhead: { maxConcurrent: 0 } }] }
 
-/** What every source of rules does. `makePlace` makes one that holds the given rules. */
+/** The contract of every source of rules. `makePlace` creates a store with the given rules. */
 export function describeRuleSource(
   name: string,
   makePlace: (initial: RuleDocument) => Promise<RulePlace>,

@@ -57,12 +57,12 @@ describe('a document of rules', () => {
     expect(taken).toBeGreaterThan(50)
   })
 
-  it('is refused as a whole where it is any other JSON, or none', () => {
+  it('is refused as a whole if it is arbitrary JSON or text', () => {
     fc.assert(fc.property(fc.oneof(fc.json(), fc.string()), (text) => void expect(read(text)).toBe(false)))
   })
 })
 
-/** Whether it was taken. What is taken can be asked for every call. */
+/** True if the document was accepted. An accepted one must give settings for every call. */
 function read(text: string): boolean {
   let book: RuleBook
   try {

@@ -13,7 +13,7 @@ const document = (...rules: Rule[]): RuleDocument => ({ format: 1, rules })
 const LIMIT = { type: 'token-bucket', perSecond: 100 } as const
 
 describe('rules', () => {
-  it('say, of each call, what the most specific rule with that field says', () => {
+  it('take each field of a call from the most specific rule that has it', () => {
     const book = RuleBook.of(
       document(
         { timeoutMs: 1_000, priority: 'low' },
@@ -180,7 +180,7 @@ describe('rules as text', () => {
 })
 
 describe('the difference of two documents', () => {
-  it('is said in words, rule by rule', () => {
+  it('is described rule by rule', () => {
     const before = document(
       { service: 'order', limit: LIMIT, timeoutMs: 800 },
       { service: 'stock', method: 'look', breaker: {} },
@@ -203,7 +203,7 @@ describe('the difference of two documents', () => {
     ])
   })
 
-  it('is nothing between documents that say the same in another order', () => {
+  it('is empty for documents with the same rules in another order', () => {
     const rules: Rule[] = [{ timeoutMs: 1 }, { service: 'order', timeoutMs: 2, side: 'consumer' }]
     expect(diffRules(document(...rules), document(...rules.toReversed()))).toEqual([])
   })

@@ -58,7 +58,7 @@ describe('the choice of an instance', () => {
     expect(picks(1_001, [named('a')])).toEqual(new Set(['b']))
   })
 
-  it('takes it back soon when it shows life', () => {
+  it('uses it again soon after a heartbeat', () => {
     const { governance, picks, named } = governed(['a'], ['b'])
     governance.onStart(named('a'))
     governance.onEnd(named('a'), 1_000, 1, 'failed')
@@ -66,7 +66,7 @@ describe('the choice of an instance', () => {
     expect(picks(1_001 + HEALTH_POLL_MS)).toEqual(new Set(['a', 'b']))
   })
 
-  it('gives retries no turn, so that calls do not all begin at the one that refuses them', () => {
+  it('does not advance the balancer for retries, so that first attempts do not all go to the failing instance', () => {
     const { pick, named } = governed(['a'], ['b'])
     const first: string[] = []
     for (let call = 0; call < 10; call++) {
@@ -79,7 +79,7 @@ describe('the choice of an instance', () => {
 })
 
 describe('the health of an address', () => {
-  it('is doubted for longer with each failure that follows another, up to a bound', () => {
+  it('is avoided for longer after each consecutive failure, up to a bound', () => {
     const health = new Health()
     let nowMs = 0
     for (let failures = 1; failures < 10; failures++) {
@@ -91,7 +91,7 @@ describe('the health of an address', () => {
     }
   })
 
-  it('is doubted once for a burst of calls that fail together', () => {
+  it('counts a burst of concurrent failures once', () => {
     const health = new Health()
     for (let i = 0; i < 64; i++) health.failed(i)
     expect(health.eligible(AVOID_MS_MIN)).toBe(true)

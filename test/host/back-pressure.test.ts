@@ -50,7 +50,7 @@ describe('back-pressure', () => {
     for (const [i, block] of blocks.entries()) {
       server.writer.bytes(block)
       server.flush()
-      // Every few blocks a turn goes by, and a little more may leave.
+      // Yield to the event loop every few blocks, so that some bytes are sent.
       if (i % 5 === 0) await new Promise((resolve) => setImmediate(resolve))
     }
     expect(server.unsentBytes).toBeGreaterThan(0)
@@ -86,7 +86,7 @@ describe('back-pressure', () => {
     expect(handler.frames).toEqual(['a', 'b', 'c'])
   })
 
-  it('gives the other connections a turn between the frames of a busy one', async () => {
+  it('serves other connections between the frames of a busy one', async () => {
     const order: string[] = []
     const listener = await openListener({}, (connection) => {
       connection.established()
@@ -141,7 +141,7 @@ describe('a slow reader', () => {
     expect(server.statistics.writes).toBe(32)
   })
 
-  it('is the first to go when all together make the process hold more than its send budget', async () => {
+  it('is closed first when all connections together exceed the send budget', async () => {
     const sendBudget = new MemoryBudget(24 * MIB)
     const first = await openPair({ sendBudget })
     const second = await openPair({ sendBudget })
@@ -157,7 +157,7 @@ describe('a slow reader', () => {
     await vi.waitFor(() => expect(sendBudget.heldBytes).toBe(0), WAITING)
   })
 
-  it('counts with all of a large reply of which it leaves only the end unread', () => {
+  it('is charged for all of a large reply until it has read the end', () => {
     const sendBudget = new MemoryBudget(24 * MIB)
     let take = (): void => {}
     const socket = {

@@ -5,7 +5,7 @@ const OUTERMOST = 'pid:[4026531836]'
 const here: LockOwner = { pid: 1, start: '5', boot: 'b', namespace: OUTERMOST, machine: 'host id' }
 const dead = 999_999_999
 
-describe('the holder of a claim', () => {
+describe('the owner of a lock file', () => {
   test.each<[string, boolean | undefined, LockOwner, LockOwner]>([
     ['is dead here', false, { ...here, pid: dead }, here],
     ['cannot be seen in another container', undefined, { ...here, pid: dead, namespace: 'other' }, here],
@@ -27,7 +27,7 @@ describe('the holder of a claim', () => {
     expect(isRunning(holder, judge)).toBe(expected)
   })
 
-  test('lives if it is this process, and not if it only has its number', () => {
+  test('is running if it is this process, and not if it only has the same process id', () => {
     expect(isRunning(thisProcess())).toBe(true)
     if (process.platform === 'linux') expect(isRunning({ ...thisProcess(), start: '1' })).toBe(false)
   })

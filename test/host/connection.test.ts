@@ -36,7 +36,7 @@ describe('a connection', () => {
     expect(server.statistics.writes).toBe(1)
   })
 
-  it('lets many frames leave before the turn ends, so that the peer works on them meanwhile', async () => {
+  it('sends many frames before the tick ends, so that the peer can process them meanwhile', async () => {
     const { server, peer } = await openPair()
     const frame = frameOf('x')
     for (let i = 0; i < 32; i++) server.writer.bytes(frame)
@@ -207,7 +207,7 @@ describe('a connection that the peer ends', () => {
     expect(reason.cause).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  it('delivers all frames before the end, also those that wait for their turn', async () => {
+  it('delivers all frames before the end, also those that are still queued', async () => {
     const { handler, peer } = await openPair()
     const count = 10_000
     peer.socket.end(Buffer.concat(Array.from({ length: count }, (_, i) => frameOf(String(i)))))
@@ -258,7 +258,7 @@ describe('closed', () => {
 })
 
 describe('a frame that the handler refuses', () => {
-  it('gives the handler a last word that reaches the peer, though the peer goes on sending', async () => {
+  it('lets the handler send a final frame that reaches the peer, although the peer goes on sending', async () => {
     const handler = new Recorder()
     let server: Connection | undefined
     const refusing: ConnectionHandler = {
@@ -273,7 +273,7 @@ describe('a frame that the handler refuses', () => {
       return refusing
     })
     const peer = await rawPeer(listener.address)
-    // More than is read at once: closing with this unread would reset the connection and destroy the last word.
+    // More than one read takes: closing with this unread would reset the connection and discard the final frame.
     peer.send(Buffer.concat([frameOf('bad'), Buffer.alloc(16 * 1024 * 1024)]))
     expect((await handler.end()).code).toBe('ECHO_REFUSED')
     expect(await peer.closed).toBe(false)

@@ -36,7 +36,7 @@ describe('dialling', () => {
       code: 'HOST_CONNECT_FAILED',
       message: expect.stringContaining('nothing listens there'),
     })
-    // Nor does it keep the port from the server that comes back.
+    // The socket is closed too, so a restarted server can bind the port.
     await vi.waitFor(() => openListener({ port: address.port }), WAITING)
   })
 
@@ -143,7 +143,7 @@ async function expectFailure(address: Address, code: HostErrorCode, message: Reg
   })
 }
 
-/** Accepts, and says nothing: a TLS handshake with it never ends. */
+/** Accepts connections and never responds, so a TLS handshake never ends. */
 async function silentServer(): Promise<{ address: Address; server: Server }> {
   const server = createServer((socket) => socket.on('error', () => {}).resume())
   server.listen(0, '127.0.0.1')

@@ -1,6 +1,6 @@
 import { type Connection, type ConnectionHandler, hostError, type Protocol } from '../../src/host/index.ts'
 
-/** A length in four bytes, then that many bytes; the smallest protocol that can be lied in. */
+/** A length in four bytes, then that many bytes: the smallest protocol in which a peer can declare a wrong length. */
 export const echoProtocol: Protocol = {
   name: 'echo',
   frameLength: (bytes, start, end) => (end - start < 4 ? 0 : 4 + lengthAt(bytes, start)),

@@ -5,24 +5,27 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type NodeFiles, nodeFiles } from '../../src/host/disk/index.ts'
 
-describe.skipIf(process.platform === 'win32')('a folder into which someone put what is no file', () => {
-  it.each(['pipe', 'device', 'folder'] as const)('opens no %s, and waits for none', async (thing) => {
-    const { root, files } = await folder()
-    await put(thing, join(root, 'identity.json'))
-    for (const mode of ['read', 'write'] as const)
-      await expect(files.open('identity.json', mode)).rejects.toMatchObject({ code: 'FILE_FAILED' })
-  })
-
-  it.each(['pipe', 'device', 'large file'] as const)(
-    'is claimed over a claim that is a %s',
-    async (thing) => {
+describe.skipIf(process.platform === 'win32')(
+  'a directory with something other than a regular file in place of one',
+  () => {
+    it.each(['pipe', 'device', 'folder'] as const)('opens no %s, and waits for none', async (thing) => {
       const { root, files } = await folder()
-      await put(thing, join(root, 'lock.1'))
-      const lock = await files.lock('.')
-      await lock.release()
-    },
-  )
-})
+      await put(thing, join(root, 'identity.json'))
+      for (const mode of ['read', 'write'] as const)
+        await expect(files.open('identity.json', mode)).rejects.toMatchObject({ code: 'FILE_FAILED' })
+    })
+
+    it.each(['pipe', 'device', 'large file'] as const)(
+      'is locked although its lock file is a %s',
+      async (thing) => {
+        const { root, files } = await folder()
+        await put(thing, join(root, 'lock.1'))
+        const lock = await files.lock('.')
+        await lock.release()
+      },
+    )
+  },
+)
 
 async function folder(): Promise<{ root: string; files: NodeFiles }> {
   const root = await mkdtemp(join(tmpdir(), 'fenbu-hostile-files-'))

@@ -136,7 +136,7 @@ describe.each([
     await expect(file.writeDurably(0, bytes('x'))).rejects.toMatchObject({ code: 'FILE_CLOSED' })
   })
 
-  test('are in a folder that one holder at a time can claim', async () => {
+  test('are in a directory that one owner at a time can lock', async () => {
     await files.makeFolder('f')
     const lock = await files.lock('f')
     await expect(files.lock('f')).rejects.toMatchObject({ code: 'FILE_LOCKED' })
@@ -156,7 +156,7 @@ describe('a real folder', () => {
     await files.close()
   })
 
-  /** Another process that claims the folder, says so, and stays. */
+  /** Another process that locks the directory, reports that, and keeps running. */
   async function otherHolder(): Promise<ReturnType<typeof spawn>> {
     const program = `import { nodeFiles } from ${JSON.stringify(join(process.cwd(), 'dist/host/disk/index.js'))}
       const files = nodeFiles(${JSON.stringify(root)})
@@ -171,7 +171,7 @@ describe('a real folder', () => {
     return child
   }
 
-  test('is not claimed while another process lives that holds it, and is once it was killed', async () => {
+  test('cannot be locked while another process holds it, and can once that was killed', async () => {
     const child = await otherHolder()
     await expect(files.lock('.')).rejects.toMatchObject({
       code: 'FILE_LOCKED',
@@ -181,10 +181,10 @@ describe('a real folder', () => {
     await once(child, 'exit')
     const lock = await files.lock('.')
     await lock.release()
-    expect(readdirSync(root), 'old claims are cleared away').toHaveLength(1)
+    expect(readdirSync(root), 'old lock files are deleted').toHaveLength(1)
   })
 
-  test('is claimed by one of many that find the holder dead at the same moment', async () => {
+  test('is locked by only one of several contenders that find its owner dead at the same time', async () => {
     writeClaim('lock.7', { ...(await ownClaim()), pid: 999_999_999 })
     const others = Array.from({ length: 4 }, () => nodeFiles(root))
     const claims = await Promise.allSettled([files, ...others].map((each) => each.lock('.')))
@@ -194,12 +194,12 @@ describe('a real folder', () => {
     await Promise.all(others.map((each) => each.close()))
   })
 
-  test('is refused as claimed when the claim that was seen is gone a moment later', async () => {
+  test('is reported as locked if its lock file disappears while it is read', async () => {
     symlinkSync('nowhere', join(root, 'lock.7'))
     await expect(files.lock('.')).rejects.toMatchObject({ code: 'FILE_LOCKED' })
   })
 
-  /** What this process writes into a claim. */
+  /** The contents of this process's lock file. */
   async function ownClaim(): Promise<Record<string, unknown>> {
     const lock = await files.lock('.')
     const claim = JSON.parse(readFileSync(claimPath(), 'utf8'))
@@ -224,12 +224,12 @@ describe('a real folder', () => {
     renameSync(complete, join(root, name))
   }
 
-  test('is claimed over a claim of a process with the same number that started at another time', async () => {
+  test('is locked despite the lock file of a process with the same id and another start time', async () => {
     writeClaim('lock.7', { ...(await ownClaim()), start: '1' })
     if (process.platform === 'linux') await (await files.lock('.')).release()
   })
 
-  test('is claimed from a holder that cannot be seen from here once that shows no life for a while', async () => {
+  test('is taken over from an owner on another machine after a grace period without heartbeats', async () => {
     writeClaim('lock.7', {
       ...(await ownClaim()),
       boot: 'another',
@@ -242,7 +242,7 @@ describe('a real folder', () => {
   })
 
   describe.runIf(process.platform === 'linux')('whose holder is in another container of this machine', () => {
-    test('is claimed at once when the holder was killed', async () => {
+    test('is taken over at once when the holder was killed', async () => {
       const child = await otherHolder()
       child.kill('SIGKILL')
       await once(child, 'exit')
@@ -253,10 +253,10 @@ describe('a real folder', () => {
       const attempts = run.mock.calls.filter(([operation]) => operation === 'lock')
       expect(attempts, 'one finds the claim and one replaces it, with no polling in between').toHaveLength(2)
       await lock.release()
-      expect(readdirSync(root), 'what the dead left is cleared away').toHaveLength(1)
+      expect(readdirSync(root), 'the files of the dead owner are deleted').toHaveLength(1)
     })
 
-    test('is never claimed while the holder exists, however still it is', async () => {
+    test('is never taken over while the holder exists, even if it is frozen', async () => {
       const child = await otherHolder()
       child.kill('SIGSTOP')
       moveClaim()
@@ -266,7 +266,7 @@ describe('a real folder', () => {
       })
     })
 
-    test('is not claimed at once over another mount, where the liveness socket refuses although the holder may live', async () => {
+    test('is not taken over at once through another mount, where the liveness socket refuses although the holder may live', async () => {
       const child = await otherHolder()
       child.kill('SIGKILL')
       await once(child, 'exit')
@@ -276,7 +276,7 @@ describe('a real folder', () => {
       expect(performance.now() - startedMs).toBeGreaterThan(0.9 * LOCK_GRACE_MS)
     })
 
-    test('is claimed although its path is longer than that of a socket may be', async () => {
+    test('is locked although its path is too long for a socket', async () => {
       const deep = 'd'.repeat(120)
       await files.makeFolder(deep)
       const lock = await files.lock(deep)
@@ -285,7 +285,7 @@ describe('a real folder', () => {
     })
   })
 
-  test('is not claimed from a holder that cannot be seen from here, had it the same number, while it lives', async () => {
+  test('is not taken over from an owner in another container that sends heartbeats, even with the same process id', async () => {
     const claim: Record<string, unknown> = {
       ...(await ownClaim()),
       namespace: 'another container',
@@ -301,7 +301,7 @@ describe('a real folder', () => {
     clearInterval(beating)
   })
 
-  test('that is held says so again every second', async () => {
+  test('that is locked gets a heartbeat in its lock file every second', async () => {
     const lock = await files.lock('.')
     const path = claimPath()
     const first = readFileSync(path, 'utf8')
@@ -310,7 +310,7 @@ describe('a real folder', () => {
     await lock.release()
   })
 
-  test('takes no more durable writes of a holder whose claim was taken over', async () => {
+  test('refuses durable writes of an owner whose lock was taken over', async () => {
     await files.lock('.')
     const file = await files.open('data', 'create')
     await file.writeDurably(0, bytes('mine'))
@@ -320,7 +320,7 @@ describe('a real folder', () => {
     expect(await write()).toMatch(/^FILE_/)
   })
 
-  test('is changed no more by a holder whose claim was taken over: nothing renamed, removed or written', async () => {
+  test('refuses renames, removals and new files of an owner whose lock was taken over', async () => {
     await files.lock('.')
     const file = await files.open('data', 'create')
     await file.close()
@@ -338,7 +338,7 @@ describe('a real folder', () => {
     expect(readdirSync(root)).toContain('data')
   })
 
-  test('is written to in the thread that asks, while that may wait, and only as long as it is claimed', async () => {
+  test('is written to in the calling thread while that may block, and only while the lock is held', async () => {
     let mayWait = true
     const own = nodeFiles(join(root, 'own'), { mayWait: () => mayWait })
     onTestFinished(() => own.close())
@@ -346,7 +346,7 @@ describe('a real folder', () => {
     await own.lock('.')
     const file = await own.open('data', 'create')
     const written = file.writeDurably(0, bytes('here'))
-    expect(readFileSync(join(root, 'own', 'data'), 'utf8'), 'before anything else had its turn').toBe('here')
+    expect(readFileSync(join(root, 'own', 'data'), 'utf8'), 'before the event loop has run').toBe('here')
     await written
     const [claim] = readdirSync(join(root, 'own')).filter((name) => /^lock\.\d+$/.test(name))
     writeFileSync(join(root, 'own', `lock.${Number(extname(claim!).slice(1)) + 1}`), '{}')
@@ -404,7 +404,7 @@ describe('a real folder', () => {
 })
 
 test.for(['read', 'write'] as const)(
-  'others get a turn between one %s and the next, however fast the disk is',
+  'the event loop runs between one %s and the next, however fast the disk is',
   async (what) => {
     await using files = nodeFiles(root)
     const file = await files.open('long', 'create')

@@ -18,7 +18,7 @@ const bodies = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 40 })
 const lengths = fc.array(fc.integer({ min: 1, max: 500 }), { minLength: 1, maxLength: 8 })
 
 describe('the frame reader', () => {
-  it('delivers the same frames, each once and in order, however the stream is cut and whenever the taker stops', () => {
+  it('delivers the same frames, each once and in order, however the stream is cut and whenever the consumer pauses', () => {
     fc.assert(
       fc.property(
         bodies,
@@ -43,7 +43,7 @@ describe('the frame reader', () => {
     )
   })
 
-  it('hands out nothing while it is stopped, and keeps what comes', () => {
+  it('delivers nothing while it is stopped, and buffers what arrives', () => {
     fc.assert(
       fc.property(bodies, lengths, (sent, cuts) => {
         const reader = new FrameReader(echoProtocol, 1000)
@@ -84,7 +84,7 @@ describe('the frame reader', () => {
     )
   })
 
-  it('takes what the taker closes it for as the end', () => {
+  it('discards the buffered bytes when its consumer closes it', () => {
     const reader = new FrameReader(echoProtocol, 1000)
     reader.add(Buffer.concat([frameOf('a'), frameOf('b').subarray(0, 3)]), () => {
       reader.close()

@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from 'vitest'
 const SYNC_MS = 4_000
 const POLL_MS = 100
 
-test('a folder is seen to be held while its holder waits for one long sync', async () => {
+test('the lock file gets heartbeats while its owner waits for one long sync', async () => {
   const root = mkdtempSync(join(tmpdir(), 'fenbu-heartbeat-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const program = `import { nodeFiles } from ${JSON.stringify(join(process.cwd(), 'dist/host/disk/index.js'))}

@@ -7,7 +7,7 @@ import type { ConnectionOptions, Listener, ListenerOptions } from '../../src/hos
 import { MemoryBudget } from '../../src/host/index.ts'
 import { RawPeer, rawPeer, untilEnded, WAITING } from './support.ts'
 
-/** What the suite has to know of a protocol to attack a server of it. */
+/** The description of a protocol that the suite needs to test its server. */
 export interface HostileFacts {
   readonly name: string
   /** Starts a server, with these limits for its listener, that the end of the test closes. */
@@ -40,11 +40,11 @@ export interface HonestClient {
   roundTrip(): Promise<void>
 }
 
-/** What an attack is carried out with. */
+/** The listener under test, and factories of hostile peers. */
 interface Field {
   readonly listener: Listener
   readonly receiveBudget: MemoryBudget
-  /** A bare socket; `attacker` also has the handshake behind it. */
+  /** A raw socket; `attacker` has also completed the handshake. */
   outsider(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
   attacker(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
 }
@@ -138,7 +138,7 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
   })
 
-  describe(`${name}: a peer of a strange kind`, () => {
+  describe(`${name}: an unusual peer`, () => {
     it('that sends byte by byte is served', () =>
       attack({}, async ({ outsider }) => {
         const peer = await outsider()

@@ -6,7 +6,7 @@ import { Receiver } from '../../src/host/connection/receiver.ts'
 import type { ReceiveStatistics } from '../../src/host/connection/statistics.ts'
 import type { Protocol } from '../../src/host/protocol.ts'
 
-test('large chunks that come in a row share one turn, and the rest is read after others had theirs', async () => {
+test('consecutive large chunks share one time slice, and the rest is read in later ticks', async () => {
   const [frames, frameBytes] = [32, 2 ** 16]
   const socket = new PassThrough()
   const nothing = (): void => undefined

@@ -22,7 +22,7 @@ describe('a listener', () => {
     await handler.until(() => handler.frames.length === 1)
   })
 
-  it('says who has the port: HOST_ADDRESS_IN_USE', async () => {
+  it('reports a port that is in use: HOST_ADDRESS_IN_USE', async () => {
     const { port } = (await openListener()).address
     await expect(openListener({ port })).rejects.toMatchObject({
       code: 'HOST_ADDRESS_IN_USE',
@@ -115,7 +115,7 @@ describe('the bounds of a listener', () => {
     await other.until(5)
   })
 
-  it('count a peer that says nothing while its protocol is unknown', async () => {
+  it('count an idle peer whose protocol is still unknown', async () => {
     const listener = await openListener({
       services: [lineService('A'), lineService('B')],
       maxConnections: 1,
@@ -166,7 +166,7 @@ describe('a port of several services', () => {
     expect(listener.statistics.ended.get('HOST_UNKNOWN_PROTOCOL')).toBe(1)
   })
 
-  it('survives a service that fails to say', async () => {
+  it('survives a service whose protocol detection throws', async () => {
     const failing: Service = {
       ...lineService('A'),
       recognises: () => {
@@ -220,7 +220,7 @@ describe('closing a listener', () => {
     expect(await peer.closed).toBe(false)
   })
 
-  it('cuts those who take longer than drainTimeoutMs', async () => {
+  it('closes connections that take longer than drainTimeoutMs', async () => {
     const handler = new Recorder()
     const listener = await openListener({}, () => Object.assign(handler, { drain: () => {} }))
     const peer = await rawPeer(listener.address)

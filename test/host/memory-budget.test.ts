@@ -36,7 +36,7 @@ describe('a memory budget', () => {
     expect(budget.heldBytes).toBe(6)
   })
 
-  it('takes a share for young again once as much got on as it holds, and not before', () => {
+  it('resets the age of a share once it has advanced by as many bytes as it holds, and not before', () => {
     const budget = new MemoryBudget(100)
     const gone: string[] = []
     const [busy, flooder, other] = ['busy', 'flooder', 'other'].map((name) =>

@@ -6,12 +6,12 @@ import { frameOf } from './echo.ts'
 import { rawPeer, WAITING } from './support.ts'
 
 const MIB = 1024 * 1024
-/** What a collector may leave lying about. */
+/** Allowance for garbage that has not been collected. */
 const NOISE_BYTES = 48 * MIB
 
 /** The memory of a server in a process of its own, as the operating system counts it. */
 describe('the memory of a server', () => {
-  it('does not follow what ten peers announce: 100 MB each, of which they send 20', async () => {
+  it('does not grow with the lengths that ten peers declare: 100 MB each, of which they send 20', async () => {
     const { child, address } = await startServer()
     const before = await report(child)
     const peers = await Promise.all(Array.from({ length: 10 }, () => rawPeer(address)))
@@ -28,7 +28,7 @@ describe('the memory of a server', () => {
     expect((await report(child)).rss - before.rss).toBeLessThan(NOISE_BYTES)
   })
 
-  it('follows what unfinished frames have brought, not what they will', async () => {
+  it('grows with the received bytes of unfinished frames, not with their declared lengths', async () => {
     const { child, address } = await startServer()
     const before = await report(child)
     const beginning = frameOf(Buffer.alloc(4 * MIB - 4)).subarray(0, MIB / 2)
@@ -38,7 +38,7 @@ describe('the memory of a server', () => {
     expect((await report(child)).rss - before.rss).toBeLessThan(2 * 20 * MIB + NOISE_BYTES)
   })
 
-  it('does not follow the replies that ten peers ask for and do not read', async () => {
+  it('does not grow with the replies that ten peers request and do not read', async () => {
     const { child, address } = await startServer()
     const before = await report(child)
     const peers = await Promise.all(Array.from({ length: 10 }, () => rawPeer(address)))
@@ -47,7 +47,7 @@ describe('the memory of a server', () => {
       peer.socket.pause()
       peer.send(requests)
     }
-    // It goes on serving, and has taken what it is ready to take.
+    // The server keeps serving, and afterwards has read all that it will accept.
     const honest = await rawPeer(address)
     for (let i = 1; i <= 50; i++) {
       honest.send(frameOf('x'))

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 // Not through the entry file, which exports only the query.
 import { forgetPeer, hasSolePeer, recordInput } from '../../src/host/connection/sole-peer.ts'
 
-test('a thread has a sole peer once that has spoken alone for a while, and has waited for each answer', () => {
+test('a thread has a sole peer once only that peer has sent for a while, and has waited for each response', () => {
   const [one, other] = [{}, {}]
   recordInput(one, 1, 1_000)
   recordInput(one, 2, 1_040)

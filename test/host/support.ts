@@ -144,5 +144,5 @@ export async function untilEnded(listener: Listener, code: string, count = 1): P
   }, WAITING)
 }
 
-/** Looks often, gives up late. */
+/** A short poll interval and a long timeout. */
 export const WAITING = { interval: 2, timeout: 30_000 }

@@ -134,7 +134,7 @@ describe('a process that did not run', () => {
     await other.handler.end()
     child.kill('SIGCONT')
     await peer.until(23)
-    // It judges all the same once it runs: this one never completes its frame.
+    // Timeouts apply again once the process runs: this peer never completes its frame.
     stalling.send(frameOf('never completed').subarray(0, 6))
     await stalling.closed
   })

@@ -46,7 +46,7 @@ describe('TLS', () => {
     expect(listener.statistics.ended.get('HOST_UNKNOWN_PROTOCOL')).toBe(1)
   })
 
-  it('survives a peer that leaves before it has said what it speaks, with or without a farewell', async () => {
+  it('survives a peer that closes or resets before its protocol is detected', async () => {
     const asked = vi.fn(() => undefined)
     const undecided = {
       protocol: echoProtocol,
@@ -66,7 +66,7 @@ describe('TLS', () => {
     await untilEnded(listener, 'HOST_CONNECTION_LOST', 2)
   })
 
-  it('sends the replies to a peer that ended its side, and the last word of this side', async () => {
+  it('delivers a reply that is written just before this side ends the connection', async () => {
     const handler = new Recorder()
     const listener = await openListener({ tls: SERVER }, (connection) => ({
       frame: () => {

@@ -18,7 +18,7 @@ const NOTHING: Vitals = {
   unsentBytes: 0,
 }
 
-/** The clock and the timers that Vitest has in its hands. */
+/** Vitest's fake clock and timers. */
 const world: ConnectionWorld = {
   clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
   upkeep: {
@@ -112,19 +112,16 @@ describe('the watchdog', () => {
   it.each([
     ['a frame', { partialFrameTimeoutMs: 100 }, { awaitingFrame: true }],
     ['any byte', { idleTimeoutMs: 100 }, {}],
-  ])(
-    'does not hold it against the peer that %s is missing while this side does not read',
-    async (_, limits, vitals) => {
-      const { seen, codes } = watch(limits, { ...vitals, readingPaused: true })
-      timersAfter(1_000)
-      await poll()
-      expect(codes).toEqual([])
-      seen.readingPaused = false
-      timersAfter(125)
-      await poll()
-      expect(codes).toHaveLength(1)
-    },
-  )
+  ])('does not time out a peer because %s is missing while reading is paused', async (_, limits, vitals) => {
+    const { seen, codes } = watch(limits, { ...vitals, readingPaused: true })
+    timersAfter(1_000)
+    await poll()
+    expect(codes).toEqual([])
+    seen.readingPaused = false
+    timersAfter(125)
+    await poll()
+    expect(codes).toHaveLength(1)
+  })
 
   it('sees the progress of a slow reader, and the lack of it', async () => {
     const { seen, codes } = watch({ unsentTimeoutMs: 100 }, { unsentBytes: 1_000 })
@@ -151,7 +148,7 @@ describe('the watchdog', () => {
     expect(codes).toEqual(['HOST_IDLE'])
   })
 
-  it('expects of an ending connection only that it takes what is left', async () => {
+  it('applies only the unsent timeout to a connection that is ending', async () => {
     const { seen, codes, watchdog } = watch({
       handshakeTimeoutMs: 100,
       idleTimeoutMs: 100,
@@ -168,7 +165,7 @@ describe('the watchdog', () => {
     expect(codes).toEqual(['HOST_SLOW_READER'])
   })
 
-  it('says when a connection is quiet', () => {
+  it('reports an idle connection', () => {
     const quiet = vi.fn()
     const seen = { ...NOTHING }
     const watchdog = new Watchdog(
@@ -186,7 +183,7 @@ describe('the watchdog', () => {
     watchdog.stop()
   })
 
-  it('looks at the same few moments for all connections, whenever they began', () => {
+  it('checks all connections at the same few moments, whenever they were opened', () => {
     const looks = new Set<number>()
     const watchdogs: Watchdog[] = []
     for (let i = 0; i < 97; i++) {

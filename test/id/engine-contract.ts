@@ -13,7 +13,7 @@ export function sourcesOn(url: string): IdSources {
 export function itGivesIds(engine: () => { readonly url: string; restart(): Promise<void> }): void {
   const start = (): IdSources => sourcesOn(engine().url)
 
-  test('gives each of those who come at once another worker number, and one that was given back again', async () => {
+  test('gives concurrent generators different worker ids, and reuses a released one', async () => {
     const open = () => start().snowflakes('crowd', { layout: { workerBits: 2 } })
     const all = await Promise.all([open(), open(), open(), open()])
     expect(all.map(({ status }) => status.worker).sort()).toEqual([0, 1, 2, 3])
@@ -37,7 +37,7 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     await expect(open({ ...layouts[first], timeBits: 40 })).resolves.toBeDefined()
   })
 
-  test('gives ranges that never meet, steps, and strict ids without gaps', async () => {
+  test('gives disjoint ranges, strides, and strict ids without gaps', async () => {
     const both = [start(), start()]
     const segments = both.map((sources) => sources.segment('键', { stepMin: 2 }))
     const stricts = both.map((sources) => sources.strict('键'))

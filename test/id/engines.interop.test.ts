@@ -16,7 +16,7 @@ function running<Engine extends { stop(): Promise<void> }>(start: () => Promise<
   return () => engine
 }
 
-/** Also to those who had ids from it a moment ago. */
+/** Expects a refusal, also for a generator that got ids just before. */
 async function expectRefusal(url: string, spoil: () => Promise<unknown>, why: string): Promise<void> {
   const sources = sourcesOn(url)
   const ids = sources.strict('refused')

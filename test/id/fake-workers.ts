@@ -1,7 +1,7 @@
 import type { Worker, Workers } from '../../src/id/worker.ts'
 import { lockError } from '../../src/lock/core/index.ts'
 
-/** Gives out worker numbers as an engine does, and can be away. */
+/** Allocates worker ids as an engine does, and can be unreachable. */
 export class FakeWorkers implements Workers {
   readonly reserveMs: number
   isAway = false

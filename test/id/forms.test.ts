@@ -48,7 +48,7 @@ test.each<[IdForm, unknown]>([
   expect(() => read(text)).toThrow(expect.objectContaining({ code: 'ID_INVALID' }))
 })
 
-test('a number is no id that it could not hold exactly', () => {
+test('the number format refuses an id above the safe integers', () => {
   expect(ID_FORMATS.number.write({ high: 2 ** 21 - 1, low: 2 ** 32 - 1 })).toBe(Number.MAX_SAFE_INTEGER)
   expect(() => ID_FORMATS.number.write({ high: 2 ** 21, low: 0 })).toThrow(
     expect.objectContaining({ code: 'ID_INVALID' }),
@@ -84,7 +84,7 @@ describe('a sealed id', () => {
     expect(opened.length / 10_000).toBeCloseTo(0.5, 1)
   })
 
-  test('is none of what no column of the type BIGINT takes', () => {
+  test('refuses values that a BIGINT column cannot hold', () => {
     const seal = new Seal([KEY])
     const beyond = { high: 0x8000_0000, low: 0 }
     expect(() => seal.seal(beyond)).toThrow(expect.objectContaining({ code: 'ID_INVALID' }))
@@ -112,7 +112,7 @@ describe('a sealed id', () => {
     expect(() => old.open(rotated.seal(one))).toThrow(expect.objectContaining({ code: 'ID_KEY_UNKNOWN' }))
   })
 
-  test.each(['', '0', '0zzzzzzzzzzz', '0000000000-0', undefined])('%s is none', (text) => {
+  test.each(['', '0', '0zzzzzzzzzzz', '0000000000-0', undefined])('%s is refused', (text) => {
     expect(() => new Seal([KEY]).open(text as string)).toThrow(
       expect.objectContaining({ code: 'ID_INVALID' }),
     )

@@ -18,9 +18,9 @@ const LASTS_MS = 20_000
 /** What the wall clocks show at the beginning, give or take ten seconds, where time begins with 0. */
 const BEGINS_MS = 60_000
 const TTL_MS = 500
-/** More than there are numbers for at a time. */
+/** More generators than there are worker ids. */
 const MAKERS = 5
-/** Of every seventh run, with 32 numbers. */
+/** Generators of every seventh run, which has 32 worker ids. */
 const CROWD = 24
 const COUNTERS = 3
 /** Enough runs that every case occurs. */
@@ -45,7 +45,7 @@ class Story {
   readonly #engine: SimulatedEngine
   readonly #options: SnowflakeOptions<'number'>
   readonly #makers: number
-  /** Every other run does without, as on Redis. */
+  /** False in every other run, as on Redis. */
   readonly #hasLocks: boolean
   #lastLogged = 0
 
@@ -145,7 +145,7 @@ class Story {
     while (this.#isRunning && !chance(random, 0.002)) {
       await pause(process, below(random, 40))
       last = this.#take(ids, below(random, 700), last)
-      // Between two ids nothing of the process need run for its clock to be set.
+      // The clock can be set between two ids without any code of the process running.
       const wrongByMs = chance(random, 0.02) ? below(random, 10_000) - 5_000 : chance(random, 0.1) ? 0 : offMs
       process.jumpWall(wrongByMs - offMs)
       offMs = wrongByMs
@@ -166,7 +166,7 @@ class Story {
     return 'ended'
   }
 
-  /** As many as there are now. Returns the last one. */
+  /** Generates up to `count` ids, as many as are available now. Returns the last one. */
   #take(ids: SnowflakeIds<number>, count: number, last: number): number {
     let newest = last
     try {

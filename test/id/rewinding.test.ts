@@ -26,7 +26,7 @@ describe.each(['emptied', 'restored'])('when the table of ids is %s', (loss) => 
     }
     const sources = new IdSources(new StoredNumbers(async () => store, world), world)
     onTestFinished(() => sources.close())
-    /** Gives what loses all that is written from now on. */
+    /** Returns a function that discards all writes from now on. */
     const backUp = () => {
       const backup = new Map(loss === 'restored' ? rows : [])
       return () => {

@@ -28,7 +28,7 @@ test('gives every id of its ranges once, also those of a database that counts in
   expect([ids.take(), ids.take(), ids.take(), ids.take(), ids.take()]).toEqual([13, 18, 43, 48, undefined])
 })
 
-test('asks for twice as many where they went fast, for half where they lasted', () => {
+test('doubles the range size when ranges are used up quickly, and halves it when they last long', () => {
   const ids = new Segment(OPTIONS)
   const asked: number[] = []
   const use = (nowMs: number): void => {

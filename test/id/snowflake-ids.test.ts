@@ -116,7 +116,7 @@ describe('snowflakes of a process', () => {
     expect(giveBack).toHaveBeenCalledOnce()
   })
 
-  test('wait for a clock that was set back far, or go on with another number', async () => {
+  test('wait for a clock that was set back far, or switch to another worker id', async () => {
     const [waiter, switcher] = [await open(), await open(true)]
     const before = [waiter.next(), switcher.next()]
     offMs = -60_000
@@ -129,7 +129,7 @@ describe('snowflakes of a process', () => {
     expect(await waiting).toBeGreaterThan(before[0]!)
   })
 
-  test('give a number back only from its last id on, also if that was made while they took another', async () => {
+  test('release a worker id with a reservation past its last id, also if that was generated during the switch', async () => {
     const ids = await open(true)
     ids.next()
     offMs = -60_000
@@ -172,7 +172,7 @@ describe('snowflakes of a process', () => {
     await Promise.all([late, aborted])
   })
 
-  test('give back what they did not use, and make none after that', async () => {
+  test('release the unused reservation at close, and generate no id afterwards', async () => {
     const ids = await open()
     ids.next()
     await ids.close()

@@ -46,7 +46,7 @@ describe('a snowflake', () => {
     expect(splitSnowflake(ids, SNOWFLAKE_LAYOUT).timeMs).toBe(T + 2)
   })
 
-  test('does not mind a clock that is set back a little, and is refused by one that is set back far', () => {
+  test('tolerates a clock that is set back a little, and fails if it is set back far', () => {
     const ids = snowflake()
     const first = next(ids, T)
     expect(next(ids, T - 900)).toBeGreaterThan(first)
@@ -66,7 +66,7 @@ describe('a snowflake', () => {
     expect(ids.usedUntilMs).toBe(T + 11)
   })
 
-  test('goes on at once with the number of another worker, where the clock is far behind', () => {
+  test('continues at once with another worker id when the clock is far behind', () => {
     const ids = snowflake()
     ids.advance(T + 50_000)
     ids.change({ worker: 8, fromMs: T, untilMs: T + 60_000 }, 'follows the clock')
@@ -82,7 +82,7 @@ describe('a snowflake', () => {
     expect(() => ids.change({ worker: 8, fromMs: T, untilMs: T + 90_000 }, 'grows')).toThrow('two workers')
   })
 
-  test('is as old as it says: never older than the clock, and newer by a bound only', () => {
+  test('has a timestamp that is never behind the clock, and ahead of it only by a bound', () => {
     const aheadMsMax = 50
     const steps = fc.array(fc.tuple(fc.integer({ min: -70, max: 100 }), fc.integer({ min: 1, max: 40 })), {
       minLength: 1,
@@ -154,7 +154,7 @@ class Workers {
     return { worker, fromMs, untilMs }
   }
 
-  /** Undefined for a holder that another one has followed. */
+  /** Undefined if the worker id has passed to another holder. */
   extend({ worker, fromMs, untilMs }: WorkerTime): WorkerTime | undefined {
     if (this.#takenUntilMs.get(worker) !== untilMs) return undefined
     this.#takenUntilMs.set(worker, untilMs + RESERVED_MS)
@@ -194,7 +194,7 @@ test('no id comes twice, whatever clocks, pauses and restarts do', () => {
   )
 })
 
-/** As many as there are. */
+/** Up to `count` ids, as many as are available. */
 function take(ids: Snowflake, count: number, nowMs: number): readonly bigint[] {
   const made: bigint[] = []
   try {

@@ -53,7 +53,7 @@ describe('ids of several processes on one engine', () => {
     await numbers.close()
   })
 
-  test('come out of ranges that never meet, also when the counters of two databases are apart', async () => {
+  test('come from disjoint ranges, or from counters with different starts and one stride', async () => {
     const options = { form: 'number', stepMin: 3 } as const
     const [a, b] = [one.segment('bill', options), other.segment('bill', options)]
     const ids: number[] = []
@@ -64,7 +64,7 @@ describe('ids of several processes on one engine', () => {
     expect([await odd.take(), await odd.take(), await even.take(), await even.take()]).toEqual([1, 3, 2, 4])
   })
 
-  test('never meet where those of one name differ in start and stride', async () => {
+  test('are unique when generators of one name differ in start and stride', async () => {
     const kinds = [{ start: 21 }, {}, { start: 2, stride: 3 }].map((kind) =>
       one.segment('mixed', { form: 'number', stepMin: 5, stepMax: 5, ...kind }),
     )
@@ -99,7 +99,7 @@ describe('ids of several processes on one engine', () => {
   })
 })
 
-describe('a worker number that people give out', () => {
+describe('a manually assigned worker id', () => {
   let folder: string
 
   beforeAll(async () => {
@@ -144,7 +144,7 @@ describe('a worker number that people give out', () => {
     expect((await promisify(execFile)(process.execPath, args)).stdout).toBe('5')
   })
 
-  test('is refused with a file that is none, in a folder that is none, and beyond the layout', async () => {
+  test('is refused with an invalid file, in a missing directory, and beyond the layout', async () => {
     const file = join(folder, 'other')
     await writeFile(file, 'hello')
     await expect(fixedSnowflakes('a', { number: 5, file })).rejects.toMatchObject({

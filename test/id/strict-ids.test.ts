@@ -28,7 +28,7 @@ test('concurrent strict ids share one request, and never come from a request sen
   const first = ids.take()
   const others = [ids.take(), ids.take(), ids.take()]
   await settled()
-  // The first one went at once; who came meanwhile shares the next question.
+  // The first request was sent at once; the callers that arrived meanwhile share the next one.
   expect(questions.map(({ by }) => by)).toEqual([1])
   questions[0]!.answer()
   await settled()

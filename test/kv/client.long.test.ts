@@ -42,14 +42,14 @@ test('what a map cannot take is refused with what it takes, and the client goes 
   expect(await map.get('colour')).toEqual({ value: red, version: 1 })
 })
 
-test('a server that is alone has no map, and its silence is explained', async ({ expect }) => {
+test('a standalone server has no map, and the timeout explains that', async ({ expect }) => {
   const server = await startServer({ only: ['coordination'] })
   onTestFinished(() => server.close())
   const map = connect(server.url, { timeoutMs: 2_000 })
   onTestFinished(() => map.close())
   await expect(map.get('colour')).rejects.toMatchObject({
     code: 'KV_UNAVAILABLE',
-    message: expect.stringContaining('kv is spoken by members of a cluster (fenbu server --cluster) alone'),
+    message: expect.stringContaining('kv is served only by members of a cluster (fenbu server --cluster)'),
   })
 })
 
@@ -65,13 +65,13 @@ test('a server that hangs is abandoned for the next one, and the outcome of a wr
   expect(await map.put('colour', red)).toEqual({ done: true, version: 7 })
 })
 
-test('a server that takes long and shows that it lives is waited for', async ({ expect }) => {
+test('the client waits for a slow server that answers its probes', async ({ expect }) => {
   let signs = 0
   let asked = 0
   const slow = await openServer((frame) => {
     if (frame.type === 'put') asked = frame.id
     else signs++
-    // Later than a server that hangs is given up.
+    // Later than the client would abandon a server that hangs.
     if (signs === 10) return { type: 'changed', id: asked, applied: 1, done: 1, version: 7 }
     return frame.type === 'put'
       ? undefined

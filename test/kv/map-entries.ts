@@ -4,7 +4,7 @@ import { type MapCommand, type MapMachine, type MapResult, writeMapCommand } fro
 
 type Wish = { readonly key: string; readonly value?: Uint8Array; readonly expected?: number }
 
-/** A change as a client wishes it: a put if it has a value. */
+/** The command for a requested change: a put if it has a value. */
 export function command(ticket: number, { key, value, expected }: Wish): MapCommand {
   const condition = { ticket, ifVersion: expected === undefined ? 0 : 1, expected: expected ?? 0, key }
   return value ? { type: 'put', ...condition, value } : { type: 'delete', ...condition }

@@ -142,5 +142,5 @@ describe('an address', () => {
     'raft/1/0/burn:1@5',
     'raft/1/0/cut:1@5',
     'raft/1/0/toString:1@5',
-  ])('that makes no sense is none: %j', (text) => expect(parseAddress(text)).toBeUndefined())
+  ])('that is malformed is not parsed: %j', (text) => expect(parseAddress(text)).toBeUndefined())
 })

@@ -32,7 +32,7 @@ function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>;
   return { acquired: acquire(session, request, waitLimit, NODE_WORLD), confirmed }
 }
 
-it('who learns late that it has a permit wakes the one behind it, who may have seen it waiting', async () => {
+it('an entry that learns late of its permit wakes the next waiter, which may have seen it waiting', async () => {
   const { acquired, confirmed } = entering([permit('holder'), OWN, permit('waiter')])
   await acquired
   expect(confirmed).toEqual(['pass'])

@@ -13,7 +13,7 @@ import { NODE_WORLD } from '../../src/lock/world.ts'
 import { startRelay } from '../engines/relay.ts'
 import { redisClientOf } from './redis-client.mjs'
 
-/** A server of one engine, for what all engines promise of locks. */
+/** A server of one engine, for the lock contract of all engines. */
 export interface LockServer {
   readonly url: string
   /** Whether exclusive locks have fencing tokens. */
@@ -58,12 +58,12 @@ export function describeLocks(
       await server?.stop()
     })
 
-    it('is asked how it is set up, and answers', async () => {
+    it('reports its version when it is examined', async () => {
       const { version, findings } = await examine(server.url)
       expect(version, JSON.stringify(findings)).toMatch(/\d+\.\d+/)
     })
 
-    it('gives a lock to one at a time, first come first served', async () => {
+    it('grants a lock to one holder at a time, in FIFO order', async () => {
       const sku = name()
       const [a, b, c] = [open(), open({ ttlMs: 9_000 }), open({ ttlMs: 8_000 })]
       const first = await a.lock(sku)
@@ -118,7 +118,7 @@ export function describeLocks(
       await (await open().lock(sku)).close()
     })
 
-    it('lets readers in together and writers alone, in the order in which they came', async () => {
+    it('admits readers together and writers alone, in FIFO order', async () => {
       const sku = name()
       const [a, b] = [open(), open({ ttlMs: 9_000 })]
       const readers = [await a.lockShared(sku), await b.lockShared(sku)]
@@ -205,7 +205,7 @@ export function describeLocks(
       await held.close()
     })
 
-    it('lets its owner in again, and others only when the last lease is closed', async () => {
+    it('is reentrant for its owner, and free for others only when the last lease is closed', async () => {
       const sku = name()
       const locks = open()
       const owner = {}
@@ -223,7 +223,7 @@ export function describeLocks(
       await (await locks.lock(sku, { owner: {}, timeoutMs: 0 })).close()
     })
 
-    it('hands over to a hundred who wait, each once', async () => {
+    it('grants a lock to each of a hundred waiters once', async () => {
       const sku = name()
       const held = await open().lock(sku)
       const order: number[] = []
@@ -292,7 +292,7 @@ export function describeLocks(
       await third.reserve(untilMs + 100)
     })
 
-    it('goes to the next when its holder dies, after the time that the holder gave', async () => {
+    it('passes a lock to the next waiter after the TTL of its dead holder', async () => {
       const sku = name()
       const holder = fork('test/lock/dying-process.mjs', [
         JSON.stringify(server.client ?? server.url),
@@ -404,7 +404,7 @@ export function describeLocks(
   })
 }
 
-/** Notes who got a lease, in order. */
+/** Records the order in which callers got their leases. */
 function arrivals(): { readonly order: string[]; noting(who: string): (lease: Lease) => Lease } {
   const order: string[] = []
   const noting = (who: string) => (lease: Lease) => {

@@ -52,7 +52,7 @@ describe('locks in an etcd with TLS and passwords', () => {
     }
   })
 
-  it('are not asked for from a server that cannot prove who it is', async () => {
+  it('are not requested from a server whose certificate is not trusted', async () => {
     const locks = connect(urlWith('p@ss:w/rd'), { tls: {} })
     onTestFinished(() => locks.close())
     expect(String((await failure(locks.lock('sku/42', { timeoutMs: 1_000 }))).cause)).toMatch(/certificate/)

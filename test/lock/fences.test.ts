@@ -43,7 +43,7 @@ describe('a fence in a database', () => {
     })
   })
 
-  it('writes nothing for what is no token', async () => {
+  it('writes nothing for an invalid token', async () => {
     const execute = () => Promise.reject(new Error('nothing is to be run'))
     for (const given of [undefined, 1n, { token: token(1n) }])
       await expect(fence.check(execute, 'x', given as never)).rejects.toMatchObject({
@@ -86,7 +86,7 @@ describe('locks reject invalid arguments', () => {
     expect(() => connect(url)).toThrow(expect.objectContaining({ code }))
   })
 
-  it('names and options that are none', async () => {
+  it('invalid names and options', async () => {
     const locks = connect('fenbu://127.0.0.1:1')
     for (const name of ['', 'x'.repeat(201), 'a\0b', '\ud800', 7 as never])
       await expect(locks.lock(name)).rejects.toMatchObject({ code: 'OPTION_INVALID' })

@@ -42,7 +42,7 @@ function simulated(): {
 }
 
 describe('a hand-over', () => {
-  it('wakes one of a hundred who wait: each costs as many requests as the one before', async () => {
+  it('wakes one of a hundred waiters, and each costs a constant number of requests', async () => {
     const { engine, locks, passing } = simulated()
     const first = await passing(locks.lock('a'))
     const waiting = Array.from({ length: 100 }, () => locks.lock('a'))

@@ -12,7 +12,7 @@ interface Kept {
   readonly session: KeepAliveSession
   readonly renewals: (() => void)[]
   readonly ends: Error[]
-  /** Says that the session has lost its server, or has found one. */
+  /** Reports that the session has lost its server, or has found one. */
   readonly move: () => void
   readonly grant: (ttlMs: number) => void
 }
@@ -39,7 +39,7 @@ function keep(): Kept {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-describe('a session that is kept', () => {
+describe('a keep-alive session', () => {
   it('lives on while the engine answers', async () => {
     const { time, session, renewals, ends } = keep()
     for (let passed = 0; passed < 60_000; passed += 1_000) {
@@ -51,7 +51,7 @@ describe('a session that is kept', () => {
     expect(session.expiry.remainingMs()).toBeGreaterThan(5_000)
   })
 
-  it('ends at its deadline, and says so then', () => {
+  it('ends at its deadline, and reports LOCK_LOST', () => {
     const { time, session, ends } = keep()
     time.advance(9_899)
     expect([session.alive, ends.length]).toEqual([true, 0])
@@ -75,7 +75,7 @@ describe('a session that is kept', () => {
     expect(ends).toHaveLength(1)
   })
 
-  it('stays over when an answer comes late', async () => {
+  it('stays expired when a reply arrives late', async () => {
     const { time, session, renewals } = keep()
     time.advance(9_000)
     time.nowMs += 5_000
@@ -151,7 +151,7 @@ describe('a session that is kept', () => {
     expect(attempts).toBe(before)
   })
 
-  it('gives up what it held when it ends, though the engine may know it still', async () => {
+  it('releases its entries when it ends, although the engine may still have them', async () => {
     const time = new ManualTime()
     const left: unknown[] = []
     const engine = {

@@ -3,7 +3,7 @@ import { LeaseValidity } from '../../src/lock/core/index.ts'
 
 const at = (monotonicMs: number, wallMs = monotonicMs) => ({ monotonicMs, wallMs })
 
-describe('the term of a session', () => {
+describe('the lease validity of a session', () => {
   it('counts from when the last answered request was sent, and ends before the engine ends it', () => {
     const term = new LeaseValidity(10_000, at(0))
     expect(term.leftMs(at(9_899))).toBeGreaterThan(0)
@@ -19,7 +19,7 @@ describe('the term of a session', () => {
     expect(term.leftMs(at(10_000))).toBe(4_900)
   })
 
-  it('believes whichever clock says that more time has passed', () => {
+  it('uses the clock by which more time has passed', () => {
     const slept = new LeaseValidity(10_000, at(0))
     expect(slept.leftMs(at(100, 60_000))).toBeLessThan(0)
     const setBack = new LeaseValidity(10_000, at(0))

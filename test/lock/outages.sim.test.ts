@@ -15,7 +15,7 @@ const EVENTS_MAX = 5_000
 class Stage {
   readonly time = new VirtualTime()
   readonly engine = new SimulatedEngine(this.time, seededRandom(1))
-  /** With which the engine opens no session. */
+  /** The error with which the engine refuses new sessions. */
   refusal: Error | undefined
 
   join(): { readonly process: SimulatedProcess; readonly locks: QueueLocks } {
@@ -77,7 +77,7 @@ describe('a caller that loses its session half-way', () => {
     expect(leases.map((lease) => lease.isHeld())).toEqual([true, true])
   })
 
-  it('gets no worker number that it has lost', async () => {
+  it('gets no worker id that it has lost', async () => {
     const stage = new Stage()
     const { process, locks } = stage.join()
     const store = stage.engine.store.bind(stage.engine)
@@ -91,7 +91,7 @@ describe('a caller that loses its session half-way', () => {
 })
 
 describe('no caller waits longer than its timeout', () => {
-  it.each([0, 500])('for a worker number while all are taken: %i ms', async (timeoutMs) => {
+  it.each([0, 500])('for a worker id while all are taken: %i ms', async (timeoutMs) => {
     const stage = new Stage()
     const { locks } = stage.join()
     const take = () => stage.settled(locks.workerNumber('order', { count: 1, timeoutMs }))
@@ -99,7 +99,7 @@ describe('no caller waits longer than its timeout', () => {
     await expect(take()).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
   })
 
-  it('for a worker number that is being taken, which is then free again', async () => {
+  it('for a worker id that is being acquired, which is then free again', async () => {
     const stage = new Stage()
     const { locks } = stage.join()
     const stop = new AbortController()
@@ -127,7 +127,7 @@ describe('no caller waits longer than its timeout', () => {
 })
 
 describe('a candidate', () => {
-  it('stands again after an outage, and keeps its process alive until then', async () => {
+  it('campaigns again after an outage, and keeps its process alive until then', async () => {
     const stage = new Stage()
     const { process, locks } = stage.join()
     const leading = leadTwice(locks)
@@ -172,7 +172,7 @@ describe('a candidate', () => {
   it.each([
     [10_000, 2],
     [100_000, expect.objectContaining({ code: 'LOCK_UNREACHABLE' })],
-  ])('bears with later refusals for a minute: %i ms', async (forMs, end) => {
+  ])('retries later refusals for a minute: %i ms', async (forMs, end) => {
     const stage = new Stage()
     const { process, locks } = stage.join()
     const leading = leadTwice(locks)
@@ -208,7 +208,7 @@ describe('a candidate', () => {
 })
 
 describe('a counter', () => {
-  it('gives many who ask at once their own numbers, in a few requests', async () => {
+  it('gives each of many concurrent callers its own value, in a few requests', async () => {
     const stage = new Stage()
     const { locks } = stage.join()
     const amounts = Array.from({ length: 150 }, (_, at) => at + 1)
@@ -217,7 +217,7 @@ describe('a counter', () => {
     expect(stage.engine.requests).toBeLessThan(10)
   })
 
-  it('fails all who wait in an outage, and counts on afterwards', async () => {
+  it('fails all waiting callers in an outage, and continues afterwards', async () => {
     const stage = new Stage()
     const counter = stage.join().locks.counter('c')
     stage.engine.faults = 100

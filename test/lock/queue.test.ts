@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type LockMode, type QueueEntry, statusOf } from '../../src/lock/core/index.ts'
 
-/** A digit is a place that asks for one of so many permits. */
+/** A digit is an entry that requests one of that many permits. */
 const queue = (text: string): readonly QueueEntry[] => {
   const kinds: Readonly<Record<string, LockMode>> = { x: 'exclusive', s: 'shared' }
   return [...text].map((letter, at) => {
@@ -10,7 +10,7 @@ const queue = (text: string): readonly QueueEntry[] => {
   })
 }
 
-/** What each place of a queue has, or whom it waits for. */
+/** The status of each entry of a queue: held, or the entries that it waits for. */
 function statuses(text: string): readonly string[] {
   const entries = queue(text)
   return entries.map(({ id }) => {
@@ -20,11 +20,11 @@ function statuses(text: string): readonly string[] {
 }
 
 describe('a queue', () => {
-  it('gives an exclusive lock to the first, and lets each wait for the one before it', () => {
+  it('gives an exclusive lock to the first entry, and lets each waiter watch its predecessor', () => {
     expect(statuses('xxx')).toEqual(['held', 'removed x0', 'removed x1'])
   })
 
-  it('lets readers in together until a writer came, and wakes them together when it leaves', () => {
+  it('admits readers together up to the first writer, and wakes the later ones together when it leaves', () => {
     expect(statuses('ssxssx')).toEqual([
       'held',
       'held',
@@ -35,7 +35,7 @@ describe('a queue', () => {
     ])
   })
 
-  it('gives out permits; the first who waits looks at all holders, the others at the one before them', () => {
+  it('grants permits; the first waiter watches all holders, the others their predecessor', () => {
     expect(statuses('22222')).toEqual(['held', 'held', 'removed p0,p1', 'granted p2', 'granted p3'])
   })
 

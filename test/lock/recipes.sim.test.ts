@@ -59,7 +59,7 @@ class Story {
     await this.#until(Promise.all(this.locks.map((locks) => locks.close())))
   }
 
-  /** Lets everything run that can, then time pass, and looks at what is held at every moment. */
+  /** Runs all pending callbacks, then advances time, and checks the holders after each step. */
   async #until(ending: Promise<unknown>): Promise<void> {
     let ended = false
     const end = ending.finally(() => {
@@ -109,7 +109,7 @@ class Story {
       if (token) this.#granted(token)
       if (chance(random, 0.2)) process.freeze(below(random, 3 * TTL_MS))
       await pause(below(random, 100))
-      // Without a look at the lease: a process can be frozen between any look and what follows.
+      // Without checking the lease: a process can be frozen between any check and its write.
       if (token) this.#write(token)
       if (!lease.isHeld()) seen.lost++
       this.held.delete(held)
@@ -135,7 +135,7 @@ class Story {
 }
 
 describe('the recipes, over a bad network, with bad clocks and frozen processes', () => {
-  it(`keep what they promise with ${SEEDS} seeds`, async () => {
+  it(`keep their guarantees with ${SEEDS} seeds`, async () => {
     for (let seed = 1; seed <= SEEDS; seed++)
       try {
         await new Story(seed).run()

@@ -8,7 +8,7 @@ import { failure } from './contract.ts'
 describe('locks on Redis', () => {
   it('run where the Debian package redis-server is installed', () => expect(realRedisInstalled).toBe(true))
 
-  it('can be held twice: a Redis that comes back without its memory gives them away again', async () => {
+  it('can be held twice: a Redis that restarts without its data grants them again', async () => {
     const redis = await startRealRedis()
     onTestFinished(() => redis.stop())
     const [first, second] = [connect(redis.url, { ttlMs: 30_000 }), connect(redis.url, { ttlMs: 30_000 })]

@@ -2,7 +2,7 @@ import type { VirtualTime } from '../../sim/simulator/index.ts'
 import type { Random, Timer } from '../../src/base/index.ts'
 import type { LockWorld } from '../../src/lock/world.ts'
 
-/** A process with clocks of its own, which can be frozen: then nothing of it runs, and it does not know. */
+/** A process with its own clocks. While it is frozen none of its code runs, and it gets no notice of that. */
 export class SimulatedProcess implements LockWorld {
   readonly #time: VirtualTime
   readonly #random: Random
@@ -11,7 +11,7 @@ export class SimulatedProcess implements LockWorld {
   #wallOffsetMs: number
   #frozenUntilMs = 0
   #isDead = false
-  /** By how many. */
+  /** Number of `keepAlive` calls in effect. */
   keptAlive = 0
 
   constructor(time: VirtualTime, random: Random) {

@@ -9,7 +9,7 @@ import { ZooKeeperRecords } from '../../src/lock/engines/zookeeper/zookeeper-rec
 import { connect } from '../../src/lock/index.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 
-it('finds the place again whose creation was never confirmed, and holds it with its token', async () => {
+it('finds its queue entry again if the creation was never confirmed, and holds the lock with its token', async () => {
   const engine = await startEmbedded()
   onTestFinished(() => engine.stop())
   let wasCut = false
@@ -69,7 +69,7 @@ it.each([
 )
 
 it.each([-(2 ** 31), -1])(
-  'replaces no record for who read it at the version %i, to which versions wrap round',
+  'does not replace a record for a caller that read it at version %i, to which versions wrap around',
   async (version) => {
     const engine = await startEmbedded()
     onTestFinished(() => engine.stop())
@@ -116,7 +116,7 @@ it.each(['', 'team/locks'])(
   },
 )
 
-it('leaves no watch behind for a place that went before it could be watched', async () => {
+it('leaves no watch for a queue entry that was deleted before it could be watched', async () => {
   const engine = await startEmbedded()
   onTestFinished(() => engine.stop())
   const direct = connectCoordination(engine.url)
@@ -127,7 +127,7 @@ it('leaves no watch behind for a place that went before it could be watched', as
   expect(engine.server.status().watchCount).toBe(0)
 })
 
-/** Stands before a server; hands on what `cut` names and ends the connection before the reply. */
+/** A proxy that forwards the request that `cut` selects, and closes the connection before the reply. */
 async function relay(port: number, cut: (request: Buffer) => boolean): Promise<`fenbu://${string}`> {
   const sockets = new Set<Socket>()
   const server = createServer((inside) => {

@@ -13,7 +13,7 @@ export interface Attack {
 
 /** Protocol violations that a client can commit. */
 export const ATTACKS: Readonly<Record<string, Attack>> = {
-  'a frame that does not end where it says': {
+  'a frame that does not end at its declared length': {
     code: 501,
     run: (client) => client.write(Uint8Array.of(1, 0, 1, 0, 0, 0, 1, 9, 9)),
   },

@@ -374,7 +374,7 @@ describe('a consumer with prefetched messages', () => {
 
   it.each(Object.keys(consumers))('of %s starts none after another consumer has taken over', async (kind) => {
     const { pause, until, collect, queue, started, finish, link } = await busy(kind)
-    // The broker closes the connection, and the consumer does not hear of it.
+    // The broker closes the connection, and the consumer does not notice.
     link.toClient.stall()
     link.toServer.reset = link.toClient.reset = () => {}
     link.server.broken('ECONNRESET')

@@ -38,7 +38,7 @@ describe('a message broker that stops, is killed, or whose machine loses power',
             asked.push(name.trim())
             channel.publish('', 'q', name.padEnd(random.uint32() % 4000, '.'), PERSISTENT)
           }
-          // The last burst of a life may be lost.
+          // The last burst before a restart may be lost.
           if (burst === 0 && random.uint32() % 2 === 0) break
           const goal = last + 60
           while (last < goal) last = (await server.until(channel.next('basic.ack'))).deliveryTag

@@ -13,7 +13,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Whole parts of the states of a protocol would never be visited.',
     tests: ['test/sim/explorer/fingerprint.test.ts'],
-    title: 'what differs',
+    title: 'different values have',
   },
   {
     id: 'explorer distinguishes interchangeable nodes',
@@ -40,7 +40,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A term that goes back would pass.',
     tests: EXPLORER,
-    title: 'may be a step',
+    title: 'may be a transition',
   },
   {
     id: 'explorer leaves out what a node does in another order',

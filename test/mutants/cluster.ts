@@ -55,7 +55,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: 'return (await ',
     why: 'A server would read no messages while it loads a snapshot.',
     tests: ['test/host/files.long.test.ts'],
-    title: 'others get a turn',
+    title: 'the event loop runs between',
   },
   {
     id: 'pace: chunks are as large as their writer can make them',
@@ -172,7 +172,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Writes in flight when a leader hangs would have an unknown outcome, and their clients would wait for it.',
     tests: STORIES,
-    title: 'whose leader fell silent',
+    title: 'its leader became unreachable',
   },
   {
     id: 'cluster: an older disk is let in',
@@ -209,7 +209,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: 'isAnother === undefined',
     why: 'A copied data folder would vote twice.',
     tests: PEERS,
-    title: 'under the identity of a living one',
+    title: 'with the identity of a running one',
     hangs: true,
   },
   {
@@ -235,7 +235,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: 'missing.length > 5 ?',
     why: 'A server that lost its data would found a second cluster beside the living one.',
     tests: ['test/cluster/bootstrap.test.ts'],
-    title: 'wait while one is missing',
+    title: 'wait while a seed is missing',
   },
   {
     id: 'cluster: an acknowledgement does not wait for its write',
@@ -268,7 +268,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A heartbeat that arrives after the news of its death would make followers wait for a dead leader.',
     tests: PEERS,
-    title: 'to have fallen silent',
+    title: 'reported after its last message',
     hangs: true,
   },
   {

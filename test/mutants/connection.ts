@@ -4,7 +4,7 @@ const SIMULATION = ['test/rpc/connection.sim.test.ts']
 const SLOW_PROGRESS = ['test/rpc/slow-progress.test.ts']
 const BROKEN_WAY = ['test/rpc/broken-way.test.ts']
 
-/** Of calls on connections that are split, stalled and broken; those with the simulation are caught by unguided seeds. */
+/** Mutants of calls on split, stalled and broken connections. Those with the simulation are caught by unguided seeds. */
 export const CONNECTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'frames wait for the end of a long turn',
@@ -13,7 +13,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Client and server would work by turns, and each wait for the other.',
     tests: ['test/host/connection.test.ts'],
-    title: 'lets many frames leave before the turn ends',
+    title: 'sends many frames before the tick ends',
   },
   {
     id: 'credit given back twice',

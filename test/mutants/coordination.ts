@@ -10,7 +10,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A client would get no replies to its last writes.',
     tests: ['test/coordination/close-queue.test.ts'],
-    title: 'gets them all',
+    title: 'with unread responses',
   },
   {
     id: 'tree: a connection outlives a snapshot',
@@ -28,7 +28,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: "if (end.type === 'returned' || end.type === 'unknown' ||",
     why: 'A session could be taken over twice, and a write answered as void that was done.',
     tests: ['test/coordination/proposals.test.ts'],
-    title: 'of an unknown end',
+    title: 'with an unknown outcome close',
   },
   {
     id: 'tree: a lost word of the leader closes those who were answered',
@@ -83,7 +83,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
       'for (const other of this.#servers.values()) for (const session of other.sessions) this.#leases.touch(session, nowMs)',
     why: 'While one server dies again and again, no lock of a dead client would ever be free.',
     tests: TREE_STORIES,
-    title: 'again and again',
+    title: 'crashes repeatedly',
   },
   {
     id: 'tree: a server that is cut off keeps its clients',
@@ -92,7 +92,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'They would wait for writes that cannot be made, though other servers could make them.',
     tests: TREE_STORIES,
-    title: 'lets its clients go',
+    title: 'disconnects its clients',
   },
   {
     id: 'tree: followers report no active sessions',
@@ -269,7 +269,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: 'timer.#action()',
     why: 'A busy application would take calls that succeeded for lost, and repeat what was done.',
     tests: ['test/coordination/sessions.long.test.ts'],
-    title: 'reads what has arrived',
+    title: 'reads pending responses',
   },
   {
     id: 'call of a lost session sent in the next',
@@ -287,7 +287,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: 'if (this.#batch.bytes > BATCH_BYTES_MAX) this.#propose()',
     why: 'One large request would end the connections of all whose requests came in the same turn.',
     tests: ['test/coordination/proposals.test.ts'],
-    title: 'would make one too long',
+    title: 'a request that does not fit',
   },
   {
     id: 'proposal overtakes those held back',
@@ -382,7 +382,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A watch that no server was asked for would never fire once the other one is closed.',
     tests: ['test/coordination/interrupted-calls.test.ts'],
-    title: 'set in its shadow while',
+    title: 'set on the same node while',
   },
   {
     id: 'transaction seen with its first event',
@@ -399,7 +399,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: 'for (const entry of this.#entries) if (entry.answered) this.#send(entry, link)',
     why: 'After a reconnect the application would lose access to its own nodes.',
     tests: ['test/coordination/interrupted-calls.test.ts'],
-    title: 'has its rights again',
+    title: 'authenticates again before',
   },
   {
     id: 'requests sent before the server knows who asks',
@@ -458,7 +458,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Any reader could make a server hold more than twice what maxTreeBytes allows.',
     tests: ['test/coordination/long-lists.hostile.deep.test.ts'],
-    title: 'long lists are kept',
+    title: 'long lists are cached',
   },
   {
     id: 'network of an ACL hides the one around it',

@@ -38,7 +38,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Steps of a committed transaction would be cancelled.',
     tests: TREE,
-    title: 'does not believe',
+    title: 'does not conclude from a lagging server',
   },
   {
     id: 'replicated decision log changes a saga that others have changed',

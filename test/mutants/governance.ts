@@ -25,7 +25,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     replace: 'Math.ceil(windowMs / this.bucketMs)',
     why: 'A limit would admit more than it says in windows that begin within a bucket.',
     tests: ['test/governance/limiters.test.ts'],
-    title: 'admits in no span of its length more',
+    title: 'admits at most its permits in any window',
   },
   {
     id: 'governance bucket keeps more tokens than its burst',
@@ -172,7 +172,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     replace: 'member.load.inFlight <= Math.ceil',
     why: 'A hot key could load one instance above its bound.',
     tests: ['test/governance/balancers.test.ts'],
-    title: 'never gives anyone more than its bound, whatever',
+    title: 'never loads an instance above its bound',
   },
   {
     id: 'refusal taken for a fast answer',

@@ -6,6 +6,7 @@ import { COORDINATION_MUTANTS } from './coordination.ts'
 import { DAL_MUTANTS } from './dal.ts'
 import { DATA_SET_MUTANTS } from './data-sets.ts'
 import { DECISION_MUTANTS } from './decisions.ts'
+import { DUBBO_MUTANTS } from './dubbo.ts'
 import { ENGINE_MUTANTS } from './engines.ts'
 import { GOVERNANCE_MUTANTS } from './governance.ts'
 import { ID_MUTANTS } from './id.ts'
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CONNECTION_MUTANTS,
   ...GOVERNANCE_MUTANTS,
   ...REGISTRY_MUTANTS,
+  ...DUBBO_MUTANTS,
   ...SERVER_MUTANTS,
   ...CHECKER_MUTANTS,
   ...ENGINE_MUTANTS,

@@ -144,7 +144,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: 'waitLimit.timeoutMs >= 0 ||',
     why: 'After a restart of the engine there would be no leader.',
     tests: ['test/lock/outages.sim.test.ts'],
-    title: 'stands again after an outage',
+    title: 'campaigns again after an outage',
   },
   {
     id: 'lock is closed under a leader at work',

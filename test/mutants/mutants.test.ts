@@ -2,6 +2,6 @@ import { expect, it } from 'vitest'
 import { MUTANTS } from './index.ts'
 import { problemsOf } from './plugin.ts'
 
-it('has a place in the source for every mutant, and the tests that must notice it', () => {
+it('every mutant matches the source once, and names test files that exist', () => {
   expect(problemsOf(MUTANTS)).toEqual([])
 })

@@ -4,6 +4,25 @@ const GUARD = ['test/registry/list-guard.test.ts']
 
 export const REGISTRY_MUTANTS: readonly Mutant[] = [
   {
+    id: 'registry shows Spring Cloud an instance of weight 0',
+    file: 'src/spring-cloud/instance.ts',
+    find: ' && weight > 0\n}',
+    replace: '\n}',
+    why: 'Feign would go on calling an instance that an operator has taken out.',
+    tests: ['test/spring-cloud/spring-cloud.test.ts'],
+    title: 'while its weight is 0',
+  },
+  {
+    id: 'registry ignores a 404 of a Eureka heartbeat',
+    file: 'src/spring-cloud/eureka-store.ts',
+    find: 'return status !== 404',
+    replace: 'return true',
+    why: 'A Eureka peer with an outdated record would never get the current one.',
+    tests: ['test/spring-cloud/eureka.test.ts'],
+    title: 'registers again',
+    hangs: true,
+  },
+  {
     id: 'registry counts drained instances as lost',
     file: 'src/registry/core/list-guard.ts',
     find: "instance.state === 'up' && !isIn(instance)",

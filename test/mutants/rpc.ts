@@ -2,6 +2,15 @@ import type { Mutant } from './mutant.ts'
 
 export const RPC_MUTANTS: readonly Mutant[] = [
   {
+    id: 'rpc reads the integers of Java as those of JavaScript',
+    file: 'src/base/exact-json.ts',
+    find: "sender === 'exact' && BigInt(number) !== BigInt(digits)",
+    replace: 'false',
+    why: 'One Long in a few hundred would reach the handler as another id.',
+    tests: ['test/spring-cloud/integers.test.ts'],
+    title: 'passes a Long',
+  },
+  {
     id: 'cached result shared between users',
     file: 'src/rpc/client/retry/fallback.ts',
     find: '[method, key, metadata]',
@@ -26,7 +35,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '(keysMax === undefined ? 0 : 1)',
     why: 'A customer who calls in a loop would exhaust the limit of all other customers.',
     tests: ['test/governance/guard.test.ts'],
-    title: 'takes several limits at once',
+    title: 'applies several limits',
   },
   {
     id: "coordination request outlives its handler's call",
@@ -35,7 +44,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Handlers would go on for seconds for callers that have gone.',
     tests: ['test/app/app.long.test.ts'],
-    title: 'ends what a handler asks',
+    title: 'ends the coordination requests of a handler',
   },
   {
     id: 'call retried though it may have run',
@@ -79,7 +88,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'true',
     why: 'A loop of calls to oneself would stop every timer and socket of the process.',
     tests: ['test/rpc/in-process.test.ts'],
-    title: 'lets timers and sockets have their turn',
+    title: 'does not starve timers and sockets',
   },
   {
     id: 'certificates not asked for in process',
@@ -97,7 +106,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'false',
     why: 'An overloaded instance would get every rejected call again at once.',
     tests: ['test/rpc/governance.test.ts'],
-    title: 'is not asked before its time',
+    title: 'is not retried before its retry-after period',
   },
   {
     id: 'onCallTrace error reaches the call',
@@ -158,7 +167,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '      begun.catch(() => undefined)\n',
     why: 'A provider that dies after the work would do it once more when the same key comes again.',
     tests: ['test/rpc/deduplication.crash.test.ts'],
-    title: 'takes no key that the disk does not',
+    title: 'refuses a key that cannot be written',
   },
   {
     id: 'result sent before it is durable',
@@ -263,7 +272,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Every second call would wait for a frozen provider.',
     tests: ['test/rpc/slow-instances.test.ts'],
-    title: 'the next ones do not follow it there',
+    title: 'later calls avoid that instance',
   },
   {
     id: 'deadline before what has arrived',
@@ -334,7 +343,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'value instanceof Promise',
     why: 'A schema library with promises of its own would let every value pass.',
     tests: ['test/rpc/defined-service.test.ts'],
-    title: 'survives schemas that fail',
+    title: 'if a schema itself throws',
   },
   {
     id: 'refusal without a reason taken for consent',
@@ -343,7 +352,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'issues.slice(0, ISSUES_MAX)',
     why: 'Arguments that a schema refused would reach the method.',
     tests: ['test/rpc/defined-service.test.ts'],
-    title: 'survives schemas that fail',
+    title: 'if a schema itself throws',
   },
   {
     id: 'method run for a caller that left during validation',
@@ -371,7 +380,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
       '(definition as (...given: unknown[]) => DefinedError)(error.message, value, { outcome: error.outcome })',
     why: 'A handler would declare for its whole method an outcome that holds only for its inner call.',
     tests: ['test/rpc/defined-error.test.ts'],
-    title: 'declares nothing by it',
+    title: 'rethrows the declared error',
   },
   {
     id: 'source of a refused message left open',
@@ -380,7 +389,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Whatever the source of a stream holds open would stay open.',
     tests: ['test/rpc/defined-service.test.ts'],
-    title: 'stays at the provider, and so does its source',
+    title: 'ends at the first invalid message',
     hangs: true,
   },
   {
@@ -515,7 +524,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A provider whose database hangs would look healthy: no breaker would open and no fallback apply.',
     tests: ['test/rpc/deadline.test.ts'],
-    title: 'what a handler says when it has run out of time',
+    title: 'a handler whose deadline has passed is not sent',
   },
   {
     id: 'body sent after its call was cancelled',
@@ -533,7 +542,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A flood of unread messages would close the connections of active clients.',
     tests: ['test/rpc/message-budget.test.ts'],
-    title: 'a flooder whose streams stall',
+    title: 'a flooding client with stalled streams',
     hangs: true,
   },
   {
@@ -543,7 +552,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '    if (due',
     why: 'A client that is quiet after all it sent was read would be closed for what others hold.',
     tests: ['test/rpc/message-budget.test.ts'],
-    title: 'nothing counts that was read',
+    title: 'messages that were read do not count',
     hangs: true,
   },
   {
@@ -598,7 +607,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A client could end the process of any provider whose handler does not await a callback.',
     tests: ['test/rpc/callbacks.test.ts'],
-    title: 'a handler that waits for nothing is not hurt',
+    title: 'later use rejects',
   },
   {
     id: 'callbacks outlive their call',

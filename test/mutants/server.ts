@@ -62,7 +62,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'false',
     why: 'Any local process could add a server that requires none.',
     tests: ['test/server/required-authentication.test.ts'],
-    title: 'joining its cluster',
+    title: 'without a cluster secret',
   },
   {
     id: 'server serves who has shown no password',
@@ -80,7 +80,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'false',
     why: 'One user could find the password of another.',
     tests: ['test/coordination/logins.test.ts'],
-    title: 'who was admitted',
+    title: 'an authenticated client can try',
   },
   {
     id: 'restore begins a ledger in any folder',

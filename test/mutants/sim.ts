@@ -21,7 +21,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Two leaders on different sides of a partition would never be tested.',
     tests: FAULTS,
-    title: 'two sides are parted',
+    title: 'two sides are partitioned',
   },
   {
     id: 'a crash loses no write',
@@ -48,7 +48,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
     replace: 'this.#inbox.length < 1 && this.#inbox.push(event) === 1',
     why: 'A process that wakes with old messages in its buffers is how stale leaders speak.',
     tests: FAULTS,
-    title: 'stands still takes',
+    title: 'is paused handles',
   },
   {
     id: 'the monotonic clock jumps with the wall',

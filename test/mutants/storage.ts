@@ -4,7 +4,7 @@ const SIMULATION = ['test/storage/write-ahead-log.sim.long.test.ts']
 const CRASHES = { tests: SIMULATION, title: 'whatever a crash does' }
 const FAILED_SYNCS = { tests: SIMULATION, title: 'a failed sync ends the log' }
 const DAMAGE = { tests: SIMULATION, title: 'damage to anything that was acknowledged' }
-const REMOVALS = { tests: SIMULATION, title: 'a file goes only when' }
+const REMOVALS = { tests: SIMULATION, title: 'a file is deleted only after' }
 const CODECS = { tests: ['test/storage/codec.fuzz.test.ts'] }
 const REPLICA = ['test/cluster/replica.sim.long.test.ts']
 const ORDER = { tests: ['test/storage/write-ahead-log.test.ts'], title: 'takes new states first' }
@@ -42,7 +42,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     replace: 'await this.#files.rename(unfinished, path)',
     why: 'The log would truncate entries that only the unnamed snapshot has.',
     tests: ['test/storage/snapshot-store.sim.test.ts'],
-    title: 'whenever the power goes',
+    title: 'the newest acknowledged snapshot',
   },
   {
     id: 'segment not synced before it gets its name',

@@ -8,7 +8,7 @@ const BARRIER = { tests, title: 'a barrier lets' }
 const SAGA = { tests, title: 'steps of a saga' }
 const TCC = { tests, title: 'steps that reserve' }
 
-/** Each is caught by seeds that know nothing of it. */
+/** Each is caught by unguided seeds. */
 export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file votes before its sync',

@@ -46,7 +46,7 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     replace: ' }',
     why: 'Stock would be taken for a caller that was told there is none.',
     tests,
-    title: 'stands in for its own',
+    title: 'a failsafe result replaces',
   },
   {
     id: 'across services: fallback passes for a service that has received the decision',
@@ -73,7 +73,7 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     replace: 'database',
     why: 'No coordinator would decide what it has begun there.',
     tests,
-    title: 'reach further',
+    title: 'in a further service',
   },
   {
     id: 'across services: prepared steps are cancelled one by one',

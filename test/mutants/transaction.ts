@@ -173,7 +173,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'withConnectionLimit(database, Number.POSITIVE_INFINITY,',
     why: 'The application would wait until a thousand others are finished.',
     tests: TESTS,
-    title: 'leave connections to the application while many are',
+    title: 'leave connections for the application',
   },
   {
     id: 'transaction abandons a prepared branch whose vote was lost',

@@ -5,12 +5,12 @@ import { openRegistry } from '../../dist/registry/index.js'
 import { createRpcClient, createRpcServer, currentCall } from '../../dist/rpc/index.js'
 
 const [side, options] = process.argv.slice(2)
-/** Of an honest client, ms: what takes a tenth of it here may take all of it where ten others want the processor. */
+/** Time limit for the call of an honest client, in ms. It allows for a machine that is ten times slower under load. */
 const HONEST_MS_MAX = 10_000
 const MIB = 1024 * 1024
 
 const memory = async (full) => {
-  // What lies beside the heap is given back a little after what pointed to it.
+  // External memory is freed a little later than the objects that referenced it.
   for (let i = 0; full && i < 3; i++) {
     globalThis.gc?.()
     await new Promise((resolve) => setImmediate(resolve))
@@ -33,7 +33,7 @@ async function serve() {
   const server = await createRpcServer({ http: {}, onHandlerFailure: () => {}, ...JSON.parse(options) })
   await server.provide('echo', {
     echo: (value) => value,
-    // Until its caller is gone.
+    // Waits until the call is aborted.
     hold: () =>
       new Promise((_, reject) => {
         currentCall().signal.addEventListener('abort', () => reject(new Error('gone')))

@@ -4,7 +4,7 @@ import type { RpcServerOptions } from '../../src/rpc/index.ts'
 
 const MIB = 1024 * 1024
 
-/** What a process says of itself. */
+/** The report of a process about itself. */
 export interface Report {
   readonly rss: number
   /** Heap in use and what lies beside it, bytes. */

@@ -29,7 +29,7 @@ const withCertificate = (name: string) => ({
 const SECRET = 'a secret of more than sixteen bytes'
 const asks = 0x02
 
-/** Whom the server takes a client for. */
+/** The principal that the server assigns to a client. */
 async function principalOf(server: RpcServerOptions, client: Partial<RpcClientOptions>): Promise<unknown> {
   const registry = new MemoryRegistry()
   const served = await serve(registry, server)
@@ -43,12 +43,12 @@ describe('a certificate', () => {
     ['its first DNS name without one', 'host', 'orders.internal'],
     ['its e-mail address without those', 'mail', 'ops@example.com'],
     ['its common name without any of them', 'bare', 'bare'],
-  ])('speaks for %s', async (_what, name, principal) => {
+  ])('authenticates as %s', async (_what, name, principal) => {
     const tls = { ...TLS, requireClientCertificate: true }
     expect(await principalOf({ tls }, { tls: withCertificate(name) })).toBe(principal)
   })
 
-  it('speaks for whom principalOf says, which sees all its names', async () => {
+  it('authenticates as the result of principalOf, which gets all its names', async () => {
     const tls = { ...TLS, requireClientCertificate: true }
     const seen = vi.fn(({ dnsNames, emails }) => `${dnsNames[1]} ${emails[0]}`)
     expect(await principalOf({ tls, principalOf: seen }, { tls: withCertificate('many') })).toBe(
@@ -140,7 +140,7 @@ describe('a shared secret', () => {
   it.each<[string, Uint8Array | undefined]>([
     ['does not ask', undefined],
     ['asks, and proves nothing', new Uint8Array(32)],
-  ])('is not content with a server that %s', async (_what, proof) => {
+  ])('makes the client reject a server that %s', async (_what, proof) => {
     const server = await fakeServer(
       (frame, connection) => {
         if (frame.name === 'AUTH') connection.send('ADMIT', 0, { proof: proof! })
@@ -207,7 +207,7 @@ describe('a bearer token', () => {
     await expect.poll(() => client.invoke('who', 'am').catch(() => undefined)).toBe('shop')
   })
 
-  it('does not cross in plain text unless that is said', async () => {
+  it('is not sent without TLS unless plainText is set', async () => {
     expect(() =>
       createRpcClient({ registry: new MemoryRegistry(), credentials: { token: 'token of the shop' } }),
     ).toThrow(
@@ -219,7 +219,7 @@ describe('a bearer token', () => {
     )
   })
 
-  it('that cannot be had fails the call without a word to the server', async () => {
+  it('whose function throws fails the call before the server is asked to authenticate', async () => {
     const authenticate = vi.fn(() => 'anybody')
     const token = async (): Promise<string> => {
       throw new Error('the vault is closed')
@@ -294,7 +294,7 @@ describe('a hook that authenticates', () => {
     expect(String(error)).not.toContain('hunter2')
   })
 
-  it('judges a client too old to be asked by what it is given: nothing; what it calls meanwhile waits', async () => {
+  it('gets no credential for a client without the authentication feature, whose calls wait meanwhile', async () => {
     const seen: Credential[] = []
     const server = await serve(undefined, {
       async authenticate(credential) {
@@ -366,7 +366,7 @@ function listing(service: string, { host, port }: At): MemoryRegistry {
   return registry
 }
 
-/** Stands between a client and a server, and keeps what the client says. */
+/** A proxy that records what the client sends. */
 async function recorder(to: At): Promise<{ readonly address: At; fromClient(): string }> {
   let said = ''
   const sockets: Socket[] = []

@@ -7,7 +7,7 @@ import { RawClient } from './raw-client.ts'
 const SECRETS = { reader: 'the secret of the reader', writer: 'the secret of the writer' }
 
 describe('authorize', () => {
-  it('sees who calls what, and decides for each method', async () => {
+  it('gets the principal and the method of each call, and decides for each method', async () => {
     const registry = new MemoryRegistry()
     const heads: CallHead[] = []
     const authorize = (head: CallHead): boolean => {
@@ -64,7 +64,7 @@ describe('authorize', () => {
   })
 
   it.each<[string, () => unknown]>([
-    ['a promise, as if there were time', async () => true],
+    ['a promise instead of a boolean', async () => true],
     [
       'a promise that fails',
       async () => {

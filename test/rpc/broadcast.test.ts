@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
 
 describe('a broadcast', () => {
-  it('reaches every instance once, and says who answered what', async () => {
+  it('reaches every instance once, and returns each result with its instance', async () => {
     const registry = new MemoryRegistry()
     const counts = [0, 0, 0]
     for (const at of counts.keys())

@@ -42,7 +42,7 @@ describe('an idempotency key', () => {
 })
 
 describe('a call that waits behind others for the socket', () => {
-  it('surely did not run if the connection breaks before it was handed over', async () => {
+  it('is not executed if the connection breaks before it was written', async () => {
     const pair = new VirtualPair({ keep: async () => {} }, { way: { capacityBytes: 65_000 } })
     await pair.settled(pair.client.invoke('s', 'keep'), 100)
     pair.link.toServer.stall()

@@ -97,10 +97,10 @@ describe.each(['messagepack', 'json'] as const)(
   },
 )
 
-describe('what a function of the caller', () => {
+describe('a callback', () => {
   const Gone = defineError<{ left: number }>('SHOP_GONE', { outcome: 'not-executed' })
 
-  it('throws arrives with code, outcome and data, and as its own type where it comes back to', async () => {
+  it('that throws sends code, outcome and data, and the caller gets the error back with its type', async () => {
     let heard: unknown
     const { client } = await one({
       async ask(answer: () => Promise<void>) {
@@ -126,7 +126,7 @@ describe('what a function of the caller', () => {
     })
   })
 
-  it('throws, whatever it is, stays where it is unless it is a FenbuError, and ends no process', async () => {
+  it('that throws anything but a FenbuError keeps it in the calling process, which goes on', async () => {
     const warnings: Error[] = []
     const listen = (warning: Error): void => void warnings.push(warning)
     process.on('warning', listen)
@@ -180,7 +180,7 @@ describe('what a function of the caller', () => {
     )
   })
 
-  it('returns that cannot cross fails, as executed', async () => {
+  it('whose result cannot be encoded or is too large fails', async () => {
     const { market: remote } = await market()
     await expect(remote.ask(0, () => () => {})).rejects.toMatchObject({ code: 'RPC_VALUE_UNENCODABLE' })
     await expect(remote.ask(0, () => 'x'.repeat(70_000))).rejects.toMatchObject({
@@ -189,7 +189,7 @@ describe('what a function of the caller', () => {
     expect(await remote.ask(0, () => 'x'.repeat(60_000))).toHaveLength(60_000)
   })
 
-  it('is given that is too long fails in the handler, and is not sent', async () => {
+  it('whose arguments are too large fails in the handler, and is not called', async () => {
     const { market: remote } = await market()
     let ran = 0
     await expect(remote.ask('x'.repeat(70_000), () => ran++)).rejects.toMatchObject({
@@ -199,7 +199,7 @@ describe('what a function of the caller', () => {
     expect(ran).toBe(0)
   })
 
-  it('runs in is what its caller was doing when it made the call', async () => {
+  it('runs in the async context in which its caller made the call', async () => {
     const { market: remote } = await market()
     const storage = new AsyncLocalStorage<string>()
     const asked = storage.run('order 7', () => remote.ask(0, () => storage.getStore() ?? 'nothing'))
@@ -211,8 +211,8 @@ describe('what a function of the caller', () => {
   })
 })
 
-describe('a function of the caller ends with its call', () => {
-  it('later use rejects, and a handler that waits for nothing is not hurt by it', async () => {
+describe('a callback ends with its call', () => {
+  it('later use rejects, without an unhandled rejection in a handler that does not await it', async () => {
     const unhandled: unknown[] = []
     const listen = (error: unknown): void => void unhandled.push(error)
     process.on('unhandledRejection', listen)
@@ -240,7 +240,7 @@ describe('a function of the caller ends with its call', () => {
     expect(unhandled).toEqual([])
   })
 
-  it('cancelling the call rejects what waits', async () => {
+  it('cancelling the call rejects pending callbacks', async () => {
     const [called, ended] = [gate(), gate<string>()]
     const { service } = await one({
       async hold(onPrice: OnPrice) {
@@ -258,7 +258,7 @@ describe('a function of the caller ends with its call', () => {
     expect(await ended.opened).toBe('RPC_CANCELLED')
   })
 
-  it('so do its deadline, and the loss of its connection', async () => {
+  it('the deadline and the loss of the connection reject pending callbacks', async () => {
     const codes: string[] = []
     let reached = false
     const [late, lost, called] = [gate(), gate(), gate()]
@@ -274,7 +274,7 @@ describe('a function of the caller ends with its call', () => {
       },
     })
     const never = (): Promise<void> => new Promise<void>(() => {})
-    // As long as it takes to get there at all.
+    // Double the timeout until the call reaches the handler.
     for (let timeoutMs = 100; codes.length === 0 && !reached; timeoutMs *= 2)
       await expect(service.with({ timeoutMs }).hold(never)).rejects.toMatchObject({
         code: 'RPC_DEADLINE_EXCEEDED',

@@ -26,13 +26,13 @@ describe('the calls of a client on one connection', () => {
     expect(calls.issued(2)).toBe(false)
   })
 
-  it('above the last that a leaving server took surely did not run, and no further one is taken', () => {
+  it('above the last call id of a GOAWAY are not executed, and no further call is opened', () => {
     const calls = new ClientCalls<Call>(10)
     for (const name of ['a', 'b', 'c']) calls.open(call(name), 0)
     expect(calls.goAway(1).map(({ name }) => name)).toEqual(['b', 'c'])
     expect(calls.closing).toBe(true)
     expect(() => calls.open(call('d'), 0)).toThrow('assertion failed')
-    // A second GOAWAY may only take back more.
+    // A second GOAWAY may only lower the last call id.
     expect(calls.goAway(3)).toEqual([])
     expect(calls.goAway(0).map(({ name }) => name)).toEqual(['a'])
   })
@@ -134,7 +134,7 @@ describe('the calls of a server on one connection', () => {
     )
   })
 
-  it('keep their place when they are cancelled, until their handlers end', () => {
+  it('count as in flight after they are cancelled, until their handlers end', () => {
     const calls = new ServerCalls<string>(1)
     expect(calls.admit(1)).toBe('accepted')
     calls.start(1, 'held')

@@ -129,7 +129,7 @@ const ATTACKS: readonly Attack[] = [
     },
   },
   {
-    name: 'goes away 1 000 times and answers all the same',
+    name: 'sends GOAWAY 1 000 times and still answers',
     heldMib: 8,
     ends: /^ok$|LOST|UNREACHABLE|DRAINING|DEADLINE/,
     answer(callId, connection) {
@@ -153,7 +153,7 @@ const ATTACKS: readonly Attack[] = [
   },
 ]
 
-/** One process for all of them: what each leaves must not add up. */
+/** All cases share one process, so that leaks would add up. */
 describe('a client of a hostile server', () => {
   let client: AttackedProcess
   beforeAll(async () => {
@@ -180,7 +180,7 @@ describe('a client of a hostile server', () => {
   )
 
   it.each<[string, (socket: Socket) => void, RegExp]>([
-    ['never says anything', () => {}, /DEADLINE|UNREACHABLE/],
+    ['never sends anything', () => {}, /DEADLINE|UNREACHABLE/],
     [
       'sends its first words byte by byte and never ends them',
       (socket) => {
@@ -197,21 +197,21 @@ describe('a client of a hostile server', () => {
     ['takes no calls', greets({ maxInFlight: 0 }), /UNREACHABLE/],
     ['takes no methods', greets({ maxDefinitions: 0 }), /UNREACHABLE/],
     ['takes no bytes', greets({ maxFrameBytes: 0 }), /UNREACHABLE/],
-    ['speaks of versions from high to low', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
+    ['announces a reversed version range', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
     [
       'offers unknown codecs',
       greets({ codecs: Uint8Array.from({ length: 255 }, (_, i) => 255 - (i % 200)) }),
       /CODEC/,
     ],
     [
-      'says HELLO again and again',
+      'sends HELLO repeatedly',
       (socket) => {
         greets({})(socket)
         for (let i = 0; i < 1_000; i++) socket.write(frameBytes('HELLO', 0, { ...HELLO, ...STREAMS }))
       },
       /UNREACHABLE|LOST/,
     ],
-  ])('that %s is left, and not tried without a pause', async (_what, greet, ends) => {
+  ])('that %s is disconnected, and retried only with backoff', async (_what, greet, ends) => {
     let connections = 0
     const sockets = new Set<Socket>()
     const server = createServer((socket) => {

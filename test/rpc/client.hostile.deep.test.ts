@@ -44,7 +44,7 @@ describe('a client that meets a server', () => {
   it.each([
     ['announces a frame of four gigabytes', Uint8Array.of(...PREFACE, 0xff, 0xff, 0xff, 0xff)],
     ['announces a frame of no bytes', Uint8Array.of(...PREFACE, 0, 0, 0, 0)],
-    ['sends a hello that is none', Uint8Array.of(...PREFACE, 0, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0)],
+    ['sends an invalid HELLO', Uint8Array.of(...PREFACE, 0, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0)],
     ['sends 64 MiB of nothing', new Uint8Array(64 << 20)],
     [
       'sends chance behind its preface',
@@ -100,7 +100,7 @@ describe('a client that meets a server', () => {
     await expect.poll(() => server.connections.filter(({ socket }) => !socket.destroyed).length).toBe(1)
   })
 
-  it('that goes away makes again elsewhere what was not taken, and waits for what was', async () => {
+  it('that sends GOAWAY retries the unaccepted calls elsewhere, and waits for the accepted ones', async () => {
     const server = await fakeServer((frame, connection) => {
       if (frame.name !== 'CALL') return
       if (frame.callId === 3) {
@@ -181,7 +181,7 @@ describe('a client that meets a server', () => {
     expect(server.connections).toHaveLength(1)
   })
 
-  it('that answers too late, or twice, is not held against it', async () => {
+  it('that answers too late, or twice, keeps the connection', async () => {
     const server = await fakeServer((frame, connection) => {
       // The second call is answered when it is cancelled, and then no more.
       if (frame.name === 'CANCEL' || (frame.name === 'CALL' && frame.callId !== 2)) {
@@ -225,7 +225,7 @@ it('a client that was busy reads pending PONGs before it declares a peer dead', 
     if (frame.name === 'CALL') connection.result(frame.callId)
     if (frame.name !== 'PING') return
     connection.send('PONG', 0, frame.fields)
-    // The answer lies in the buffer of the operating system while this process does something else.
+    // The PONG waits in the socket buffer while this process is blocked.
     if (++pings === 1) block(1_500)
   })
   const registry = new MemoryRegistry()

@@ -88,7 +88,7 @@ describe('an honest message', () => {
     expect(decode('messagepack', encode('messagepack', rows))).toHaveLength(100_000)
   })
 
-  it('counts what a value says of itself, not the value', () => {
+  it('counts the result of toJSON, not the object that has it', () => {
     class Price {
       toJSON(): string {
         return '1.00'

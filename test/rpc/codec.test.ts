@@ -112,7 +112,7 @@ describe('MessagePack', () => {
     ])
   })
 
-  it('takes bytes of any make for bytes: those of a view, of a Buffer, of shared memory', () => {
+  it('encodes a typed-array view, a Buffer and shared memory as bytes', () => {
     const bytes = Uint8Array.of(1, 2, 3, 4)
     const shared = new Uint8Array(new SharedArrayBuffer(2))
     const views = [bytes.subarray(1, 3), Buffer.from(bytes).subarray(2), shared]
@@ -271,7 +271,7 @@ describe('JSON', () => {
     expect(() => encode('json', [value])).toThrow(
       expect.objectContaining({
         code: 'RPC_VALUE_UNENCODABLE',
-        // What MessagePack takes is no way out here.
+        // The message must not suggest types that only MessagePack supports.
         message: expect.not.stringContaining('bigint, Date, Map'),
       }),
     )

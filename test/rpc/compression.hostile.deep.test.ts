@@ -24,7 +24,7 @@ const MORE = FRAMES.MORE.flags
 const EMPTY = new Uint8Array(0)
 const NO_ARGS = Uint8Array.of(0x90)
 
-/** A compressed body that may say of itself what it likes. */
+/** A compressed body whose header may declare any length and algorithm. */
 function body(bytes: Uint8Array, inflatedBytes: number, algorithm: number = deflate): Uint8Array {
   const whole = new Uint8Array(5 + bytes.length)
   whole[0] = algorithm
@@ -49,25 +49,25 @@ const LONG_DEFLATED = deflateRawSync(LONG_LIST)
 /** 64 MiB in 64 KiB. */
 const BOMB = deflateRawSync(new Uint8Array(64 * MiB))
 
-/** What no receiver takes, and the code it answers with. */
+/** Bodies that a receiver refuses, with the error code. */
 const REFUSED: readonly [what: string, bytes: Uint8Array, code: string][] = [
-  ['inflates to more than it says', body(DEFLATED, LIST.length - 1), 'RPC_COMPRESSION_INVALID'],
-  ['inflates to less than it says', body(DEFLATED, LIST.length + 1), 'RPC_COMPRESSION_INVALID'],
-  ['inflates later to more than it says', body(LONG_DEFLATED, 299_000), 'RPC_COMPRESSION_INVALID'],
-  ['inflates later to less than it says', body(LONG_DEFLATED, 301_000), 'RPC_COMPRESSION_INVALID'],
-  ['inflates to 64 MiB and says 1 MiB', body(BOMB, INFLATION_FREE_BYTES), 'RPC_COMPRESSION_INVALID'],
+  ['inflates to more than it declares', body(DEFLATED, LIST.length - 1), 'RPC_COMPRESSION_INVALID'],
+  ['inflates to less than it declares', body(DEFLATED, LIST.length + 1), 'RPC_COMPRESSION_INVALID'],
+  ['inflates later to more than it declares', body(LONG_DEFLATED, 299_000), 'RPC_COMPRESSION_INVALID'],
+  ['inflates later to less than it declares', body(LONG_DEFLATED, 301_000), 'RPC_COMPRESSION_INVALID'],
+  ['inflates to 64 MiB and declares 1 MiB', body(BOMB, INFLATION_FREE_BYTES), 'RPC_COMPRESSION_INVALID'],
   [
-    'says that it is a hundred times longer',
+    'declares a hundred times its length',
     body(DEFLATED, INFLATION_FREE_BYTES + 1),
     'RPC_COMPRESSION_INVALID',
   ],
   [
-    'is all that it says, a thousand times its length',
+    'inflates to a thousand times its length, as declared',
     body(deflateRawSync(listOf(2 * MiB)), 2 * MiB + 6),
     'RPC_COMPRESSION_INVALID',
   ],
-  ['says more than its receiver takes', body(BOMB, 64 * MiB), 'RPC_PAYLOAD_TOO_LARGE'],
-  ['says 4 GiB', body(DEFLATED, 0xffff_ffff), 'RPC_PAYLOAD_TOO_LARGE'],
+  ['declares more than its receiver accepts', body(BOMB, 64 * MiB), 'RPC_PAYLOAD_TOO_LARGE'],
+  ['declares 4 GiB', body(DEFLATED, 0xffff_ffff), 'RPC_PAYLOAD_TOO_LARGE'],
   ['is cut short', body(DEFLATED.subarray(0, 20), LIST.length), 'RPC_COMPRESSION_INVALID'],
   [
     'goes on behind its end',
@@ -314,7 +314,7 @@ describe('a client that compresses meets a server', () => {
     expect(await client.invoke('s', 'bad')).toEqual(['x'.repeat(300_000)])
   })
 
-  it('whose answer is still being inflated: its call takes no place on the connection, nor does it when given up', async () => {
+  it('whose response is still being inflated: the call does not count as in flight, and can be cancelled', async () => {
     const release = takeThreadPool()
     const client = await victim(longResult, BOTH, 1)
     const controller = new AbortController()

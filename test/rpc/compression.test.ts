@@ -152,7 +152,7 @@ describe('a side without compression', () => {
   it.each([
     ['a server', {}, { compression: {} }],
     ['a client', { compression: {} }, {}],
-  ])('goes on talking plainly: %s', async (_who, server, client) => {
+  ])('exchanges uncompressed messages: %s', async (_who, server, client) => {
     const { client: caller } = await pair(server, client)
     const text = LONG.repeat(50)
     expect(await caller.invoke('mirror', 'echo', [text])).toBe(text)

@@ -9,9 +9,9 @@ const SEEDS = GIVEN === undefined ? Math.ceil((effort < 1 ? 1_000 : 10_000) * ef
 /** On a busy machine; alone it takes a minute. */
 const TIMEOUT_MS = 900_000
 
-/** In at least such a share of the runs this happens: what never happens is not tested. */
+/** Minimum share of the runs in which each event must occur, or it would be untested. */
 const SHARES: Readonly<Record<string, number>> = {
-  // Of the way.
+  // Network events.
   'length cut': 0.7,
   'frame cut': 0.9,
   'broken inside a frame': 0.1,
@@ -20,7 +20,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'credit of a stream low': 0.02,
   'server stopped reading': 0.02,
   'server PING': 0.3,
-  // Of calls.
+  // Call events.
   'unary answered': 0.5,
   'upload answered': 0.12,
   'download read to the end': 0.25,
@@ -48,7 +48,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'RPC_CLOSED not-executed': 0.01,
   'server CANCEL': 0.01,
   'client CREDIT': 0.008,
-  // Of servers that go away, and calls that they give back.
+  // Servers that send GOAWAY, and the calls that they refuse.
   'GOAWAY 1': 0.04,
   'GOAWAY 6': 0.2,
   'RPC_DRAINING not-executed': 0.015,

@@ -33,7 +33,7 @@ describe('credit', () => {
           for (const cost of unread.splice(0)) sender.grant(receiver.release(cost))
         }
         for (const { cost, read } of some) {
-          // Half a window is what a reader that has read everything may keep to itself.
+          // A reader that has read everything may withhold up to half a window of credit.
           if (cost > sender.available) readAll()
           sender.spend(cost)
           receiver.charge(cost)
@@ -46,7 +46,7 @@ describe('credit', () => {
     )
   })
 
-  it('that a peer has not, or gives though it was never spent, is a violation', () => {
+  it('is violated by a peer that exceeds it, or grants more than was spent', () => {
     const receiver = new ReceiveWindow(100)
     receiver.charge(100)
     expect(() => receiver.charge(1)).toThrow(violation)
@@ -113,7 +113,7 @@ describe('messages on their way out', () => {
     expect(queue.credit).toBe(2_000 - 2 * messageCost(1_500) + 1_400)
   })
 
-  it('give back what they did not use when they are dropped', () => {
+  it('return their unused credit when they are dropped', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 400_000 }),
@@ -202,7 +202,7 @@ describe('the two sides of one stream', () => {
         stream.receive(new Uint8Array(0), true),
       ],
     ],
-  ])('call %s a violation', (_what, breakIt) => {
+  ])('treat %s as a violation', (_what, breakIt) => {
     expect(() => breakIt(new IncomingStream(1_000_000))).toThrow(violation)
   })
 })

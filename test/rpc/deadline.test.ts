@@ -48,7 +48,7 @@ it('time that passed in a handler is gone for the calls that it makes', async ()
   expect(left).toBeLessThanOrEqual(49_700)
 })
 
-it('a call made after the handler on whose behalf it would be has returned stands for itself', async () => {
+it('a call that is made after its handler has returned does not inherit the deadline', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry)
   const client = callFrom(registry)
@@ -114,7 +114,7 @@ it('a call in a handler whose deadline has passed fails before it is sent', asyn
   expect(ran).toBe(false)
 })
 
-it('what a handler says when it has run out of time is no answer: it is not sent', async () => {
+it('the response of a handler whose deadline has passed is not sent', async () => {
   const server = await serve(undefined)
   const thrown = gate()
   await server.provide('slow', {

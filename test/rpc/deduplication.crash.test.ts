@@ -27,7 +27,7 @@ describe('a provider that is killed with kill -9 while it handles a call with a 
     await expect(bank.pay('kept', 'k')).rejects.toMatchObject({ outcome: 'unknown' })
     const answer = await bank.pay('never', 'k')
     expect(await bank.effects()).toEqual([{ key: 'k', amount: 10, receipt: answer }])
-    // And once more, over another crash that concerns it in nothing.
+    // Once more, after a crash in a call with another key.
     await expect(bank.pay('effect', 'other')).rejects.toMatchObject({ outcome: 'unknown' })
     expect(await bank.pay('never', 'k')).toBe(answer)
   })
@@ -81,19 +81,19 @@ describe('what a provider with keys on disk waits for', () => {
     const path = await temporaryFolder()
     const log = await openDedupeLog(path)
     atEnd(() => log.close())
-    // Many: the disk has its own thread, which may have written a single one before we look.
+    // Many keys, because the disk thread may have written a single one before the check.
     const keys = Array.from({ length: 500 }, (_, at) => `key-${at}`)
     await Promise.all(keys.map((key) => log.begin(key, 'digest')))
     const begun = await crashImage(path, keys)
     expect(begun.filter((known) => known?.digest === 'digest')).toHaveLength(keys.length)
-    // Long: writing them takes longer than beginning to look.
+    // Large results, so that writing them takes longer than starting the check.
     const answer = new Uint8Array(40_000).fill(7)
     await Promise.all(keys.map((key) => log.answer(key, answer)))
     const answered = await crashImage(path, keys)
     expect(answered.filter((known) => known?.answer?.[0] === 7)).toHaveLength(keys.length)
   })
 
-  it('takes no key that the disk does not', async () => {
+  it('refuses a key that cannot be written to disk', async () => {
     const log = await openDedupeLog(await temporaryFolder())
     await log.close()
     await expect(log.begin('k', 'digest')).rejects.toMatchObject({ outcome: 'not-executed' })

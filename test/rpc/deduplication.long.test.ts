@@ -114,7 +114,7 @@ describe('a call with an idempotency key', () => {
     await expect(pay('k1', 2)).rejects.toMatchObject(refused)
   })
 
-  it('goes on when its caller gives up, so that the answer is there when it comes again', async () => {
+  it('continues when its caller cancels, so that a retry gets the result', async () => {
     const started = gate()
     const go = gate()
     let runs = 0
@@ -180,8 +180,8 @@ describe('a call with an idempotency key', () => {
   })
 })
 
-describe('answers in memory', () => {
-  it('go above maxEntries, the oldest first, and are counted', async () => {
+describe('results in memory', () => {
+  it('are evicted above maxEntries, the oldest first, and are counted', async () => {
     let runs = 0
     const { pay, handle } = await providing(() => ++runs, { maxEntries: 2 })
     for (const key of ['a', 'b', 'c']) await pay(key)
@@ -189,7 +189,7 @@ describe('answers in memory', () => {
     expect([await pay('c'), await pay('b'), await pay('a')]).toEqual([3, 2, 4])
   })
 
-  it('go above maxBytes', async () => {
+  it('are evicted above maxBytes', async () => {
     const { pay, handle } = await providing(() => 'x'.repeat(5_000), { maxBytes: 12_000 })
     for (const key of ['a', 'b', 'c']) await pay(key)
     expect(handle.deduplication).toMatchObject({ keys: 2, evicted: 1 })
@@ -221,7 +221,7 @@ describe('answers in memory', () => {
   })
 })
 
-describe('answers on disk', () => {
+describe('results on disk', () => {
   async function opened(path: string, options?: DedupeLogOptions): ReturnType<typeof openDedupeLog> {
     const store = await openDedupeLog(path, options)
     atEnd(() => store.close())
@@ -244,7 +244,7 @@ describe('answers on disk', () => {
     expect(runs).toBe(1)
   })
 
-  it('say that nothing is known of a call that was cut off, and do not run it again', async () => {
+  it('report an unknown outcome for an interrupted call, and do not run it again', async () => {
     const path = await folder()
     const before = await opened(path)
     const key = JSON.stringify(['bank', 'default', 'pay', null, 'k1'])
@@ -261,7 +261,7 @@ describe('answers on disk', () => {
       },
     })
     await probe.pay('k1', 10)
-    // What a process leaves behind that dies in the handler.
+    // The state that a crash in the handler leaves.
     expect(await before.begin(key, digest)).toBeUndefined()
     await before.close()
     let runs = 0

@@ -31,7 +31,7 @@ async function provided(handlers: Handlers) {
 }
 
 describe('a function that a definition declares', () => {
-  it('is called with what its schemas take, and the handler gets what they make of the answer', async () => {
+  it('is called with validated arguments, and the handler gets the output of the result schema', async () => {
     const { consumer } = await provided({
       watch: async (_item: string, ask: (price: number) => Promise<number>) => [await ask(5), await ask(7)],
     })
@@ -46,7 +46,7 @@ describe('a function that a definition declares', () => {
     ])
   })
 
-  it('never gets what does not fit, and the handler not what does not fit in return', async () => {
+  it('gets no invalid arguments, and the handler gets no invalid result', async () => {
     const found: unknown[] = []
     const { consumer } = await provided({
       watch: async (_item: string, ask: (price: number) => Promise<number>) => {
@@ -117,7 +117,7 @@ describe('a function that a definition declares', () => {
     expectTypeOf(provide).toBeFunction()
   })
 
-  it('is described by what goes through it', () => {
+  it('is described by its input and output schemas', () => {
     const none = (): void => {}
     const service = providedService(prices, { watch: none, tell: none, look: none, any: none }, {})
     const watch = describeService(service).methods.find(({ name }) => name === 'watch')
@@ -127,7 +127,7 @@ describe('a function that a definition declares', () => {
     })
   })
 
-  it('neither brings another one nor is an answer', () => {
+  it('cannot take or return another function, and cannot be the result of a method', () => {
     const inner = callback({})
     expect(() => callback({ input: [inner] })).toThrow('one schema for each argument')
     expect(() => callback({ output: inner })).toThrow('a schema of a value')

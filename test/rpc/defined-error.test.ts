@@ -58,10 +58,10 @@ describe('an error that a definition makes', () => {
     ['a lower-case code', () => defineError('shopClosed')],
     ['no code', () => defineError(undefined as never)],
     ['a code of 101 characters', () => defineError('X'.repeat(101))],
-    ['an outcome that is none', () => defineError('SHOP_CLOSED', { outcome: 'maybe' as never })],
+    ['an invalid outcome', () => defineError('SHOP_CLOSED', { outcome: 'maybe' as never })],
     ['data that is no schema', () => defineError('SHOP_CLOSED', { data: { left: Number } as never })],
     ['an unknown option', () => defineError('SHOP_CLOSED', { status: 404 } as never)],
-    ['an outcome of its own that is none', () => Closed('x', undefined, { outcome: 'maybe' as never })],
+    ['an invalid outcome of its own', () => Closed('x', undefined, { outcome: 'maybe' as never })],
   ])('is refused with %s', (_what, define) => {
     expect(define).toThrow(expect.objectContaining({ code: expect.stringMatching(/^OPTION_/) }))
   })
@@ -148,7 +148,7 @@ describe('a consumer that was handed the definitions', () => {
 })
 
 describe('a provider', () => {
-  it('that lets the error of another pass declares nothing by it', async () => {
+  it('that rethrows the declared error of another provider reports an unknown outcome', async () => {
     const { registry, client } = await failing(() => OutOfStock('only 3 left', { left: 3 }))
     const server = await serve(registry)
     const shop = client.service<Shop>('shop', { errors: [OutOfStock] })

@@ -85,7 +85,7 @@ describe.each(['messagepack', 'json'] as const)('a service that schemas define, 
     expect(calls).toEqual([])
   })
 
-  it('keeps an answer that does not fit to itself, and says that the method ran', async () => {
+  it('does not send an invalid result, and reports that the method ran', async () => {
     const { consumer, failures } = await provided(
       { buy: () => ({ id: 'order-1', item: 7, quantity: 'password 1234' }) },
       { codec },
@@ -125,7 +125,7 @@ describe('the boundary of a service', () => {
           input: [z.string().trim(), v.optional(v.pipe(v.string(), v.transform(Number)), '1')],
           output: z.object({ length: z.number() }).transform(({ length }) => `length ${length}`),
         },
-        // What a schema does not name goes no further.
+        // Fields that a schema does not name are removed.
         strip: { input: [z.object({ a: z.number() })], output: z.object({ b: z.number() }) },
       },
     })
@@ -234,7 +234,7 @@ describe('the boundary of a service', () => {
     expect(error.message).toHaveLength(4096)
   })
 
-  it('survives schemas that fail themselves: nothing is believed', async () => {
+  it('fails the call if a schema itself throws or rejects', async () => {
     const throws = schema(() => {
       throw new Error('schema bug 1234')
     })
@@ -312,7 +312,7 @@ describe('a method that streams', () => {
     ])
   })
 
-  it('ends with the first message that does not fit, which stays at the provider, and so does its source', async () => {
+  it('ends at the first invalid message, which is not sent, and closes its source', async () => {
     const ended = gate()
     const { server, failures, received, read } = await streaming(async function* () {
       try {
@@ -468,7 +468,7 @@ describe('a definition', () => {
   it.each<[string, unknown, string]>([
     ['no methods', { methods: {} }, 'RPC_METHODS_INVALID'],
     ['no object of methods', { methods: undefined }, 'OPTION_INVALID'],
-    ['a version that is none', { version: '1', methods: { a: {} } }, 'OPTION_INVALID'],
+    ['an invalid version', { version: '1', methods: { a: {} } }, 'OPTION_INVALID'],
     ['an unknown option', { methods: { a: {} }, group: 'x' }, 'OPTION_UNKNOWN'],
     ['a misspelled option of a method', { methods: { a: { idempotant: true } } }, 'OPTION_UNKNOWN'],
     ['a name that proxies keep', { methods: { with: {} } }, 'RPC_METHODS_INVALID'],

@@ -6,7 +6,7 @@ interface Counter {
   add(n: number): Promise<number>
 }
 
-/** A method that says when it runs, and goes on until it is let. */
+/** A method that reports its start, and runs until it is released. */
 function holding(result: string): {
   readonly started: Promise<void>
   readonly release: () => void
@@ -82,7 +82,7 @@ describe('a server that drains', () => {
     const leaving = await serve(undefined)
     const { started, release, work } = holding('leaving')
     await leaving.provide('s', { hold: work, which: () => 'leaving' })
-    // The list names only the leaving one until its calls are turned away.
+    // The list names only the draining server until that refuses calls.
     registry.list('s', leaving.address)
     const client = callFrom(registry)
     const held = client.invoke('s', 'hold')
@@ -172,7 +172,7 @@ describe('a client that closes', () => {
     await closing
   })
 
-  it('says so to calls whose turn comes too late', async () => {
+  it('fails paced calls that are still waiting with RPC_CLOSED', async () => {
     const registry = new MemoryRegistry()
     await (await serve(registry)).provide('quick', { work: () => 'done' })
     const client = callFrom(registry)

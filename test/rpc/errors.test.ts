@@ -74,7 +74,7 @@ describe('the error of a handler', () => {
     await expect(client.invoke('failing', 'done')).rejects.toMatchObject({ outcome: 'executed' })
   })
 
-  it('that another provider declared is not believed of the handler that lets it pass', async () => {
+  it('that another provider declared has an unknown outcome when the handler rethrows it', async () => {
     const { client } = await failing({
       inner: () => {
         throw declareOutcome(new OutOfStock(0), 'not-executed')
@@ -100,7 +100,7 @@ describe('the error of a handler', () => {
     })
   })
 
-  it('is never asked for again, also where the method is idempotent', async () => {
+  it('is never retried, even if the method is idempotent', async () => {
     let calls = 0
     const { client } = await failing({
       count: () => {

@@ -124,7 +124,7 @@ describe('when a network swallows what is sent', () => {
     for (let i = 0; i < 10; i++) expect(await work.pid()).toBe(direct.pid)
   })
 
-  it('a server that accepts and says nothing costs calls that may not run twice no more than a share of their time', async () => {
+  it('a server that accepts and never responds costs non-idempotent calls only a share of their timeout', async () => {
     const registry = new MemoryRegistry()
     const mute = createServer()
     await new Promise<void>((resolve) => mute.listen(0, '127.0.0.1', resolve))
@@ -140,7 +140,7 @@ describe('when a network swallows what is sent', () => {
   })
 })
 
-it('an attempt says which one it is', async () => {
+it('a handler gets the number of its attempt', async () => {
   const registry = new MemoryRegistry()
   const gone = await startProvider()
   const real = await startProvider()

@@ -11,7 +11,7 @@ import {
 import { atEnd } from './fixture.ts'
 import { frameBytes, HELLO } from './raw-client.ts'
 
-/** The server's end of one connection, which says whatever the test wants. */
+/** The server's end of one connection, which sends the frames that the test chooses. */
 export class FakeConnection {
   readonly socket: Socket
   /** In the order of their arrival; the preface is not among them. */

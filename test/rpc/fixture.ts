@@ -38,7 +38,7 @@ export async function serve(
   return server
 }
 
-/** A consumer whose calls have time on a machine however busy, unless the test says how much. */
+/** A client whose default timeout allows for a busy machine. */
 export function callFrom(registry: MemoryRegistry, options: Partial<RpcClientOptions> = {}): RpcClient {
   const server = {
     inProcess: (at: Instance) => firstOf([...(servers.get(registry) ?? [])], (one) => one.inProcess(at)),

@@ -112,18 +112,21 @@ describe('the frame codec', () => {
     }
   })
 
-  it.each(FRAME_NAMES)('refuses a %s frame whose end is longer than its line in the table allows', (name) => {
-    const { fields, restBytesMax }: FrameSpec = FRAMES[name]
-    const last = Object.keys(fields).at(-1)
-    if (restBytesMax === undefined || last === undefined) return
-    const [sample] = fc.sample(anyFields(name), 1)
-    const ending = (bytes: number): Uint8Array =>
-      encoded(name, 1, 0, { ...sample, [last]: new Uint8Array(bytes) } as typeof sample & object)
-    expect(decode(ending(restBytesMax)).name).toBe(name)
-    expect(() => decode(ending(restBytesMax + 1))).toThrow(
-      expect.objectContaining({ code: 'RPC_FRAME_INVALID' }),
-    )
-  })
+  it.each(FRAME_NAMES)(
+    'refuses a %s frame whose last field is longer than its row in the table allows',
+    (name) => {
+      const { fields, restBytesMax }: FrameSpec = FRAMES[name]
+      const last = Object.keys(fields).at(-1)
+      if (restBytesMax === undefined || last === undefined) return
+      const [sample] = fc.sample(anyFields(name), 1)
+      const ending = (bytes: number): Uint8Array =>
+        encoded(name, 1, 0, { ...sample, [last]: new Uint8Array(bytes) } as typeof sample & object)
+      expect(decode(ending(restBytesMax)).name).toBe(name)
+      expect(() => decode(ending(restBytesMax + 1))).toThrow(
+        expect.objectContaining({ code: 'RPC_FRAME_INVALID' }),
+      )
+    },
+  )
 
   it('says as soon as four bytes are there how long a frame is, and refuses what cannot be one', () => {
     fc.assert(

@@ -51,7 +51,7 @@ const rules = (...all: RuleDocument['rules']): RuleDocument => ({ format: 1, rul
 
 const TOUCHY = { windowCalls: 4, minCalls: 2, openMs: 60_000 }
 
-/** Calls so often, and says how each ended. */
+/** Makes `times` calls in sequence, and returns the result or error code of each. */
 async function results(call: () => PromiseLike<unknown>, times: number): Promise<unknown[]> {
   const ended: unknown[] = []
   for (let i = 0; i < times; i++)
@@ -148,7 +148,7 @@ describe('limits', () => {
     expect(await service.with({ key: 'bob' }).look('x')).toBe('only')
   })
 
-  it('of all lose nothing to calls that their key may not make', async () => {
+  it('for all keys lose no permit to calls that a per-key limit refuses', async () => {
     const registry = new MemoryRegistry()
     await shelf(registry, 'only')
     const window = { type: 'sliding-window', windowMs: 60_000 } as const
@@ -243,7 +243,7 @@ describe('a provider that refuses a call', () => {
     expect(calls).toBe(1)
   })
 
-  it('is not asked before its time because another one would have it sooner', async () => {
+  it('is not retried before its retry-after period because another provider has a shorter one', async () => {
     const registry = new MemoryRegistry()
     const asked: string[] = []
     const refusing = async (name: string, afterMs: number, times: number): Promise<void> => {
@@ -268,7 +268,7 @@ describe('a provider that refuses a call', () => {
     }
   })
 
-  it('that says never is not asked again, nor is anyone else', async () => {
+  it('with a push-back that forbids retries ends the call, also for other instances', async () => {
     const registry = new MemoryRegistry()
     let asked = 0
     for (let i = 0; i < 2; i++) {
@@ -289,7 +289,7 @@ describe('a provider that refuses a call', () => {
 
 const OK = Uint8Array.of(0xa2, 0x6f, 0x6b)
 
-/** Fields of an ERROR that says when to come back. */
+/** Fields of an ERROR with a retry-after period. */
 function refusal(retryAfterMs: number) {
   const writer = new ByteWriter(64)
   codecNamed('messagepack').encode(writer, { retryAfterMs })
@@ -318,10 +318,10 @@ describe('a bulkhead', () => {
   })
 })
 
-describe('a call that waits for its turn at a provider', () => {
+describe('a call that is queued at a provider', () => {
   const bulkhead = { maxConcurrent: 1, maxQueued: 1, maxWaitMs: 100_000 }
 
-  it('gives its place to others once its caller gave up', async () => {
+  it('frees its queue slot when its caller cancels', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry)
     const hold = gate()
@@ -362,7 +362,7 @@ describe('a call that waits for its turn at a provider', () => {
   })
 })
 
-describe('a call that a provider lets wait in vain', () => {
+describe('a call that times out in the queue of a provider', () => {
   const bulkhead = { maxConcurrent: 1, maxQueued: 5, maxWaitMs: 50 }
 
   it('is refused: another instance takes it, and nothing is learned from its wait', async () => {
@@ -410,7 +410,7 @@ describe('a call that sends a stream', () => {
     bulkhead: { bulkhead: { maxConcurrent: 1, maxQueued: 5, maxWaitMs: 20_000 } },
   } as const
   for (const [name, options] of Object.entries(waits))
-    it(`waits for its turn at a provider, and sends nothing before (${name})`, async () => {
+    it(`waits for admission at a provider, and sends nothing before (${name})`, async () => {
       const registry = new MemoryRegistry()
       const server = await serve(registry)
       const hold = gate()
@@ -499,7 +499,7 @@ describe('rules', () => {
     )
   })
 
-  it('that say the same as before leave what was counted', async () => {
+  it('that are unchanged keep their counters', async () => {
     const registry = new MemoryRegistry()
     await shelf(registry, 'only')
     const limited = {
@@ -623,7 +623,7 @@ describe('call modes', () => {
     const service = client.service<Shelf>('shelf', { mode: 'forking', idempotent: ['look'] })
     const looked = service.look('x'.repeat(2_000))
     await Promise.race([asked.opened, looked])
-    // Only with a connection it is known what fits there.
+    // The limit of that instance is known only once it is connected.
     const atNarrow = () => client.status.find(({ address }) => address.endsWith(`:${narrow.address.port}`))
     await expect.poll(atNarrow).toMatchObject({ state: 'connected', waiting: 0 })
     answer.open('wide')

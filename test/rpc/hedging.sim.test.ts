@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { VirtualPair } from './virtual-pair.ts'
 
-/** More than must be known before a percentile says anything. */
+/** More than the samples that a percentile needs. */
 const CALLS = 110
 /** Half of what was measured is forgotten after so long. */
 const TURN_MS = 31_000

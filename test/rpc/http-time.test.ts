@@ -31,7 +31,7 @@ async function open(methods: object): Promise<{ time: VirtualTime; call: (method
   return { time, call }
 }
 
-/** Nothing of a deadline or a stall happens before its time: events until then. */
+/** Runs the events up to this virtual time. */
 function passTo(time: VirtualTime, ms: number): void {
   time.after(ms - time.nowMs, () => {})
   while (time.nowMs < ms) time.runNext()

@@ -29,7 +29,7 @@ interface Answer {
   readonly body: string
 }
 
-/** Without the good manners of fetch. */
+/** Sends a request without the validation of fetch. */
 async function send(
   port: number,
   { method = 'POST', path = '/echo/same', headers = {}, body }: Given,
@@ -65,7 +65,7 @@ async function stillServes(port: number): Promise<void> {
   expect(await send(port, { body: '[1]' })).toMatchObject({ status: 200, body: '[1]' })
 }
 
-describe('a request that is no call', () => {
+describe('a request that is not a valid call', () => {
   it.each<[string, Given, number, string]>([
     [
       'a form, which any page may send',
@@ -152,7 +152,7 @@ describe('a request that is no call', () => {
       `${POST}${JSON_TYPE}transfer-encoding: chunked\r\n\r\nfffffffffffffffff\r\n[1]`,
     ],
     [
-      'a chunk that is longer than it says',
+      'a chunk that is longer than declared',
       `${POST}${JSON_TYPE}transfer-encoding: chunked\r\n\r\n2\r\n[1]\r\n0\r\n\r\n`,
     ],
     ['a folded header', `${POST}a: b\r\n c: d\r\n\r\n${NEXT}`],
@@ -161,7 +161,7 @@ describe('a request that is no call', () => {
     ['lines that end with a carriage return', `POST /echo/same HTTP/1.1\rhost: localhost\r\r`],
     ['HTTP/2 without being asked', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'],
     ['a tunnel', 'CONNECT localhost:22 HTTP/1.1\r\nhost: localhost\r\n\r\n'],
-  ])('that has %s is no request, and nothing after it is one', async (_what, bytes) => {
+  ])('that has %s is rejected, and so is everything after it', async (_what, bytes) => {
     const port = await open()
     const answer = await raw(port, bytes)
     expect(answer).toMatch(/^(HTTP\/1\.1 (4\d\d|5\d\d) .*)?/s)
@@ -191,7 +191,7 @@ describe('a request that is no call', () => {
     await stillServes(port)
   })
 
-  it('has no more than a hundred headers: none of them is dropped without a word', async () => {
+  it('is refused above a hundred headers, so that none is silently dropped', async () => {
     const port = await open()
     const headers = (count: number): Record<string, string> =>
       Object.fromEntries(Array.from({ length: count }, (_, i) => [`x-${i}`, 'x']))
@@ -281,7 +281,7 @@ describe('bodies that never end', () => {
   })
 })
 
-describe('who may ask', () => {
+describe('a caller', () => {
   it('must be on this machine if there is no authentication', async () => {
     await expect(serve(undefined, { http: { host: '0.0.0.0' } })).rejects.toMatchObject({
       code: 'HOST_EXPOSED',
@@ -317,7 +317,7 @@ describe('who may ask', () => {
     },
   }
 
-  it('is no page of another origin', async () => {
+  it('is not a page of another origin', async () => {
     const port = await open()
     const answer = await send(port, preflight)
     expect(answer.status).toBe(405)

@@ -196,7 +196,7 @@ describe('an error over HTTP', () => {
     ['what is not for callers', '/fail/secret', 500, 'RPC_INTERNAL', 'unknown'],
     ['an error of the application', '/fail/app', 500, 'SHOP_BROKEN', 'unknown'],
     ['one that says nothing was done', '/fail/declared', 409, 'SHOP_SOLD_OUT', 'not-executed'],
-    ['an answer that JSON cannot say', '/fail/map', 500, 'RPC_VALUE_UNENCODABLE', 'executed'],
+    ['a result that JSON cannot encode', '/fail/map', 500, 'RPC_VALUE_UNENCODABLE', 'executed'],
   ])('says %s', async (_title, path, status, code, outcome) => {
     const { post } = await open(
       {
@@ -240,7 +240,7 @@ describe('an error over HTTP', () => {
     })
   })
 
-  it('refuses above the bound of calls in flight, and says when to come back', async () => {
+  it('refuses above the bound of calls in flight, with Retry-After', async () => {
     const [running, over] = [gate(), gate()]
     const { post } = await open(
       {
@@ -266,7 +266,7 @@ describe('an error over HTTP', () => {
 })
 
 describe('a limit over HTTP', () => {
-  it('is 429, and says in whole seconds when to come back', async () => {
+  it('is 429, with Retry-After in whole seconds', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry, { http: {} })
     const limit = { type: 'sliding-window', permits: 1, windowMs: 10_000 } as const
@@ -304,7 +304,7 @@ describe('a stream over HTTP', () => {
     ])
   })
 
-  it('is server-sent events for who accepts those', async () => {
+  it('is sent as server-sent events to a client that accepts them', async () => {
     const { url } = await open({ s: { count } })
     const headers = { ...JSON_TYPE, accept: 'text/event-stream' }
     const response = await fetch(`${url}/s/count`, { method: 'POST', headers, body: '[2]' })

@@ -6,7 +6,7 @@ import { callFrom, MemoryRegistry } from './fixture.ts'
 const BY_WEIGHT = { loadBalance: 'round-robin' } as const
 
 const IDEMPOTENT = { metadata: { idempotent: 'a' } }
-/** Its turn comes first. */
+/** A weight that makes the balancer pick this instance first. */
 const FIRST = { weight: 10_000 }
 
 /** Answers, and counts. */

@@ -118,7 +118,7 @@ describe('a call to the server of its own process', () => {
     expect(kept[0]!.tags).toEqual(['new', 'seen'])
   })
 
-  it('compresses nothing, whatever both sides say: there is no wire to spare', async () => {
+  it('is not compressed, even if both sides enable compression', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry, { compression: {} })
     await provideShelf(server)
@@ -150,7 +150,7 @@ describe('a call to the server of its own process', () => {
     expect(seen).toEqual([undefined, undefined])
   })
 
-  it('is made by whom its credentials name, and refused without any, as over a socket', async () => {
+  it('has the principal of its credentials, and is refused without any, as over a socket', async () => {
     const registry = new MemoryRegistry()
     const secret = 'the secret of the shop'
     const server = await serve(registry, {
@@ -205,7 +205,7 @@ describe('a call to the server of its own process', () => {
     expect(await shelves.who()).toBe('other')
   })
 
-  it('lets timers and sockets have their turn, however many calls follow each other', async () => {
+  it('does not starve timers and sockets, however many calls follow each other', async () => {
     const { registry, server } = await shelf()
     const shelves = callFrom(registry, { server }).service<Shelf>('shelf')
     let over = false

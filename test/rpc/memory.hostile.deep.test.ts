@@ -24,14 +24,14 @@ const LIMITS: RpcServerOptions = {
   shedding: false,
 }
 
-/** What a process may take for a moment beyond what it holds, MiB: messages that are being decoded, garbage. */
+/** Allowed peak above the retained memory, in MiB: messages that are being decoded, and garbage. */
 const PEAK_MIB = 250
 
 interface Attack {
   readonly name: string
   /** What the process may hold at the end of it, when all garbage is gone, above what it held before: MiB. */
   readonly heldMib: number
-  /** Of 10 or so connections; resolves when it has done its worst and the server has said what it has to say. */
+  /** Uses about 10 connections; resolves when all input is sent and the server has responded. */
   readonly run: (server: AttackedProcess) => Promise<void>
 }
 
@@ -116,7 +116,7 @@ const ATTACKS: readonly Attack[] = [
     heldMib: 24,
     async run(server) {
       const clients = await peers(server, 100, 'hold')
-      // Longer than it takes to look, however busy the machine.
+      // Longer than the measurement takes, even on a busy machine.
       const calls = batch(1_000, (id) => callBytes(id, { args: NO_ARGS, timeoutMs: 600_000 }))
       for (const client of clients) client.peer.send(calls)
       const received = (): number => clients.reduce((sum, { peer }) => sum + peer.receivedBytes, 0)
@@ -279,7 +279,7 @@ const WORST_PAYLOADS: readonly Uint8Array[] = [
   listOf(0x90, 2_000_000),
 ]
 
-/** One process for all of them: what each leaves must not add up. */
+/** All cases share one process, so that leaks would add up. */
 describe('a server under attack', () => {
   let server: AttackedProcess
   let honest: AttackedProcess

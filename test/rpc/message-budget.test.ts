@@ -81,7 +81,7 @@ describe('the status of a server', () => {
 })
 
 describe('above maxMessageBytesTotal', () => {
-  it('a flooder whose streams stall goes, not the client that came before it and gets on all the time', async () => {
+  it('a flooding client with stalled streams is closed, not an older client that makes progress', async () => {
     const { server, untilRead } = await reading()
     const honest = await uploading(server, 'read', 4)
     const message = binary(2 * KIB)
@@ -109,7 +109,7 @@ describe('above maxMessageBytesTotal', () => {
     expect(honest.peer.socket.destroyed).toBe(false)
   })
 
-  it('a flooder goes though it keeps finishing something small, not a client that gets on with all it holds', async () => {
+  it('a flooding client is closed although it completes small messages, not a client that completes all it holds', async () => {
     const { server, untilRead } = await reading()
     const message = binary(2 * KIB)
     const head = frameBytes('DATA', 9, { value: message.subarray(0, KIB) }, FRAGMENT)
@@ -133,7 +133,7 @@ describe('above maxMessageBytesTotal', () => {
     expect(honest.peer.socket.destroyed).toBe(false)
   })
 
-  it('nothing counts that was read, though nothing came since', async () => {
+  it('messages that were read do not count, although nothing has arrived since', async () => {
     const { server, later, untilRead } = await reading()
     const honest = await uploading(server, 'readLater', 1)
     flood(honest, 1)

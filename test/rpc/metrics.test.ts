@@ -158,7 +158,7 @@ it('both sides report what limits and bulkheads admitted and rejected', async ()
   const waiting = s.wait()
   await expect.poll(() => server.inFlight).toBe(1)
   await expect(s.wait()).rejects.toThrow(expect.objectContaining({ code: 'GOVERNANCE_BULKHEAD_FULL' }))
-  // Two pass the limit here and find no place there; the third does not pass.
+  // Two calls pass the client's limit and are rejected by the provider's bulkhead; the third does not pass.
   for (let i = 0; i < 3; i++) expect(await s.a()).toBe(0)
   const ours = parsePrometheus(prometheusText(client.metrics))
   const theirs = parsePrometheus(

@@ -45,7 +45,7 @@ const throwingGetter = {
 describe('a stream of a handler', () => {
   it.each<[string, () => unknown]>([
     ['whose iterator cannot be made', () => ({ [Symbol.asyncIterator]: thrower(undefined) })],
-    ['whose iterator is none', iterable(undefined)],
+    ['whose iterator is invalid', iterable(undefined)],
     ['whose iterator has no next', iterable({})],
     ['that throws at once', iterable({ next: thrower(new Error('now')) })],
     ['that throws undefined', iterable({ next: thrower(undefined) })],

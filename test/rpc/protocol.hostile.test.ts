@@ -35,7 +35,7 @@ async function attacked(options: RpcServerOptions = {}): Promise<Attacked> {
   return { server, release, started: () => started, honest }
 }
 
-describe('a peer whose first words are wrong', () => {
+describe('a peer with an invalid preface or handshake', () => {
   it.each([
     ['HTTP', new TextEncoder().encode('GET / HTTP/1.1\r\nHost: a\r\n\r\n')],
     ['half of the preface and then something else', Uint8Array.of(...PREFACE.subarray(0, 4), 1, 2, 3, 4)],
@@ -152,7 +152,7 @@ describe('a peer that breaks the rules', () => {
   )
 })
 
-describe('a peer that asks for what is not there', () => {
+describe('a peer that calls an unknown service or method', () => {
   it.each([
     'constructor',
     '__proto__',
@@ -291,7 +291,7 @@ describe('a peer that sends too much', () => {
     await honest()
   })
 
-  it('in names of methods that are not there is closed sooner, and those that are cost nothing', async () => {
+  it('in names of unknown methods is closed sooner, and known methods do not count', async () => {
     const { server, honest } = await attacked()
     const name = 'x'.repeat(255)
     const client = await RawClient.greeted(server.address)
@@ -370,7 +370,7 @@ it.each([
   expect(await client.frame('RESULT', 2)).toBeDefined()
 })
 
-it('a call with no time at all gets the least there is, never all the time there is', async () => {
+it('a call with a timeout of 0 gets the shortest timeout, not an unlimited one', async () => {
   const { server } = await attacked()
   const client = await RawClient.greeted(server.address, 'echo', 'hold')
   client.call(1, { timeoutMs: 0 })

@@ -186,7 +186,7 @@ describe('while the registry does not answer', () => {
       })
   })
 
-  it('who gives up providing leaves nothing behind', async () => {
+  it('an aborted provide() leaves no registration, so that the service can be provided again', async () => {
     const { registry, answer } = slowRegistry()
     const server = await serve(registry)
     const controller = new AbortController()
@@ -198,7 +198,7 @@ describe('while the registry does not answer', () => {
     expect(await callFrom(registry).invoke('s', 'a')).toBe(2)
   })
 
-  it('a server that closes gives up providing', async () => {
+  it('a server that closes aborts a pending provide()', async () => {
     const { registry } = slowRegistry()
     const server = await serve(registry)
     const refused = expect(server.provide('s', { a: () => 1 })).rejects.toMatchObject({ code: 'RPC_CLOSED' })
@@ -207,10 +207,10 @@ describe('while the registry does not answer', () => {
     expect(registry.watch('s').current?.instances).toEqual([])
   })
 
-  it('a server that closes takes back what is confirmed in that moment', async () => {
+  it('a server that closes withdraws a registration that is confirmed at that moment', async () => {
     const { registry, answer } = slowRegistry()
     const register = registry.register.bind(registry)
-    // Too late to be given up.
+    // The registration ignores the signal, as if the abort came too late.
     registry.register = (description) => register(description)
     const server = await serve(registry)
     const refused = expect(server.provide('s', { a: () => 1 })).rejects.toMatchObject({ code: 'RPC_CLOSED' })

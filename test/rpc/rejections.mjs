@@ -11,7 +11,7 @@ const server = await createRpcServer({ onHandlerFailure: () => {} })
 await server.provide('s', {
   fail: (name) => Promise.reject(new Error(name)),
   ok: () => 1,
-  // Handlers that do not look at what a function of their caller becomes.
+  // A handler that does not await its callbacks.
   async ignores(tell, wait) {
     tell('fails')
     await wait()

@@ -29,7 +29,7 @@ it('a stream that is open may take longer than a call', async () => {
   expect(received).toEqual(['open', 'late'])
 })
 
-it('a call that may not run twice waits for its deadline at a silent one, and the next ones do not follow it there', async () => {
+it('a non-idempotent call waits for its deadline at an unresponsive instance, and later calls avoid that instance', async () => {
   const pair = new VirtualPair([{ who: async () => 'a' }, { who: async () => 'b' }])
   const who = (): Promise<unknown> =>
     Promise.resolve(pair.client.invoke('s', 'who', [], { timeoutMs: 6_000 }))
@@ -40,7 +40,7 @@ it('a call that may not run twice waits for its deadline at a silent one, and th
   let settled = 0
   const calls = [who(), who()]
   for (const call of calls) call.catch(() => {}).finally(() => settled++)
-  // Long before anyone's deadline it is known which of them will not be answered.
+  // The unresponsive instance is detected long before any deadline.
   while (!pair.client.status.some(({ suspected }) => suspected)) await pair.pass(100)
   expect(pair.time.nowMs - startMs).toBeLessThan(3_000)
   const later = new Set<unknown>()

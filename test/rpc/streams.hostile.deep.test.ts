@@ -185,7 +185,7 @@ describe('a client that breaks the rules of streams', () => {
     await honest()
   })
 
-  it('holds no place of a method with a request that it never ends', async () => {
+  it('does not stay in flight beyond its deadline with a request that it never ends', async () => {
     const { server, honest, client } = await attacked()
     const raw = await client('hold')
     raw.call(1, { args: EMPTY, timeoutMs: 100 }, CALL.fragment)
@@ -216,7 +216,7 @@ describe('a client that breaks the rules of streams', () => {
     expect(server.inFlight).toBe(0)
   })
 
-  it('gets the credit back of what it sends to a handler that reads no more', async () => {
+  it('gets back the credit for messages to a handler that has stopped reading', async () => {
     const { release, client } = await attacked({ maxFrameBytes: 256 * 1024 })
     const raw = await client('drop')
     raw.call(1, { args: NO_ARGS }, CALL.upload)

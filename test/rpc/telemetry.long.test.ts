@@ -190,7 +190,7 @@ describe('with an OpenTelemetry SDK', () => {
         'exception.stacktrace': expect.stringContaining('telemetry.long.test.ts'),
       },
     ])
-    // What a caller must not see, its span does not see either.
+    // The caller's span does not show an error that is hidden from the caller.
     expect(JSON.stringify(one('CLIENT s/secret').status)).not.toContain('nobody’s business')
     expect(one('CLIENT s/secret').attributes['error.type']).toBe('RPC_INTERNAL')
     expect(one('SERVER s/odd').attributes['error.type']).toBe('RPC_INTERNAL')

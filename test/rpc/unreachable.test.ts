@@ -51,7 +51,7 @@ describe('an address that cannot be reached', () => {
     }
   })
 
-  it('keeps no call beyond its deadline while it does not shake hands', async () => {
+  it('keeps no call beyond its deadline while the handshake hangs', async () => {
     const pair = new VirtualPair({ buy: async () => 'bought' })
     pair.network.listen('far-0', 7000, () => {})
     await expect(pair.soon(pair.client.invoke('s', 'buy', [], { timeoutMs: 200 }))).rejects.toMatchObject({

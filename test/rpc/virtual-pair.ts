@@ -21,7 +21,7 @@ import { settle, virtualWorld } from './simulation/virtual-world.ts'
 const EVENTS_MAX = 100_000
 const HOUR_MS = 3_600_000
 
-/** How a provider is made, and the way to it. */
+/** Options of the provider, the client and the link between them. */
 export interface PairOptions {
   readonly way?: Partial<PipeOptions>
   readonly client?: Partial<RpcClientOptions>
@@ -98,7 +98,7 @@ export class VirtualPair {
     if (!over) throw new Error(`nothing came within ${ms} ms`)
   }
 
-  /** What a promise gives, as soon as that is in virtual time. */
+  /** Advances virtual time until the promise is settled, and returns it. */
   async soon<Value>(promise: Promise<Value>): Promise<Value> {
     await this.settled(promise)
     return promise

@@ -49,7 +49,7 @@ describe('three servers of a cluster', () => {
     expect(new Set(servers.map(({ identity }) => identity.nodeId)).size).toBe(3)
   })
 
-  it('keep a value that any of them took, also over a restart of one', async () => {
+  it('keep a value that was written at any of them, also across a restart of one', async () => {
     const map = connect(`fenbu://${addresses[1]}`)
     onTestFinished(() => map.close())
     const { version } = await map.put('key', bytes('kept'))
@@ -79,7 +79,7 @@ describe('three servers of a cluster', () => {
     expect(client.session).toMatchObject({ id, count: 1 })
   })
 
-  it('take in a fourth that waits with an empty folder, hand it the lead, and let another go', async () => {
+  it('add a fourth with an empty directory, transfer the leadership to it, and remove another', async () => {
     const waiting = start(3)
     await expect.poll(() => told.join()).toContain(`fenbu cluster add ${addresses[3]}`)
     const at = ['--server', addresses[0]!]
@@ -101,7 +101,7 @@ describe('three servers of a cluster', () => {
     })
   })
 
-  it('refuse to start alone, and a server that stood alone refuses to join them', async () => {
+  it('refuse to start standalone, and a standalone server refuses to join them', async () => {
     await servers[2]!.close()
     await expect(startServer({ port: 0, data: join(folder, '2') })).rejects.toMatchObject({
       code: 'SERVER_ROLE_DIFFERS',
@@ -137,7 +137,7 @@ it('the copy of a member is restored as a cluster of its own, whose versions are
     recursive: true,
     filter: (path) => !basename(path).startsWith('lock.'),
   })
-  // What the cluster does after the backup is lost, but for the numbers that it gave.
+  // Writes after the backup are lost, but their versions must not be repeated.
   const longer = await started(0, 'lost')
   const lostTree = connectTree(`fenbu://${addresses[0]}`)
   const { stat: lostStat } = await lostTree.create('/lost', bytes(''))
@@ -177,7 +177,7 @@ it('the copy of a member is restored as a cluster of its own, whose versions are
   expect(JSON.parse(status.stdout).groups[0].epoch).toBeGreaterThan(2 ** 20)
 })
 
-it('members and clients speak TLS on the same port, and no client passes for a member', async () => {
+it('members and clients use TLS on the same port, and no client is accepted as a member', async () => {
   const pem = (name: string): string =>
     readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
   const ca = pem('ca.crt')

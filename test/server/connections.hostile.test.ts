@@ -23,7 +23,7 @@ const HANDSHAKE = Buffer.concat([
 ])
 
 it.skipIf(process.platform !== 'linux')(
-  'a server whose descriptors one peer uses up goes on writing for those it has, and takes other peers',
+  'a server whose descriptors one peer uses up keeps writing for connected clients, and accepts other peers',
   async () => {
     const { server, port } = await startServer()
     const client = connect(`fenbu://127.0.0.1:${port}`)

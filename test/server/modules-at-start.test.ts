@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
-// How soon a server is there is mostly how much Node loads for it: about half a millisecond for each module, less where
-// they are bundled, as in the published package. Here they are counted, which a busy machine does not change;
-// `npm run bench -- ready` has the milliseconds.
+// A server's start time is mostly module loading: about half a millisecond for each module, and less where they are bundled,
+// as in the published package. These tests count the modules, which does not depend on the machine's load; `npm run bench --
+// ready` measures the time.
 
 const DIST = pathToFileURL(join(process.cwd(), 'dist/')).href
 
@@ -62,7 +62,7 @@ function expectDiskThreads(found: readonly Modules[], count: number): void {
   }
 }
 
-/** What each thread of the process has loaded when it says that it is ready, most first: Node writes it at the end. */
+/** The modules that each thread has loaded when the process is ready, the longest list first. Node writes them at exit. */
 async function modulesOf(args: (folder: string) => readonly string[]): Promise<readonly Modules[]> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-modules-'))
   onTestFinished(() => rm(folder, { recursive: true }))

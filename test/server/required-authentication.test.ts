@@ -47,7 +47,7 @@ it('a session can be closed by its own password, as clients do with one that the
   expect(await client.next()).toMatchObject({ error: ERROR_CODE.OK })
 })
 
-it('the map, which knows no passwords, is no way into such a server', async () => {
+it('the map, which has no passwords, refuses clients of a server with requireAuth', async () => {
   const port = await freePort()
   await started({ port, cluster: { members: [`127.0.0.1:${port}`], secret: 'known to the members alone' } })
   const map = connectMap(`fenbu://127.0.0.1:${port}`)
@@ -62,7 +62,7 @@ it('the map, which knows no passwords, is no way into such a server', async () =
     .toContain('requireAuth')
 })
 
-it('nor is joining its cluster: it does not start without a secret for that', async () => {
+it('a cluster member with requireAuth does not start without a cluster secret', async () => {
   const port = await freePort()
   await expect(started({ port, cluster: { members: [`127.0.0.1:${port}`] } })).rejects.toMatchObject({
     code: 'OPTION_INVALID',

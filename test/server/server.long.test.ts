@@ -80,7 +80,7 @@ describe('a fenbu server', () => {
     expect(await readdir(data)).toEqual(['empty', 'thesis.doc'])
   })
 
-  it('does not begin anew, forgetting everything, in a folder that has lost its log', async () => {
+  it('refuses to start in a directory that has lost its log', async () => {
     const data = await temporaryFolder()
     const first = await start({ data })
     await withClient(first.url, (client) => client.create('/kept', Uint8Array.of(7)))
@@ -94,7 +94,7 @@ describe('a fenbu server', () => {
     expect(existsSync(log), 'nothing was made in its place').toBe(false)
   })
 
-  it('refuses files in which a bit is another than it wrote, names the file, and goes on once it is restored', async () => {
+  it('refuses a file with a flipped bit, names the file, and starts once it is restored', async () => {
     const data = await temporaryFolder()
     const first = await start({ data })
     await withClient(first.url, (client) => client.create('/kept', Uint8Array.of(7)))
@@ -123,7 +123,7 @@ describe('a fenbu server', () => {
     expect((await withClient(again.url, (client) => client.get('/kept'))).data).toEqual(Uint8Array.of(7))
   }, 60_000)
 
-  it('begins anew where its first start was cut short', async () => {
+  it('initializes its directory again if its first start was interrupted', async () => {
     const data = await temporaryFolder()
     const first = await start({ data })
     await first.close()
@@ -162,7 +162,7 @@ describe('a fenbu server', () => {
     await withClient(`fenbu://127.0.0.1:${open.port}`, (client) => client.exists('/'))
   })
 
-  it('turns away a connection whose protocol it does not speak', async () => {
+  it('closes a connection with an unknown protocol', async () => {
     const server = await start({ temporary: true })
     const socket = connectTcp(server.port, '127.0.0.1', () =>
       socket.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n'),

@@ -26,8 +26,8 @@ function withOther(snapshot: Snapshot): Snapshot {
 }
 
 test.each([
-  ['confirmed, shipped and told', stores('confirmed', 'shipped', 'notified'), []],
-  ['rejected and told', stores('sold-out', 'notified'), []],
+  ['confirmed, shipped and notified', stores('confirmed', 'shipped', 'notified'), []],
+  ['rejected and notified', stores('sold-out', 'notified'), []],
   ['lost', stores(undefined), ['missing: a was accepted and is not settled']],
   ['pending', stores('pending'), ['missing: a was accepted and is not settled', 'stuck: a is pending']],
   [

@@ -18,7 +18,7 @@ test('a split depends on the seed and its name, not on how much was drawn before
   expect(draws(parent.split('network'), 5)).not.toEqual(early)
 })
 
-test('draws are spread evenly', () => {
+test('random values are uniformly distributed', () => {
   const random = seededRandom(1)
   const hits = new Array<number>(10).fill(0)
   for (let i = 0; i < 100_000; i++) hits[below(random, 10)]!++

@@ -170,7 +170,7 @@ test('a full disk refuses, says so in its own code, and may have written a part'
   expect(disk.contents('a')!.length).toBeLessThan(1100)
 })
 
-test('a folder is claimed by one process at a time, and a dead one gives it back', async () => {
+test('a directory is locked by one process at a time, and is released when that process dies', async () => {
   const { disk, run } = setUp(4)
   const first = disk.mount()
   await run((files) => files.lock('log'), first.files)

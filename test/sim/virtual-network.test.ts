@@ -46,7 +46,7 @@ async function connected(seed: number, nature: Partial<PipeOptions> = {}) {
   return { time, link: network.links[0]!, client, server: server! }
 }
 
-test('what is written arrives in order and whole, in pieces of the way and not of the writer', async () => {
+test('written bytes arrive complete and in order, in chunks that differ from the writes', async () => {
   for (let seed = 0; seed < 50; seed++) {
     const { time, client, server } = await connected(seed)
     const random = seededRandom(`writes-${seed}`)

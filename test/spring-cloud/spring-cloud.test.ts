@@ -102,3 +102,45 @@ it('opens the circuit breaker after responses with status 500, and limits their 
   }
   await expect(untilRefused()).rejects.toMatchObject({ code: 'GOVERNANCE_BREAKER_OPEN' })
 })
+
+it("converts Spring's weights, and keeps those that release cb9c403 wrote", async () => {
+  const weightsOf = async (service, records) => {
+    const znodes = records.map(([id, weight]) => {
+      const record = JSON.parse(RECORDED)
+      record.payload.metadata.weight = weight
+      return [`/services/${service}/${id}`, JSON.stringify({ ...record, id })]
+    })
+    await writeZnodes(zookeeper.url, Object.fromEntries(znodes))
+    return (await registry.watch(service).ready()).instances.map(({ weight }) => weight)
+  }
+  const spring = (...weights) => weights.map((weight, at) => [`spring-${at}`, weight])
+  expect(await weightsOf('usual', spring(undefined, '2', '0', '-3', '1.5', '3000000000'))).toEqual([
+    100, 200, 100, 100, 100, 100,
+  ])
+  expect(await weightsOf('large', spring('1000', '500', undefined))).toEqual([10_000, 5_000, 10])
+  const released = [undefined, '50', '0'].map((weight, at) => [`0123456789abcde${at}`, weight])
+  expect(await weightsOf('released', released)).toEqual([100, 50, 0])
+})
+
+it.each([
+  [{ weight: 300 }, 300, '3'],
+  [{ weight: 120 }, 120, undefined],
+  [{ weight: 5 }, 5, '1'],
+  [{ metadata: { weight: '2' } }, 200, '2'],
+])('registers %j with a weight on each scale', async (fields, weight, forSpring) => {
+  const service = `weight-${weight}`
+  const { instance } = await registry.register({ service, host: '127.0.0.1', port: 7001, ...fields })
+  const [written] = Object.values(await readZnodes(zookeeper.url, [`/services/${service}/${instance.id}`]))
+  const { metadata } = JSON.parse(written).payload
+  expect(metadata.weight).toBe(forSpring)
+  expect((await registry.watch(service).ready()).instances).toMatchObject([{ weight }])
+})
+
+it('has no znode while its weight is 0', async () => {
+  const registration = await registry.register({ service: 'idle', host: '127.0.0.1', port: 7001 })
+  await registration.update({ weight: 0 })
+  const watch = registry.watch('idle')
+  expect((await watch.ready()).instances).toEqual([])
+  await registration.update({ weight: 100 })
+  await expect.poll(() => watch.current.instances).toHaveLength(1)
+})

@@ -1,11 +1,15 @@
 import { createServer } from 'node:http'
 import { expect, it, onTestFinished } from 'vitest'
-import { startSpringPeer } from '../../examples/java-interop/peers.js'
+import { startEurekaServer, startSpringPeer } from '../../examples/java-interop/peers.js'
 import { createRpcServer } from '../../src/rpc/index.ts'
 import { createSpringClient, openSpringRegistry } from '../../src/spring-cloud/index.ts'
-import { startServer } from '../../src/testing/index.ts'
 import { listening } from '../dubbo/recording.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
+import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
+
+const SLOW = { timeout: 60_000, interval: 200 }
+/** The second is also what JavaScript prints for 2 ** 60. */
+const IDS = [1234567890123456789n, 1152921504606847000n]
 
 function kept(resource, end = 'close') {
   onTestFinished(() => resource[end](), 30_000)
@@ -13,24 +17,54 @@ function kept(resource, end = 'close') {
 }
 
 it.each([
-  ['zookeeper', async () => kept(await startServer({ only: ['coordination'], tickMs: 2_000 }))],
+  ['zookeeper', async () => kept(await startRealZooKeeper({ tickMs: 2_000 }), 'stop')],
   ['consul', async () => kept(await startRealConsul(), 'stop')],
+  ['eureka', async () => kept(await startEurekaServer(), 'kill')],
 ])(
   'calls, and is called by, a real Spring Cloud service on %s',
   { timeout: 600_000 },
   async (discovery, start) => {
-    const engine = await start()
-    const registry = kept(await openSpringRegistry(engine.url, { sessionTimeoutMs: 30_000 }))
-    const provider = kept(await createRpcServer({ http: {} }))
-    await provider.provide('order', { buy: (item) => ({ item }) })
-    await registry.register({ service: 'order', ...provider.httpAddress })
-    const spring = kept(await startSpringPeer(discovery, `127.0.0.1:${engine.port}`), 'kill')
-    expect(await spring.ask('HHKB键盘')).toBe('{item=HHKB键盘}')
+    const address = `127.0.0.1:${(await start()).port}`
+    const url = `${discovery}://${address}${discovery === 'consul' ? '/staging' : ''}`
+    const options = {
+      sessionTimeoutMs: 30_000,
+      verifyMs: 500,
+      registerTimeoutMs: 60_000,
+      changeTimeoutMs: 20_000,
+    }
+    const registry = kept(await openSpringRegistry(url, options))
+    const provide = async (name, weight) => {
+      const provider = kept(await createRpcServer({ http: {} }))
+      await provider.provide('order', { buy: (item) => ({ [name]: item }), nextId: (id) => BigInt(id) + 1n })
+      return await registry.register({ service: 'order', ...provider.httpAddress, weight })
+    }
+    await provide('light', 100)
+    const heavy = await provide('heavy', 300)
+    const properties = {
+      'spring.cloud.zookeeper.discovery.metadata.weight': 2,
+      'spring.cloud.consul.discovery.metadata.weight': 2,
+      'eureka.instance.metadata-map.weight': 2,
+    }
+    const spring = kept(await startSpringPeer(discovery, address, properties), 'kill')
+
+    const lightOfEight = async () => {
+      const answers = []
+      for (let call = 0; call < 8; call++) answers.push(await spring.ask('键盘'))
+      expect(answers.filter((answer) => !/^{(light|heavy)=键盘}$/.test(answer))).toEqual([])
+      return answers.filter((answer) => answer.includes('light')).length
+    }
+    await expect.poll(lightOfEight, SLOW).toBe(2)
+    await heavy.update({ weight: 0 })
+    await expect.poll(lightOfEight, SLOW).toBe(8)
+    await heavy.update({ weight: 100 })
+    await expect.poll(lightOfEight, SLOW).toBe(4)
+    for (const id of IDS) expect(await spring.ask(`${id}`)).toBe(`${id + 1n}`)
 
     const listed = async (count) => {
-      for await (const list of registry.watch('inventory')) if (list.instances.length === count) return
+      for await (const { instances } of registry.watch('inventory'))
+        if (instances.filter(({ state }) => state === 'up').length === count) return instances
     }
-    await listed(1)
+    expect(await listed(1)).toMatchObject([{ port: spring.port, weight: 200 }])
     const client = kept(createSpringClient({ registry, timeoutMs: 30_000 }))
     const inventory = client.service('inventory', { metadata: { tenant: 't1' }, loadBalance: 'round-robin' })
     expect(await (await inventory.fetch('/stock/键盘')).json()).toEqual({
@@ -38,6 +72,7 @@ it.each([
       left: 7,
       tenant: 't1',
     })
+    for (const id of IDS) expect(await (await inventory.fetch(`/id/${id}`)).json()).toBe(id)
     for (const status of [201, 404, 503]) {
       const response = await inventory.fetch(`/status/${status}`, { method: 'POST', body: '键盘' })
       expect([response.status, await response.text()]).toEqual([status, '键盘'])

@@ -92,7 +92,7 @@ const place: fc.Arbitrary<BatchPosition> = fc.record({
   firstSegment: counter,
 })
 
-describe('bytes of anyone', () => {
+describe('arbitrary bytes', () => {
   it('are never taken for a segment header', () => {
     fc.assert(
       fc.property(hostile, (bytes) => refused(() => decodeSegmentHeader(bytes, 'x'))),
@@ -270,13 +270,13 @@ describe('an undamaged batch', () => {
     ['orders', { type: 'append', first: 1, items: [Uint8Array.of(1, 2, 3)] }],
   ]
 
-  it('is none in a segment other than its own', () => {
+  it('is not valid in another segment', () => {
     const batch = batchOf(written, at, 1)
     expect(decodeBatchHeader(batch, 0, 3, 1)).toBeDefined()
     expect(decodeBatchHeader(batch, 0, 4, 1)).toBeUndefined()
   })
 
-  it('is none in the log of another', () => {
+  it('is not valid in another log', () => {
     const [mine, other] = [logSeed(new Uint8Array(16).fill(1)), logSeed(new Uint8Array(16).fill(2))]
     const batch = batchOf(written, at, mine)
     expect(decodeBatchHeader(batch, 0, 3, mine)).toBeDefined()

@@ -90,7 +90,7 @@ it('a batch of every record has the bytes of docs/internals/storage.md', () => {
   expect(decodeItems(shown, 79, 3, 3, 4)).toEqual([HI, new Uint8Array(0)])
 })
 
-it('a mark has the bytes of docs/internals/storage.md', () => {
+it('a sync marker has the bytes of docs/internals/storage.md', () => {
   const place: BatchPosition = { kind: 'mark', segment: 1, sequence: 8, durableUpTo: 7, firstSegment: 1 }
   const writer = new ByteWriter()
   beginBatch(writer)

@@ -8,8 +8,7 @@ import { encodeSnapshotHeader } from '../../src/storage/snapshot-codec.ts'
 import { SMALL_LOG, settle } from './simulation.ts'
 
 test('files with anything behind their headers open or are refused with a typed error, and never hang', async () => {
-  // Behind genuine headers: that anything else is none is in codec.fuzz.test.ts, what damage to genuine contents does
-  // in the simulations.
+  // The headers are valid. codec.fuzz.test.ts covers invalid headers, and the simulations cover damage to valid contents.
   const header = { logId: new Uint8Array(16), segment: 1, bytes: 16_384, durableUpTo: 0, firstSegment: 1 }
   const segments = fc.uint8Array({ maxLength: 16_384 - SECTOR_BYTES }).map((rest) => {
     const file = new Uint8Array(16_384)

@@ -149,7 +149,7 @@ describe('a log of one node', () => {
     expect(bench.read(11)).toEqual(['read 11 at 1'])
   })
 
-  test('delivers what it recovered again before it answers or commits anything, a part at a time', () => {
+  test('replays its recovered entries in batches before it answers or commits anything', () => {
     const bench = new Bench({ snapshotIndex: 2, lastIndex: 6, lastEntry: entry(6, 3, 50) })
     expect(bench.tick()).toEqual(['persist 1 state []', 'load 3 to 6'])
     expect(bench.read(10)).toEqual([])
@@ -199,7 +199,7 @@ describe('a log of one node', () => {
     expect(later.out.writes.at(-1)?.entries[0]?.leaseMs).toBe(750)
   })
 
-  test('takes no part in what other nodes say', () => {
+  test('drops messages from other nodes', () => {
     const bench = new Bench()
     bench.tick()
     const message = { type: 'message', from: 'two' as NodeId, now: at(0), message: { type: 'vote' } } as const

@@ -52,7 +52,7 @@ class Disk {
   }
 }
 
-test("a peer's snapshot takes the place of the log as a whole or not at all, whenever the power goes", async () => {
+test("a peer's snapshot replaces the log atomically, whenever the power is cut", async () => {
   const source = new Disk('source')
   const sent = (await source.until(source.open()))!
   await source.until(sent.snapshots.write(infoOf(50), cursorOf(8), async () => undefined))

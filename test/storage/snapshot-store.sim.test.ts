@@ -88,7 +88,7 @@ async function loaded(bench: Bench, store: SnapshotStore): Promise<[SnapshotInfo
 }
 
 describe('a snapshot', () => {
-  test('comes back chunk by chunk with what it is of', async () => {
+  test('is read back chunk by chunk, with its metadata', async () => {
     const bench = new Bench(1)
     const store = await bench.open()
     expect(await loaded(bench, store)).toEqual([undefined, []])
@@ -126,7 +126,7 @@ describe('a snapshot', () => {
     expect(bench.disk.list('snapshots')).toEqual(['0000000000000007.snapshot', '0000000000000009.snapshot'])
   })
 
-  test('that does not fit on the disk leaves nothing behind, and the one before in force', async () => {
+  test('that does not fit on the disk leaves no file, and the previous one stays valid', async () => {
     const bench = new Bench(1)
     const store = await bench.open()
     await bench.until(store.write(infoOf(3), cursorOf(3, 2), atOnce))
@@ -154,7 +154,7 @@ describe('a snapshot', () => {
   })
 })
 
-test('whenever the power goes, the newest snapshot that was acknowledged is there whole, or a newer one', async () => {
+test('whenever the power is cut, the newest acknowledged snapshot or a newer one is intact', async () => {
   let newer = 0
   for (let i = 0; i < seedCount(400); i++) {
     const seed = firstSeed + i
@@ -170,7 +170,7 @@ test('whenever the power goes, the newest snapshot that was acknowledged is ther
       expect(found).toBeLessThanOrEqual(begun)
       if (info) expect(chunks).toEqual([0, 1, 2].map((n) => found + n))
       if (found > acknowledged) newer++
-      // It was shown: from now on it must stay.
+      // It was visible, so it must survive from now on.
       acknowledged = found
       void writeMany(
         store,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { earlyAcknowledgements, systemCalls, unsyncedSegments } from './strace.ts'
 
-/** The judge of the traces of real runs must be able to say no. */
+/** The checker of real traces must be able to report a violation. */
 describe('an acknowledgement in a trace', () => {
   const WRITE = '11 pwrite64(20, "FBAT <a 1>", 512, 512) = 512'
   const SYNC = '11 fdatasync(20) = 0'

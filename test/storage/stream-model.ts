@@ -61,8 +61,8 @@ export class StreamModel {
   }
 
   /**
-   * Compares with what a restart found: all that was acknowledged and then some part of what was asked for, in
-   * order. Takes it over, or says what is wrong.
+   * Checks that a restart has recovered all acknowledged writes and a prefix of the pending ones. Adopts that state, or
+   * returns the violation.
    */
   accept(found: StreamContent): string | undefined {
     if (this.#begun.some(({ end }) => end === 'durable')) return 'acknowledged out of order'

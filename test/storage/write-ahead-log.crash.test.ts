@@ -57,7 +57,7 @@ class Acknowledged {
 const draw = seededRandom(firstSeed)
 const random = (): number => below(draw, 2 ** 30) / 2 ** 30
 
-/** Lets a process append for a while and kills it; everything it managed to say counts. */
+/** Lets a process append for a while, kills it, and reads every line that it has printed. */
 async function oneLife(folder: string, acknowledged: Acknowledged): Promise<void> {
   const child = spawn(process.execPath, [PROGRAM, folder, '8'], { stdio: ['ignore', 'pipe', 'inherit'] })
   children.add(child)
@@ -79,7 +79,7 @@ async function oneLife(folder: string, acknowledged: Acknowledged): Promise<void
   children.delete(child)
   expect([code, signal], 'it is killed, it does not fail').toEqual([null, 'SIGKILL'])
   const lines = text.split('\n')
-  // The last piece has no end: it was never said.
+  // The last line has no newline, and is ignored.
   for (const line of lines.slice(0, -1)) acknowledged.read(line)
   acknowledged.lives++
   if (!text.includes('ready')) acknowledged.killedWhileOpening++

@@ -61,7 +61,7 @@ test(
       run.kill()
       await run.open()
       await run.verify()
-      // Now others act on it, and the power goes at once, or in the middle of the next write.
+      // Callers now rely on it. The power is cut at once, or during the next write.
       await run.work(pick(run.random, [0, 0, 3]))
       run.powerCut()
       await run.open()
@@ -305,7 +305,7 @@ async function writeAndLetGo(
 }
 
 test(
-  'a file goes only when the disk knows that it is not needed, whenever the power is cut',
+  'a file is deleted only after the log has durably recorded that it is not needed, whenever the power is cut',
   async () => {
     const seeds = seedCount(150)
     const coverage = await forEachSeed(seeds, async (seed, counted) => {
@@ -331,7 +331,7 @@ test(
       const run = new StorageRun(seed)
       await run.open()
       await writeAndLetGo(run, below(run.random, 60))
-      // A file was freed; killed while the batch is on its way that is the first to say so.
+      // A file was freed. Kill the process while the first batch that records this is in flight.
       let segments = 0
       await writeAndLetGo(run, 300, () => {
         const isFreed = run.wal.status().segments < segments

@@ -187,7 +187,7 @@ describe('a batch', () => {
     expect(ended).toEqual([0, 1, 2, 3, 4, 5])
   })
 
-  test('holds what was asked for while the one before was on its way', async () => {
+  test('holds all writes that were requested while the previous one was in flight', async () => {
     const bench = new Bench()
     const log = await bench.open()
     const before = log.status().batches
@@ -436,7 +436,7 @@ test('a record that looks like a batch is never taken for one', async () => {
   }
 })
 
-test('an append that follows the one before by a few turns does not wait for anything else', async () => {
+test('an append that follows the previous one by a few microtasks does not wait for a timer', async () => {
   const bench = new Bench()
   const stream = (await bench.open()).stream('s')
   for (let turns = 0; turns < 9; turns++) {
@@ -519,7 +519,7 @@ test('damage to the last batch is refused when only the next segment records tha
   await bench.until(log.stream('s').append([bytes('first')]))
   await bench.until(log.stream('s').append([bytes('acknowledged')]))
   bench.disk.fault = () => 'none'
-  // The log looks for space once a second, long before it would note anything by itself.
+  // The log checks for free space once a second, long before it would write a sync marker.
   await bench.time.run(settle, 1000, () => bench.time.nowMs > 3000)
   expect(bench.disk.list('log')).toEqual(['000000000001.wal', '000000000002.wal'])
   bench.disk.powerCut()
@@ -542,7 +542,7 @@ test('a log that was completely filled at once still accepts a truncation, and r
   expect(ends).toContain('durable')
   expect(ends.at(-1)).toContain('maxLogBytes')
   await bench.until(stream.truncatePrefix(stream.lastIndex))
-  // It looks for space once a second.
+  // The log checks for free space once a second.
   const laterMs = bench.time.nowMs + 3000
   bench.time.after(3000, () => undefined)
   await bench.time.run(settle, 1000, () => bench.time.nowMs >= laterMs)

@@ -11,7 +11,7 @@ describe('a server for tests', () => {
     expect(await b.exists('/mine')).toBeUndefined()
   })
 
-  it('gives the same place as fenbu and as ZooKeeper', async () => {
+  it('serves the same tree under its fenbu and ZooKeeper URLs', async () => {
     const server = await start()
     expect(server.url).toBe(`fenbu://127.0.0.1:${server.port}`)
     const client = connect(`${server.zookeeperUrl}/app`)

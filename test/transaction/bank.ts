@@ -3,7 +3,7 @@ import { onTestFinished, vi } from 'vitest'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 
-/** What one database has, and all others together have the rest of. */
+/** The initial balance of each account. */
 export const START = 100
 
 /** A server whose databases each hold one account, of which `id` is 1. */
@@ -88,8 +88,8 @@ function bankServer(
 }
 
 /**
- * Does something once in this process, when it is about to send such a statement, has just sent it, or has the answer, which
- * may be lost then. The statement and its answer wait for that.
+ * Runs the action once: before this process sends a matching statement, right after that, or when the reply has arrived,
+ * which may then be lost. The statement and its reply wait for the action.
  */
 export function interrupt(
   statement: RegExp,

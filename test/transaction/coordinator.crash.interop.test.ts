@@ -147,7 +147,7 @@ describe('a decision', () => {
   it.each([
     ['by itself', { dies: DECIDE }],
     ['with the last agent', LAST],
-  ])('is on disk %s also where the database says so before it is', async (_, plan) => {
+  ])('is on disk %s also with synchronous_commit = off', async (_, plan) => {
     const bank = await server.open()
     await bank.left.query(`alter database ${bank.urls.left.split('/').at(-1)} set synchronous_commit = off`)
     await crash(bank, { ...plan, when: 'after' })

@@ -46,7 +46,7 @@ describe('two coordinators never have one identity: a copy of the log', () => {
   })
 })
 
-// What was written before lies an hour ahead then.
+// Earlier timestamps are then an hour in the future.
 describe('a clock that is set back by an hour', () => {
   it('does not delay the recovery of what a silent process has left', async () => {
     const bank = await openFileBank()

@@ -59,13 +59,13 @@ interface Kill {
 
 const KILLS: readonly Kill[] = [
   {
-    title: 'before it is asked for its promise',
+    title: 'before it is asked to prepare',
     statement: /prepare transaction.*right/,
     when: 'before',
     ends: 'aborted',
   },
   {
-    title: 'while it gives its promise',
+    title: 'while it prepares',
     statement: /prepare transaction.*right/,
     when: 'sent',
     ends: 'either',
@@ -77,7 +77,7 @@ const KILLS: readonly Kill[] = [
     ends: 'aborted',
   },
   {
-    title: 'after its promise',
+    title: 'after its prepare',
     statement: /insert into fenbu_decision/,
     when: 'before',
     ends: 'committed',
@@ -116,7 +116,7 @@ describe('a database that is killed with -9', () => {
     },
   )
 
-  it('while it commits alone: what it has lost is not taken for another that came after it', async () => {
+  it('during a one-phase commit: the lost transaction is not confused with a later one that has its id', async () => {
     const accounts = await openAccounts('left', 5_000)
     const killed = interrupt(/; commit$/, 'before', async () => {
       await rightServer!.restart()

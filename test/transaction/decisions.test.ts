@@ -53,7 +53,7 @@ describe('the log in the tree of fenbu', () => {
     expect([multi.mock.calls.length, await bank.balances()]).toEqual([2, [90, 110]])
   })
 
-  it('does not believe a server that lags that there is no such saga', async () => {
+  it('does not conclude from a lagging server that a saga does not exist', async () => {
     const { log } = openTree(server.url)
     const { client, moveOn } = lagging(log)
     const { sagas } = await join(client)
@@ -136,11 +136,11 @@ describe('the log in the tree of fenbu', () => {
     expect(await sagas.undecided()).toEqual(['b/1/1'])
     await later(100_000)
     expect(await sagas.leaseDue([STEP.name])).toHaveLength(stuck.length)
-    // By their notes these are due, too.
+    // By their stored times these are due too.
     expect(await others.leaseDue([STEP.name])).toEqual([])
   })
 
-  it('takes sagas that were open, had other steps or were not there when it last looked', async () => {
+  it('leases sagas that were open, had other steps or did not exist at its last poll', async () => {
     const { log, later } = openTree(server.url)
     const [{ sagas: others }, { sagas }] = [await join(log), await join(log)]
     await others.add('a/1/1', [STEP])

@@ -1,5 +1,5 @@
-// Brings several transactions in one database to a halt, each at another point, and is then killed with -9. What they do is
-// noted in the table `effect`. `during` is an operation of a step, or `messages`.
+// Halts several transactions in one database, each at another point, and is then killed with -9. Their effects are recorded
+// in the table `effect`. `during` is an operation of a step, or `messages`.
 import { connect, openSqlite } from '../../dist/transaction/index.js'
 
 const [log, url, during] = process.argv.slice(2)
@@ -67,7 +67,7 @@ async function steps() {
     transactions
       .run((tx) => tx.call(step, point).then(() => during === 'cancel' && Promise.reject(regret)))
       .catch((error) => error === regret || Promise.reject(error))
-  // The last one keeps an SQLite file for itself.
+  // The last one keeps an SQLite file locked.
   for (const point of ['before', 'after', 'within']) await untilHalt(() => run(point))
 }
 

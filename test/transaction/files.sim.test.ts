@@ -31,7 +31,7 @@ it.each(SEEDS)(
     bank.isSelling = false
     for (let round = 0; round < 3 || !bank.isAtRest; round++) {
       expect(round, 'all comes to an end').toBeLessThan(ROUNDS_MAX)
-      // Events that a dead process was sending are left to it for a while.
+      // Events that a dead process was sending stay leased to it for a while.
       bank.time.jumpWall(round < 10 ? 20_000 : 0)
       await bank.runFor(1_000)
     }

@@ -20,7 +20,7 @@ type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
 const WAIT = { timeout: 30_000 }
 const LONG_MS = 600_000
 
-/** A process that changes the accounts in `left` and `right`. What it asks again, it asks when the test says so. */
+/** A process that changes the accounts in `left` and `right`. The test controls when it retries. */
 class Teller {
   transactions!: Transactions
   /** The end of the next branch in `right`, regardless of the decision. The reply is lost. */
@@ -70,7 +70,7 @@ class Teller {
     })
   }
 
-  /** All that it repeats is due. */
+  /** Advances the clock so that all retries are due. */
   later(): this {
     this.#nowMs += 30_000
     return this

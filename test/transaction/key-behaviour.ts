@@ -53,7 +53,7 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     await expect.poll(() => later.run({ key: 'a', request: 10 }, work)).not.toBe(gid)
   })
 
-  it('is waited for longer than a lock, and never called undone while another transaction has it', async () => {
+  it('is awaited beyond the lock timeout, and has an unknown outcome while another transaction holds it', async () => {
     const { start } = await open()
     const [waiting, hasty] = [
       await start({ lockTimeoutMs: 20 }),

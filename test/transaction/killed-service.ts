@@ -15,7 +15,7 @@ import { execute, REGRET, read } from './services-contract.ts'
 /** One database per crash point: a file has one prepared branch at a time, while a server's handles may share a database. */
 type Open = (count: number) => Promise<readonly (readonly [url: string, database: DatabaseHandle])[]>
 
-/** However slow the machine is, no transaction leaves its point because time is over. */
+/** No transaction times out at its crash point, however slow the machine is. */
 const LONG_TIMEOUTS = {
   timeoutMs: 600_000,
   lockTimeoutMs: 600_000,
@@ -32,7 +32,7 @@ const POINTS = [
   ...COMMITTED,
 ]
 
-/** One transaction stands at each point in `dying-service.mjs` when the process is killed. */
+/** One transaction is halted at each point in `dying-service.mjs` when the process is killed. */
 export function itSurvivesKilledServices(open: Open): void {
   it('the callee, at each point: another instance completes each branch as the caller has decided', async () => {
     const { callee, halted, startCaller, left, registry, listed, targets, expectExact } = await setUp(open)

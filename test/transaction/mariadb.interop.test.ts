@@ -326,8 +326,8 @@ describe.each([
 
 describe('a MariaDB that is killed with -9', () => {
   it.each([
-    ['before it is asked for its promise', 'aborted', /^xa end/, 'before'],
-    ['while it gives its promise', 'either', /^xa prepare/, 'sent'],
+    ['before it is asked to prepare', 'aborted', /^xa end/, 'before'],
+    ['while it prepares', 'either', /^xa prepare/, 'sent'],
     ['when it has prepared, and its reply is lost', 'aborted', /^xa prepare/, 'lost'],
     ['before it receives the decision', 'committed', /^xa commit/, 'before'],
     ['while it commits', 'committed', /^xa commit/, 'sent'],

@@ -3,11 +3,11 @@ import { type Client, createRpcClient } from '../../src/rpc/index.ts'
 import type { DatabaseHandle, Transaction, Transactions } from '../../src/transaction/index.ts'
 import { MemoryRegistry, serve } from '../rpc/fixture.ts'
 
-/** What two services have, each with a log of its own. */
+/** Two services, each with its own log. */
 export interface Market {
   readonly buyer: Transactions
   readonly seller: Transactions
-  /** That of the seller, with an account of 100 that never has less than 0. */
+  /** The seller's database, with an account of 100 that cannot go below 0. */
   readonly database: DatabaseHandle
   add(tx: Transaction, amount: number): Promise<void>
   balance(): Promise<number>
@@ -36,7 +36,7 @@ async function stockOf({ seller, database, add }: Market, inProcess = false): Pr
 
 /** The contract of steps in the database of another service, for every dialect. */
 export function itDoesStepsForOthers(open: () => Promise<Market>): void {
-  it('is done with the transaction of the caller, or undone', async () => {
+  it('takes effect with the transaction of the caller, or is compensated', async () => {
     const market = await open()
     const { buyer, balance } = market
     const stock = await stockOf(market)
@@ -61,7 +61,7 @@ export function itDoesStepsForOthers(open: () => Promise<Market>): void {
     const market = await open()
     const stock = await stockOf(market, true)
     const take = market.buyer.step('take', {
-      // Calls that travel together are all handled in the wake of one of them.
+      // Calls that arrive together are handled in one tick, and must not share a step.
       action: (amount: number, call) =>
         Promise.all([
           stock.with(call).take(amount),

@@ -126,7 +126,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
         )
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
-        // The other one comes right after this one has looked for events.
+        // The other relay runs right after this one has read the events.
         const query: typeof session.query = (...asked) =>
           session.query<never>(...asked).finally(async () => {
             if (asked[0].includes('fenbu_outbox')) {

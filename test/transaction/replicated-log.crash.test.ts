@@ -24,7 +24,7 @@ describe('a log on three servers, whose leader is killed with -9 together with t
   it.each([
     ['before', 'the decision is sent', [UNDONE]],
     ['while', 'the decision is on its way', [UNDONE, DONE]],
-  ])('keeps the books %s %s, and takes the next one', async (when, _, ends) => {
+  ])('keeps the balances consistent %s %s, and commits the next transaction', async (when, _, ends) => {
     const bank = await crash(when)
     const transactions = await bank.start({ log: bank.log })
     await vi.waitFor(async () => expect(await bank.prepared()).toBe(0), WAIT)
@@ -34,7 +34,7 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     expect(await bank.balances()).toEqual([left - 10, right + 10])
   })
 
-  it('has a decision that it has confirmed, which fenbu tx shows and carries out', async () => {
+  it('keeps a confirmed decision, which fenbu tx shows and resolves', async () => {
     const { log, folder, balances } = await crash('after')
     const files = ['left', 'right'].flatMap((name) => ['--database', `${name}=sqlite:${folder}/${name}.db`])
     const tx = async (...words: string[]): Promise<string> =>
@@ -45,7 +45,7 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     expect(await balances()).toEqual(DONE)
   })
 
-  it('is called unfit by fenbu doctor when the majority is gone, and refused when it is restored from a backup', async () => {
+  it('fails the check of fenbu doctor without a majority, and is refused when it is restored from a backup', async () => {
     const inUse = await ZooKeeperDecisionLog.open(urlOf('any'), await identitiesOf(urlOf('any'), []), 1_000)
     await inUse.acquire()
     await inUse.close()

@@ -32,7 +32,7 @@ export function itIsASagaLog(
     expect(await log.decisionOf('a/1/1')).toBe(sagas[0] ? 'confirm' : 'cancel')
   })
 
-  it('leaves a transaction to one process at a time, and to others when that is silent for long', async () => {
+  it('leases a transaction to one process at a time, and to another after the lease has expired', async () => {
     const { log, later } = await open()
     await log.add('a/1/1', [step(1)])
     await log.add('a/1/1', [step(1), step(2)])
@@ -82,7 +82,7 @@ export function itIsASagaLog(
     expect(await log.leaseDue(NAMES)).toMatchObject([{ gid: 'a/1/2', decision: 'confirm', steps: [step(1)] }])
   })
 
-  it('finds what a process can go on with behind many that it cannot', async () => {
+  it('finds the sagas that a process can run behind many with unknown steps', async () => {
     const { log, later } = await open()
     for (let number = 1; number <= 150; number++) {
       await log.add(`a/1/${number}`, [step(1, number > 120 ? 'known' : 'of others')])

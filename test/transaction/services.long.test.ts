@@ -44,7 +44,7 @@ describe('a remote branch in the SQLite file of another service', () => {
     await expect(buyer.run((tx) => service.in(tx).plain())).rejects.toMatchObject(aborted)
   })
 
-  it('does not commit beside an answer that stands in for its own', async () => {
+  it('does not commit when a failsafe result replaces its response', async () => {
     const { buyer, clientWith, hooks, books } = await open()
     const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
     hooks.beforeAnswer = () => Promise.reject(REGRET)
@@ -84,7 +84,7 @@ describe('a remote branch in the SQLite file of another service', () => {
   it.each([
     ['its caller gives up', 600_000],
     ['it times out', 100],
-  ])('gives the file free when %s, though its method hangs', async (_, timeoutMs) => {
+  ])('releases the file when %s, although its method hangs', async (_, timeoutMs) => {
     const { part, hooks, right, books } = await open({ timeoutMs })
     const caller = new AbortController()
     hooks.within = () => new Promise(() => timeoutMs > 100 && caller.abort(REGRET))
@@ -100,7 +100,7 @@ describe('a remote branch in the SQLite file of another service', () => {
     expect(buyer.problems).toEqual([])
   })
 
-  it('is joined by a run within it, and refuses to reach further', async () => {
+  it('is joined by a nested run, and refuses a remote branch in a further service', async () => {
     const [{ buy, seller, hooks, right, books }, third] = await Promise.all([open(), open()])
     const further = seller.service('further', third.client)
     hooks.within = (tx) => further.in(tx).take(1)
@@ -168,7 +168,7 @@ describe('a remote branch in the SQLite file of another service', () => {
     expect(await books()).toEqual([100, 100, 1])
   })
 
-  it('is no orphan to the next instance', async () => {
+  it('is not reported as an orphan by the next instance', async () => {
     const { part, startSeller } = await open()
     await part.take(10)
     expect((await startSeller()).seller.problems).toEqual([])

@@ -8,7 +8,7 @@ import {
 
 const DAY_MS = 24 * 3_600_000
 
-/** Everything that it asks for, while the steps that `fail` do and the others succeed. */
+/** The outputs of a settlement in which the steps in `fail` fail and the others succeed. */
 function settled(saga: Pick<Saga, 'decision' | 'ageMs'>, fail: readonly number[] = []): readonly string[] {
   const asked: string[] = []
   const steps = [1, 2, 3].map((number) => {

@@ -9,7 +9,7 @@ interface NotePool extends PostgresPool {
   connect(callback: () => void): void
 }
 
-/** A database of notes, which understands what a transaction says to it, and remembers that. */
+/** An in-memory database of notes, which interprets and records the statements of a transaction. */
 export class SimpleDatabase implements ResourceManager {
   readonly name: string
   readonly dialect = postgresDialect
@@ -20,7 +20,7 @@ export class SimpleDatabase implements ResourceManager {
   /** Connections that were not given back. */
   lent = 0
   readonly prepared: Map<string, readonly string[]> = new Map()
-  /** Called before a statement is done, and again after; what it throws is what the application gets. */
+  /** Called before and after each statement; an error that it throws reaches the application. */
   onStatement: (statement: string, when: 'before' | 'after') => void | Promise<void> = () => {}
 
   constructor(name: string) {
@@ -65,7 +65,7 @@ class NoteSession {
     if (statements.includes('fenbu_barrier')) throw Object.assign(new Error('denied'), { code: '42501' })
     if (statements === `select where ${IS_BEGUN}`) return [{}]
     const isQuestion = statements.startsWith('savepoint')
-    // What comes first only finds out whether the transaction has failed, and here none does.
+    // The leading statement only checks whether the transaction has failed, and here none does.
     const text = statements.replace(
       /^(select 1; |select where current_setting.*? is null; |savepoint.*?::int;\s)/s,
       '',

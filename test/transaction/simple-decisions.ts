@@ -12,7 +12,7 @@ interface Lease {
 export class SimpleDecisions implements DecisionLog {
   readonly sagas: SimpleSagaLog = new SimpleSagaLog()
   readonly leases: Map<string, Lease> = new Map()
-  /** Called before records are written, and again after; what it throws, the process that writes gets. */
+  /** Called before and after records are written; an error that it throws reaches the writer. */
   onWrite: (records: readonly CoordinatorRecord[], when: 'before' | 'after') => void | Promise<void> =
     () => {}
 

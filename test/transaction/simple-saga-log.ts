@@ -10,7 +10,7 @@ export class SimpleSagaLog implements SagaLog {
   readonly #problems = new Map<string, string>()
   /** Passes by itself only when a test says so. */
   nowMs = 0
-  /** Called before each method; what it throws, the process that asks gets. */
+  /** Called before each method; an error that it throws reaches the caller. */
   onWrite: (method: string) => void | Promise<void> = () => {}
 
   async add(gid: string, steps: readonly SagaStep[]): Promise<boolean> {

@@ -51,7 +51,7 @@ async function expectAborted(
 describe('a full disk', () => {
   it.each([
     ['at a statement', (right: SqliteClient) => fill(right).then(() => right.query(LARGE))],
-    ['at the promise', (right: SqliteClient) => right.query(LARGE).then(() => fill(right))],
+    ['at the prepare', (right: SqliteClient) => right.query(LARGE).then(() => fill(right))],
   ])('%s rolls back everywhere, and names the file', async (_, overflow) => {
     const bank = await openBank()
     const transactions = await bank.start(LONG_TIMEOUTS)
@@ -136,7 +136,7 @@ describe('a log that is lost', () => {
     expect(await bank.prepared()).toBe(0)
   })
 
-  it('does not call a write safe', async () => {
+  it('fails its sync', async () => {
     const log = await openLog(await openBank())
     await rm(log.path)
     await expect(log.sync()).rejects.toMatchObject({ code: 'TX_FILE_FAILED' })
@@ -193,7 +193,7 @@ describe('a prepared branch that is gone after the decision', () => {
     return { log, databases: { left, right } }
   })
 
-  it('is not called a success', async () => {
+  it('is not reported as a success', async () => {
     const bank = await openBank()
     await expect(moveWith(bank, () => bank.right.query('delete from fenbu_prepared'))).rejects.toMatchObject({
       code: 'TX_PART_FORGOTTEN',

@@ -5,7 +5,7 @@ import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { Wal } from '../../src/transaction/resource/sqlite/wal.ts'
 import { add, openFileBank } from './file-bank.ts'
 
-/** What follows from what has happened has happened, too. */
+/** Waits until all pending callbacks, and those that they cause, have run. */
 async function settled(): Promise<void> {
   for (let turns = 0; turns < 20; turns++) await new Promise(setImmediate)
 }
@@ -63,7 +63,7 @@ it('nothing is acknowledged before it is on disk', async () => {
       }),
   )
   onTestFinished(() => sync.mockRestore())
-  /** All disks have what they were given. */
+  /** Completes the pending syncs of all files. */
   const write = (): void => {
     for (const written of disks) written()
     disks = []
@@ -95,7 +95,7 @@ it('nothing is acknowledged before it is on disk', async () => {
   await closing
 })
 
-it('the copy of a message is not called handled before what the first one has done is on disk', async () => {
+it('a duplicate message is not reported as handled before the effect of the first is on disk', async () => {
   const bank = await openFileBank()
   const transactions = await bank.start({ leaseMs: 600_000 })
   const handle = transactions.idempotent('pay', bank.left, (amount: number, tx) => add(tx, bank.left, amount))

@@ -14,7 +14,7 @@ interface CrashPoint {
   readonly after: string
   /** The statements that have been done by then; `prepared` and `ended` stand for those of a file. */
   readonly dies: string
-  /** A statement that always finds that others write. */
+  /** A statement that always finds its file locked. */
   readonly holds?: string
   /** Files that accept no writes until recovery. */
   readonly kept: readonly ('left' | 'right')[]
@@ -34,7 +34,7 @@ const POINTS: readonly CrashPoint[] = [
   { after: 'the first write', dies: 'left: update account', kept: [], ends: 'aborted' },
   { after: 'all writes', dies: 'right: update account', kept: [], ends: 'aborted' },
   {
-    after: 'a file has taken back what it will promise',
+    after: 'a file has rolled back the changes that it will prepare',
     dies: 'left: rollback to',
     kept: [],
     ends: 'aborted',

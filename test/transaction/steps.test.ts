@@ -35,7 +35,7 @@ class Shop {
   readonly stock = new SimpleDatabase('stock')
   /** What the functions of steps were called with, in whatever process. */
   readonly done: string[] = []
-  /** Called before a step does something; what it throws is what the step throws. */
+  /** Called before each function of a step, which throws what this throws. */
   onCall: (call: string) => void | Promise<void> = () => {}
 
   async start(): Promise<Process> {
@@ -125,7 +125,7 @@ describe('steps of a transaction', () => {
     await vi.waitFor(() => expect(shop.done).toEqual(['charge tea', 'refund tea']), WAIT)
   })
 
-  it('do not begin if the transaction has ended while they were put on record', async () => {
+  it('do not begin if the transaction has ended while they were being logged', async () => {
     const shop = new Shop()
     const { transactions, charge } = await shop.start()
     const [writing, written] = [gate(), gate()]
@@ -145,7 +145,7 @@ describe('steps of a transaction', () => {
     await vi.waitFor(() => expect(shop.done).toEqual(['refund tea']), WAIT)
   })
 
-  it('begin only once that is on record', async () => {
+  it('begin only after they are logged', async () => {
     const shop = new Shop()
     const { transactions, charge } = await shop.start()
     shop.decisions.sagas.onWrite = (method) => {

@@ -171,7 +171,7 @@ describe('transactions over several databases', () => {
     expect(shop.orders.notes).toEqual(['coffee', 'milk'])
   })
 
-  it('leave connections to the application while many are finished that others have left', async () => {
+  it('leave connections for the application while many transactions of dead processes are recovered', async () => {
     const shop = openShop()
     const slow = await shop.start(60_000)
     let goOn = (): void => {}

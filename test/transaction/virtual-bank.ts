@@ -27,7 +27,7 @@ interface Teller {
  * requests and answers, and brings each event until one of its copies was handled.
  */
 export class VirtualBank {
-  /** What `run` has said, by sale. */
+  /** The outcome that `run` has reported, by sale. */
   readonly answers: Map<number, 'committed' | 'aborted'> = new Map()
   /** Errors that these faults should not cause. */
   readonly surprises: unknown[] = []

@@ -110,7 +110,7 @@ export class FileProcess {
       exec: (text) => real.exec(this.#admitted(text, real)),
       run: (text, values) => real.run(this.#admitted(text, real), values),
       query: (text, values = []) => {
-        // The one thing that is drawn outside of the seed.
+        // Replaces the only random value that does not come from the seed.
         const isCreation = text.startsWith('insert into fenbu_coordinator')
         const given = isCreation ? [values[0], values[1], `${this.#name}_${++this.#leases}`] : values
         return real.query(this.#admitted(text, real), given)

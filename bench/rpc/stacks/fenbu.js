@@ -1,4 +1,4 @@
-// Everything on, as it comes; only the time-out leaves room for a busy machine.
+// The default settings, except for a timeout that allows for a busy machine.
 import { openRegistry } from 'fenbu/registry'
 import { createRpcClient, createRpcServer } from 'fenbu/rpc'
 

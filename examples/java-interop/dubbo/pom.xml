@@ -7,16 +7,21 @@
     <version>1.0.0</version>
   </parent>
   <artifactId>dubbo-peer</artifactId>
+  <!-- peers.js overrides these for the other versions of Dubbo. -->
+  <properties>
+    <dubbo.version>3.3.4</dubbo.version>
+    <curator.version>5.7.1</curator.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.apache.dubbo</groupId>
       <artifactId>dubbo</artifactId>
-      <version>3.3.4</version>
+      <version>${dubbo.version}</version>
     </dependency>
     <dependency>
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-x-discovery</artifactId>
-      <version>5.7.1</version>
+      <version>${curator.version}</version>
     </dependency>
     <dependency>
       <groupId>com.google.protobuf</groupId>

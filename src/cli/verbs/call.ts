@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { Command } from 'commander'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, parseExactJson } from '../../base/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -29,9 +29,10 @@ Examples:
   fenbu call stock get '{"sku":"A-1"}' --registry zookeeper://zk1:2181/shop --timeout-ms 3000
   fenbu call order find '"17"' --registry static:order=127.0.0.1:7001
   fenbu call order import --input --registry fenbu://localhost < orders.jsonl
-  fenbu call demo.Greeter add 2 '"9007199254740993"' --dubbo --signature 'long add(int, long)' --registry zookeeper://zk1
+  fenbu call demo.Greeter add 2 9007199254740993 --dubbo --signature 'long add(int, long)' --registry zookeeper://zk1
 
-Arguments are JSON, so a string needs two pairs of quotes: '"like this"'. The result is printed as JSON.
+Arguments are JSON, so a string needs two pairs of quotes: '"like this"'. An integer that a JavaScript
+number would round is passed as a bigint. The result is printed as JSON.
 A stream is printed one message per line until it ends or Ctrl-C cancels it. Bigints and NaN are printed as
 strings, bytes as base64, a Map as an array of pairs, a Set as an array, and a missing result as undefined.
 
@@ -157,7 +158,7 @@ async function* inputLines(): AsyncGenerator<unknown, void> {
 
 function parseLine(line: string, number: number): unknown {
   try {
-    return JSON.parse(line)
+    return parseExactJson(line, 'exact')
   } catch (cause) {
     throw cliError(
       'CLI_INPUT_INVALID',
@@ -169,7 +170,7 @@ function parseLine(line: string, number: number): unknown {
 
 function parseArgument(text: string, at: number): unknown {
   try {
-    return JSON.parse(text)
+    return parseExactJson(text, 'exact')
   } catch (cause) {
     throw cliError(
       'CLI_ARGUMENT_INVALID',

@@ -62,6 +62,13 @@ const HARMS: readonly Harm[] = [
     losesData: false,
     effect: 'ends longer delays early, so that consumers have to postpone those messages',
   },
+  ...['max-length', 'max-length-bytes'].map((key) => ({
+    key,
+    applies: () => true,
+    queues: WAITING,
+    losesData: false,
+    effect: 'refuses delayed messages beyond the limit, and turns retries beyond it into dead letters',
+  })),
   {
     key: 'delivery-limit',
     applies: (value) => Number(value) >= 0,

@@ -70,7 +70,7 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
       lists.push(...(await Promise.all(page.map((name) => listOf(registry, name, timeoutMs)))))
     }
     const instances = lists.flatMap((found) => found.instances)
-    if (flags.json) printJson(instances)
+    if (flags.json) printJson(instances.map(withoutToken))
     else printTable(COLUMNS, instances.map(row))
     if (names.length < remaining.length)
       printMessage(
@@ -94,6 +94,12 @@ async function listOf(registry: Registry, service: string, timeoutMs: number): P
   } finally {
     watch.close()
   }
+}
+
+/** The token of a Dubbo provider is a secret. */
+function withoutToken(instance: Instance): Instance {
+  const { 'dubbo.token': _token, ...metadata } = instance.metadata
+  return { ...instance, metadata }
 }
 
 function row(instance: Instance): readonly string[] {

@@ -27,6 +27,10 @@ export interface ColumnInfo {
   readonly precision?: number | undefined
   /** The default is a counter or a function call, and so differs between databases. */
   readonly hasVolatileDefault: boolean
+  /** The default as the engine prints it. */
+  readonly default?: string | undefined
+  /** The column is a counter that also fills in for NULL, and on MySQL for 0. */
+  readonly countsFor?: readonly (null | '0')[] | undefined
   /** The engine changes the column on each update, as with MySQL's `on update current_timestamp`. */
   readonly changesOnUpdate?: boolean
   /** The column is computed from others and cannot be written. */

@@ -1,5 +1,6 @@
 import type * as K from 'kysely'
 import { columnOf, is, type Node, nodesOf, tableName } from './ast.ts'
+import { createdNameOf, existingNameOf } from './ddl-effect.ts'
 import { dalError } from './errors.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
 import { codeOf } from './raw-sql.ts'
@@ -169,11 +170,7 @@ function columnNames(nodes: readonly Node[]): string[] {
 }
 
 function namesOf(node: Node): K.IdentifierNode[] {
-  if (is(node, 'DropIndexNode')) return [node.name.identifier]
-  if (is(node, 'DropConstraintNode')) return [node.constraintName]
-  if (is(node, 'RenameConstraintNode')) return [node.oldName, node.newName]
-  const { name } = node as K.CheckConstraintNode
-  return /(?:Constraint|Index)Node$/.test(node.kind) && name ? [name] : []
+  return [existingNameOf(node), createdNameOf(node)].filter((name) => name !== undefined)
 }
 
 function keyChange(table: string, key: string): Error {

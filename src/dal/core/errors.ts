@@ -22,6 +22,7 @@ export type DalErrorCode =
   | 'DAL_PARTIAL_COMMIT'
   | 'DAL_CONSTRAINT_UNSUPPORTED'
   | 'DAL_DDL_INCOMPLETE'
+  | 'DAL_SCHEMA_CHANGING'
   | 'DAL_TABLE_MISSING'
   | 'DAL_LAYOUT_MISMATCH'
   | 'DAL_REBALANCING'
@@ -133,6 +134,13 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
     outcome: 'unknown',
     meaning: 'A schema change was applied to some shards only.',
     remedy: 'Remove the cause, then run the same statement or migration again: it resumes.',
+  },
+  DAL_SCHEMA_CHANGING: {
+    outcome: 'not-executed',
+    meaning:
+      'The shards of a table disagree on a column of the result, because a schema change has reached only some.',
+    remedy:
+      'Retry when the change has finished, or select only the other columns. Run an interrupted change again.',
   },
   DAL_TABLE_MISSING: {
     outcome: 'not-executed',

@@ -10,7 +10,20 @@ export {
 export type { Node } from './ast.ts'
 export * as ast from './ast.ts'
 export type { Catalog, ColumnInfo, ColumnKind, Flavor } from './catalog.ts'
+export { actualConstraintName, logicalConstraintName, NAME_FORMS, type NameForm } from './constraint-names.ts'
 export { type DdlPlan, planDdl } from './ddl.ts'
+export {
+  type Definition,
+  existingNameOf,
+  idOf,
+  mayBeInEffect,
+  redefines,
+  replacementsOf,
+  type SchemaObject,
+  type Snapshot,
+  type Target,
+  targetsOf,
+} from './ddl-effect.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
@@ -20,7 +33,9 @@ export { type KeyedRow, Merger } from './merge.ts'
 export { hiddenName, type MergePlan } from './merge-plan.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
 export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
-export { codeOf, isPlainRead } from './raw-sql.ts'
+export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { Analysis } from './scopes.ts'
+export { SERIALIZABLE, type Setting, settingOf } from './settings.ts'
 export type { RawRow, RawValue, ValueType } from './sort-keys.ts'
 export { parseMs } from './time.ts'
+export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

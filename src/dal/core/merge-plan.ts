@@ -9,6 +9,7 @@ import {
   operatorOf,
   raw,
   selection,
+  tableName,
   unwrapRaw,
   withoutAlias,
 } from './ast.ts'
@@ -62,6 +63,8 @@ export interface MergePlan {
   readonly order: readonly OrderKey[]
   readonly offset: number
   readonly limit: number | undefined
+  /** The sharded tables of which `*` selects all columns. */
+  readonly starred: readonly string[]
 }
 
 export function hiddenName(index: number): string {
@@ -124,13 +127,21 @@ class MergePlanner {
       this.#refuse('DISTINCT together with aggregates', 'leave out DISTINCT')
     if (isDistinct) this.#keys = this.#selections.map(withoutAlias)
     const isGroupLocal = this.#keys.some((key) => keyOwner(key, this.#scope)?.isNullable === false)
-    const page = { offset: this.#count(offset?.offset) ?? 0, limit: this.#count(limit?.limit) }
+    const page = {
+      offset: this.#count(offset?.offset) ?? 0,
+      limit: this.#count(limit?.limit),
+      starred: this.#starred(),
+    }
     if (isDistinct || (this.#isAggregated && !isGroupLocal)) return { ...this.#planGroups(root), ...page }
     const order = this.#order((node, label) => ({ type: 'value', operand: this.#operand(node, label) }))
     return { ...this.#withHidden(root), grouping: undefined, order, ...page }
   }
 
-  #planGroups({ orderBy: _, having, ...root }: K.SelectQueryNode): Omit<MergePlan, 'offset' | 'limit'> {
+  #planGroups({
+    orderBy: _,
+    having,
+    ...root
+  }: K.SelectQueryNode): Omit<MergePlan, 'offset' | 'limit' | 'starred'> {
     if (this.#selections.some(isStar))
       this.#refuse('selectAll() with DISTINCT or aggregates', 'list the columns')
     const clause = this.#isAggregated ? 'GROUP BY' : 'DISTINCT'
@@ -149,6 +160,14 @@ class MergePlanner {
     const node: K.SelectQueryNode =
       items.length > 0 ? { ...root, groupBy: { kind: 'GroupByNode', items } } : root
     return { ...this.#withHidden(node), grouping: { keys, outputs, having: condition }, order }
+  }
+
+  #starred(): string[] {
+    const { occurrences, relations } = this.#scope
+    const stars = this.#selections.filter((each) => isStar(each) && !is(each, 'RawNode')) as K.ReferenceNode[]
+    return occurrences
+      .map(({ table }) => table.name)
+      .filter((name) => stars.some(({ table }) => !table || relations.get(tableName(table))?.name === name))
   }
 
   #withHidden(node: K.SelectQueryNode): Pick<MergePlan, 'node' | 'hidden'> {

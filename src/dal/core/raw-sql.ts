@@ -19,6 +19,7 @@ const SCALAR_FUNCTIONS = new Set(
 /** Functions of one row whose result differs from call to call. */
 const VOLATILE_FUNCTIONS = new Set(['now', 'rand', 'random', 'uuid', 'gen_random_uuid'])
 const CURRENT_TIME = /\b(?:current_(?:timestamp|date|time)|localtime(?:stamp)?|utc_\w+)\b|'now'/i
+const SESSION_VALUE = /\b(?:current_(?:user|role|schema|catalog)|session_user|next\s+value)\b|@@/i
 const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
 
 /** The text of a fragment without string literals and comments, with `?` for each parameter. */
@@ -87,6 +88,20 @@ export function volatileCallIn(statement: Node): string | undefined {
     if (call ?? time) return call ?? time
   }
   return undefined
+}
+
+/** True if the default of a column, as SQL text, may have another value in another database. */
+export function isVolatileDefault(text: string): boolean {
+  const code = text.replace(/'[^']*'/g, "''").replace(/::[\w ."]+(?:\([\d, ]*\))?/g, '')
+  const calls = [...code.matchAll(/([\w.]+|["`])\(/g)].map(([, name]) => name!.toLowerCase())
+  // The date functions of SQLite read the clock if they get no time.
+  const isKnown = (name: string): boolean => SCALAR_FUNCTIONS.has(name) && !/date|time|day|epoch/.test(name)
+  return (
+    !calls.every(isKnown) ||
+    CURRENT_TIME.test(code) ||
+    SESSION_VALUE.test(code) ||
+    (calls.length > 0 && /'now'/i.test(text))
+  )
 }
 
 /** True for a SELECT that surely neither writes nor locks nor uses session state, so that a replica can answer it. */

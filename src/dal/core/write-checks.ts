@@ -1,10 +1,10 @@
 import type * as K from 'kysely'
-import { columnOf, is, type Node } from './ast.ts'
+import { columnOf, is, type Node, nodesOf, rowNodes, unwrapRaw } from './ast.ts'
 import type { ColumnInfo } from './catalog.ts'
 import { dalError } from './errors.ts'
-import { countDefaults } from './insert.ts'
+import { columnIndex, countDefaults } from './insert.ts'
 import type { ShardedTable } from './layout.ts'
-import { volatileCallIn } from './raw-sql.ts'
+import { codeOf, isVolatileDefault, volatileCallIn } from './raw-sql.ts'
 
 /** Refuses a write that could change the shard key, or that relies on a unique index without it. */
 export function checkShardedWrite(node: Node, { name, key }: ShardedTable): void {
@@ -31,19 +31,83 @@ export function checkShardedWrite(node: Node, { name, key }: ShardedTable): void
 
 /** Refuses a write whose effect could differ between the copies of a broadcast table. */
 export function checkBroadcastWrite(node: Node, table: string, columns: Iterable<ColumnInfo>): void {
-  const refuse = (problem: string, advice: string): never => {
-    const message = `${table} is a broadcast table, and ${problem} could differ between its copies; ${advice}`
-    throw dalError('DAL_BROADCAST_WRITE', message)
-  }
   const call = volatileCallIn(node)
-  if (call) refuse(`the result of ${call}`, 'compute the value in the application')
-  if ((node as K.DeleteQueryNode).limit) refuse('the rows that LIMIT picks', 'select their keys first')
+  if (call) throw diverges(table, `the result of ${call}`, 'compute the value in the application')
+  if ((node as K.DeleteQueryNode).limit)
+    throw diverges(table, 'the rows that LIMIT picks', 'select their keys first')
+  checkBroadcastCopies(node, table, [[...columns]])
+}
+
+/** Refuses a write that leaves a value to a default which is volatile, or which is not the same in all copies. */
+export function checkBroadcastCopies(
+  node: Node,
+  table: string,
+  copies: readonly (readonly ColumnInfo[])[],
+): void {
   const assigned = updatesOf(node).map((update) => columnOf(update.column)?.column)
-  for (const { name, hasVolatileDefault, changesOnUpdate } of columns) {
-    const isDefaulted = hasVolatileDefault && is(node, 'InsertQueryNode') && countDefaults(node, name) > 0
+  const defaults = new Map(copies.flat().map((column) => [column.name, column.default]))
+  for (const column of copies.flat()) {
+    const { name, hasVolatileDefault, changesOnUpdate } = column
+    const isDefaulted =
+      (hasVolatileDefault || column.default !== defaults.get(name)) && usesDefault(node, column)
     if (isDefaulted || (changesOnUpdate && assigned.length > 0 && !assigned.includes(name)))
-      refuse(`the value that the database gives ${name}`, 'pass it as a value')
+      throw diverges(table, `the value that the database gives ${name}`, 'pass it as a value')
   }
+}
+
+/** The columns to which a schema change gives values in existing rows that may differ between databases. */
+export function filledColumnsOf(root: Node): { readonly name: string; readonly ifNotExists: boolean }[] {
+  const textOf = (node: Node): string =>
+    nodesOf(node)
+      .map((each) =>
+        is(each, 'RawNode') ? each.sqlFragments.join(' ') : is(each, 'FunctionNode') ? `${each.func}()` : '',
+      )
+      .join(' ')
+  const isVolatile = (node: Node): boolean =>
+    isVolatileDefault(/\b(?:default|using)\b(.*)/is.exec(textOf(node))?.[1] ?? '')
+  return (is(root, 'AlterTableNode') ? (root.columnAlterations ?? []) : []).flatMap((change) => {
+    if (is(change, 'AlterColumnNode'))
+      return isVolatile(change) ? [{ name: change.column.column.name, ifNotExists: false }] : []
+    const { column } = change
+    if (!is(column, 'ColumnDefinitionNode')) return []
+    const type = is(column.dataType, 'DataTypeNode') ? column.dataType.dataType : ''
+    const isCounter =
+      column.autoIncrement ||
+      column.identity ||
+      column.generated?.identity ||
+      /\b(?:(?:small|big)?serial\d?|auto_?increment|identity)\b/i.test(
+        `${type} ${textOf(column).replace(/'[^']*'/g, '')}`,
+      )
+    // Only a new column gets its default in the rows that exist.
+    const isDefaulted =
+      change.kind === 'AddColumnNode' &&
+      (isVolatile(column) || (column.defaultTo && isVolatileDefault(textOf(column.defaultTo))))
+    return isCounter || isDefaulted
+      ? [{ name: column.column.column.name, ifNotExists: column.ifNotExists === true }]
+      : []
+  })
+}
+
+function usesDefault(node: Node, { name, countsFor = [] }: ColumnInfo): boolean {
+  const isKeyword = (value: Node): boolean => is(value, 'RawNode') && /^\s*default\s*$/i.test(codeOf(value))
+  if (updatesOf(node).some(({ column, value }) => columnOf(column)?.column === name && isKeyword(value)))
+    return true
+  if (!is(node, 'InsertQueryNode')) return false
+  if (countDefaults(node, name) > 0) return true
+  return (is(node.values, 'ValuesNode') ? node.values.values : []).some((row) => {
+    const entry = unwrapRaw(rowNodes(row)[columnIndex(node, name)]!)
+    const text = is(entry, 'ValueNode')
+      ? String(entry.value)
+      : is(entry, 'RawNode')
+        ? codeOf(entry).trim().toLowerCase()
+        : ''
+    return isKeyword(entry) || countsFor.some((value) => String(value) === text)
+  })
+}
+
+function diverges(table: string, problem: string, advice: string): Error {
+  const message = `${table} is a broadcast table, and ${problem} could differ between its copies; ${advice}`
+  return dalError('DAL_BROADCAST_WRITE', message)
 }
 
 function updatesOf(node: Node): readonly K.ColumnUpdateNode[] {

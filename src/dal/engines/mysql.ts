@@ -4,15 +4,25 @@ import { Semaphore } from '../../base/index.ts'
 import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
 import { compileMysql } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import type { ColumnKind, DalErrorCode, RawRow, RawValue, ValueType } from '../core/index.ts'
+import {
+  type ColumnKind,
+  type DalErrorCode,
+  dalError,
+  isVolatileDefault,
+  type RawRow,
+  type RawValue,
+  type ValueType,
+} from '../core/index.ts'
 import type { Engine, PoolOptions } from './engine.ts'
 import { emulateOnMysql } from './mysql-emulation.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
-import { Session } from './session.ts'
+import { type SchemaLock, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
 
 interface Field {
   readonly name: string
+  /** Empty for a computed column. */
+  readonly orgTable: string
   readonly columnType: number
   readonly columnLength: number
   readonly characterSet: number
@@ -53,11 +63,12 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
   [245, ['other', decodeJson]],
   [246, ['decimal']],
 ])
-const [TINY, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 16, 255, 63, 256 | 2048]
+const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
+/** An integer of this many digits is exact as a `number`. */
+const SAFE_DIGITS = 15
 
 const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
-const LOCK_NAME = `concat('fenbu.', sha2(database(), 224))`
 
 class MysqlSession extends Session {
   readonly #connection: Connection
@@ -77,7 +88,7 @@ class MysqlSession extends Session {
       [result, fields] = [result, fields].map((list) => (list as unknown[])[0])
     if (Array.isArray(result)) {
       const convert = converterOf(fields as Field[])
-      return { columns: described ?? (fields as Field[]).map(columnOf), rows: result.map(convert) }
+      return { columns: this.#columnsOf(fields as Field[], described), rows: result.map(convert) }
     }
     const { insertId, affectedRows, changedRows } = result as Header
     const counts = { numAffectedRows: BigInt(affectedRows), numChangedRows: BigInt(changedRows) }
@@ -91,20 +102,19 @@ class MysqlSession extends Session {
 
   protected async *runStream(statement: Statement, size: number): AsyncGenerator<RawResult> {
     // Also fails if the connection was lent by a transaction that has ended, which the callback API would not notice.
-    let { columns } = await this.run(statement.describe ?? statementOf('do 0'))
+    const described = await this.run(statement.describe ?? statementOf('do 0'))
     const query = this.#connection.connection.query(optionsOf(statement))
     const stream = query.stream({ highWaterMark: size })
-    let convert: (row: ByteRow) => RawRow
-    stream.once('fields', (fields: Field[]) => {
-      convert = converterOf(fields)
-      if (!statement.describe) columns = fields.map(columnOf)
-    })
+    let fields: Field[] = []
+    stream.once('fields', (given: Field[]) => (fields = given))
     const iterator = stream[Symbol.asyncIterator]()
     let next = await iterator.next()
     try {
+      const columns = this.#columnsOf(fields, statement.describe && described.columns)
+      const convert = converterOf(fields)
       do {
         const rows: RawRow[] = []
-        for (; !next.done && rows.length < size; next = await iterator.next()) rows.push(convert!(next.value))
+        for (; !next.done && rows.length < size; next = await iterator.next()) rows.push(convert(next.value))
         yield { columns, rows }
       } while (!next.done)
     } finally {
@@ -112,6 +122,16 @@ class MysqlSession extends Session {
       if (this.isInTransaction) while (!next.done) next = await iterator.next()
       else if (!next.done && !stream.errored) this.isLost = true
     }
+  }
+
+  /** Fails if a schema change has come between the statement that describes the result and the one that returns it. */
+  #columnsOf(fields: readonly Field[], described: RawResult['columns'] | undefined): RawResult['columns'] {
+    const own = fields.map(columnOf)
+    const shapeOf = (columns: RawResult['columns']): string =>
+      columns.map(({ name, type }) => `${name} ${type === 'integer' || type === 'decimal'}`).join()
+    if (!described || shapeOf(described) === shapeOf(own)) return described ?? own
+    const message = `${this.label}: the columns of the result differ between actual tables; retry when the schema change has finished`
+    throw dalError('DAL_SCHEMA_CHANGING', message)
   }
 
   protected abortsTransaction(_error: unknown, code: DalErrorCode | undefined): boolean {
@@ -123,10 +143,17 @@ class MysqlSession extends Session {
     return `kill ${scope === 'session' ? 'connection' : 'query'} ${this.#connection.threadId}`
   }
 
-  override async setMigrationLock(isHeld: boolean): Promise<void> {
-    await this.query(
-      statementOf(isHeld ? `select get_lock(${LOCK_NAME}, 31536000)` : `select release_lock(${LOCK_NAME})`),
-    )
+  override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
+    const name = `concat('${lock === 'migration' ? 'fenbu' : lock}.', sha2(database(), 224))`
+    if (!isHeld)
+      // Closing the connection also releases the lock.
+      await this.scalar(`select release_lock(${name})`).catch(() => (this.isLost = true))
+    // A wait that is killed, or ended by a time limit of the server, gives NULL.
+    else if ((await this.scalar(`select get_lock(${name}, 31536000)`)) !== '1')
+      throw dalError(
+        'DAL_TIMEOUT',
+        `${this.label}: the wait for the migration lock was interrupted; try again`,
+      )
   }
 
   release(): void {
@@ -163,12 +190,18 @@ function columnOf(field: Field): ResultColumn {
   const { name, columnType, columnLength, flags, extendedFormat, extendedTypeName } = field
   if (extendedFormat === 'json') return { name, type: 'other', decode: decodeJson }
   if (columnType === TINY && columnLength === 1) return { name, type: 'integer', decode: decodeBoolean }
+  // MySQL reports every computed integer as a BIGINT, conditions too. Only the length tells them from a real one.
+  if (columnType === BIGINT && columnLength <= SAFE_DIGITS && !field.orgTable)
+    return { name, type: 'integer', decode: decodeShortInteger }
   const known = TYPES.get(columnType)
   if (known) return { name, type: known[0], decode: known[1] }
   // MariaDB's uuid and inet6 sort by their stored bytes.
   const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
   return { name, type, decode: undefined }
 }
+
+/** The length that the server reports is no promise: MariaDB derives it from display widths. */
+const decodeShortInteger: Decode = (raw) => (Number.isSafeInteger(Number(raw)) ? Number(raw) : raw)
 
 function kindOf(type: string, base: string, collation: string | null): ColumnKind {
   if (type === 'tinyint(1)' || /^(?:decimal|double|float)$/.test(base)) return 'scalar'
@@ -184,7 +217,8 @@ async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeout
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
   const settings = [`time_zone = '+00:00'`]
   if (lockTimeoutMs !== undefined)
-    settings.push(`innodb_lock_wait_timeout = ${Math.ceil(lockTimeoutMs / 1_000)}`)
+    for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
+      settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
   return openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
 }
 
@@ -240,7 +274,10 @@ export const mysql: Engine = {
           precision: base === 'date' || precision === null ? undefined : Number(precision),
           isGenerated,
           hasVolatileDefault:
-            /auto_increment|default_generated/i.test(extra!) || /^[^']*\w\(/.test(fallback ?? ''),
+            /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
+          // MariaDB quotes a literal, and prints no default as NULL.
+          default: fallback === 'NULL' ? undefined : fallback?.replace(/^'(.*)'$/s, '$1'),
+          countsFor: /auto_increment/i.test(extra!) ? ([null, '0'] as const) : undefined,
           changesOnUpdate: /on update/i.test(extra!),
         }
       })

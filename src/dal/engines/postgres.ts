@@ -1,12 +1,16 @@
 import { PostgresAdapter, PostgresIntrospector } from 'kysely'
+import { isFenbuError, shownError } from '../../base/index.ts'
 import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../engines/index.ts'
 import { compilePostgres } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import type { ColumnKind, RawRow, ValueType } from '../core/index.ts'
+import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
+import { createUnlessExists } from './concurrent-create.ts'
 import type { Engine, PoolOptions } from './engine.ts'
+import { LocalLockTimeout } from './postgres-lock-timeout.ts'
+import { AdvisoryLocks, type LockConnection } from './postgres-locks.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
-import { quoted, Session } from './session.ts'
+import { quoted, type SchemaLock, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime } from './values.ts'
 
 interface Result {
@@ -59,47 +63,61 @@ const KINDS: Readonly<Record<string, ColumnKind>> = {
   ...{ numeric: 'scalar', float4: 'scalar', float8: 'scalar', bool: 'scalar' },
 }
 
+/** With a relation as its second argument, `pg_get_expr` would wait for a lock on it. */
 const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesce(b.typname, t.typname), t.typtype, a.atttypmod,
   coalesce(c.collisdeterministic, true), a.attgenerated <> '',
-  a.attidentity <> '' or coalesce(pg_get_expr(d.adbin, d.adrelid) ~* '^[^'']*(\\w\\(|current_|localtime)', false)
+  a.attidentity <> '', case when a.attgenerated = '' then pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) end
 from pg_attribute a join pg_type t on t.oid = a.atttypid left join pg_type b on b.oid = t.typbasetype
   left join pg_collation c on c.oid = a.attcollation left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
 where a.attrelid = to_regclass($1) and a.attnum > 0 and not a.attisdropped order by a.attnum`
 
 /** Names the server and the database, so that a replica of something else never counts as caught up. */
 const IDENTITY = `(select system_identifier from pg_control_system()) || '.' || (select oid from pg_database where datname = current_database())`
-const LOCK_KEY = `hashtext('fenbu_dal.' || coalesce(current_schema(), ''))`
 
 /** Every value arrives as text, whatever parsers the application has registered. */
 const RAW_TYPES = { getTypeParser: () => keep }
 const keep = (text: string): string => text
 
-const preparedOn = new WeakMap<Client, PreparedStatements>()
+/** The state of a connection of this module's own pools. */
+interface ClientState {
+  readonly url: string
+  readonly options: PoolOptions
+  readonly isBehindPooler: boolean
+  readonly prepared: PreparedStatements | undefined
+  readonly localTimeout: LocalLockTimeout | undefined
+}
+
+const states = new WeakMap<Client, ClientState>()
 let parserOf: (oid: number) => Decode
 
 class PostgresSession extends Session {
   readonly #client: Client
+  /** Undefined for a connection that `fenbu/transaction` has lent. */
+  readonly #state: ClientState | undefined
+  #locks: AdvisoryLocks | undefined
 
-  constructor(client: Client, label: string) {
+  constructor(client: Client, label: string, state?: ClientState) {
     super(postgres, label)
     this.#client = client
+    this.#state = state
+    this.isBehindPooler = state?.isBehindPooler ?? false
   }
 
-  protected async run({ sql, parameters }: Statement, mayPrepare: boolean): Promise<RawResult> {
-    const client = this.#client
+  protected async run({ sql, parameters }: Statement, schemaVersion?: number): Promise<RawResult> {
+    this.#locks?.check()
     // Within a transaction, a failed statement could not be repeated.
-    const prepared =
-      mayPrepare && !this.isInTransaction
-        ? (preparedOn.get(client) ?? (await this.#startPreparing()))
-        : undefined
-    const config = prepared?.configOf(sql)
+    const prepared = schemaVersion !== undefined && !this.isInTransaction ? this.#state?.prepared : undefined
+    const config = prepared?.configOf(sql, schemaVersion!)
     const values = parameters.map(parameterOf)
     let results: Result | Result[]
     try {
-      results = await client.query(config ?? { text: sql, rowMode: 'array', types: RAW_TYPES }, values)
+      results = await (config
+        ? this.#client.query(config, values)
+        : (this.#state?.localTimeout?.run(sql, values, (...query) => this.#send(...query)) ??
+          this.#send(sql, values)))
     } catch (error) {
       if (config === undefined || !mayBeStaleStatement(error)) throw error
-      results = await client.query({ text: sql, rowMode: 'array', types: RAW_TYPES }, values)
+      results = await this.#send(sql, values)
       prepared!.forget(sql)
     }
     const { command, rowCount, rows, fields } = Array.isArray(results) ? results.at(-1)! : results
@@ -113,12 +131,8 @@ class PostgresSession extends Session {
     return isWrite ? { columns, rows, numAffectedRows: BigInt(rowCount!) } : { columns, rows }
   }
 
-  /** A pooler makes up the process id, and may send each statement to another server process. */
-  async #startPreparing(): Promise<PreparedStatements> {
-    const isDirect = Number(await this.scalar('select pg_backend_pid()')) === this.#client.processID
-    const prepared = new PreparedStatements(isDirect, { rowMode: 'array', types: RAW_TYPES })
-    preparedOn.set(this.#client, prepared)
-    return prepared
+  #send(text: string, values: readonly unknown[]): Promise<Result | Result[]> {
+    return this.#client.query({ text, rowMode: 'array', types: RAW_TYPES }, values)
   }
 
   /** An SQL cursor, which exists only within a transaction. */
@@ -147,12 +161,62 @@ class PostgresSession extends Session {
     return `select pg_${scope === 'session' ? 'terminate' : 'cancel'}_backend(${this.#client.processID})`
   }
 
-  override async setMigrationLock(isHeld: boolean): Promise<void> {
-    await this.query(statementOf(`select pg_advisory_${isHeld ? 'lock' : 'unlock'}(${LOCK_KEY})`))
+  override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
+    if (!isHeld) return this.#locks?.release(lock)
+    const { url, options } = this.#state!
+    this.#locks ??= new AdvisoryLocks(
+      this,
+      this.isBehindPooler ? () => connectForLocks(url, options) : undefined,
+    )
+    await this.#locks.acquire(lock, lock === 'migration' ? options.lockTimeoutMs : undefined)
   }
 
   release(): void {
-    this.#client.release(this.isLost || this.isInTransaction || this.isOnReadOnlyServer)
+    this.#locks?.close().catch(() => {})
+    const isSpent = this.#locks?.isHeld === true || this.#state?.prepared?.isExhausted === true
+    this.#client.release(this.isLost || this.isInTransaction || this.isOnReadOnlyServer || isSpent)
+  }
+}
+
+/** Prepares a new connection. PgBouncer refuses `lock_timeout` as a parameter of the connection, or ignores it. */
+async function startSession(client: Client, url: string, options: PoolOptions): Promise<Session> {
+  const { label, lockTimeoutMs } = options
+  const session = new PostgresSession(client, label)
+  try {
+    // A pooler makes up the process id.
+    const isBehindPooler = Number(await session.scalar('select pg_backend_pid()')) !== client.processID
+    const hasTimeout = lockTimeoutMs !== undefined
+    if (hasTimeout && !isBehindPooler) await session.query(statementOf(`set lock_timeout = ${lockTimeoutMs}`))
+    states.set(client, {
+      url,
+      options,
+      isBehindPooler,
+      prepared: isBehindPooler ? undefined : new PreparedStatements({ rowMode: 'array', types: RAW_TYPES }),
+      localTimeout: hasTimeout && isBehindPooler ? new LocalLockTimeout(lockTimeoutMs) : undefined,
+    })
+    return new PostgresSession(client, label, states.get(client))
+  } catch (error) {
+    client.release(true)
+    // The caller reports a driver's error as `DAL_UNAVAILABLE`.
+    throw isFenbuError(error) ? error.cause : error
+  }
+}
+
+async function connectForLocks(url: string, options: PoolOptions): Promise<LockConnection> {
+  const pool = await openDriverPool(url, options)
+  const client = (await pool.connect().catch(async (cause) => {
+    await pool.end()
+    const message = `no connection to ${options.label} for the migration lock: ${shownError(cause)}`
+    throw dalError('DAL_UNAVAILABLE', message, { cause })
+  })) as Client
+  const session = new PostgresSession(client, options.label)
+  client.on('error', () => (session.isLost = true))
+  return {
+    session,
+    close() {
+      client.release(true)
+      return pool.end()
+    },
   }
 }
 
@@ -163,13 +227,9 @@ function parameterOf(value: unknown): unknown {
   return Array.isArray(value) ? value.map(parameterOf) : value
 }
 
-async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeoutMs }: PoolOptions) {
+async function openDriverPool(url: string, { size, connectTimeoutMs }: PoolOptions) {
   parserOf = (await loadPostgresParsers()) as typeof parserOf
-  const pool = await openPostgresPool(url, {
-    max: size,
-    connectionTimeoutMillis: connectTimeoutMs,
-    lock_timeout: lockTimeoutMs,
-  })
+  const pool = await openPostgresPool(url, { max: size, connectionTimeoutMillis: connectTimeoutMs })
   // The pool does not listen while a client is in use, and an error without a listener ends the process.
   pool.on('connect', (client) => (client as Client).on('error', () => {}))
   return pool
@@ -180,11 +240,16 @@ export const postgres: Engine = {
   compile: compilePostgres,
   createAdapter: () => new PostgresAdapter(),
   createIntrospector: (db) => new PostgresIntrospector(db),
+  emulate: createUnlessExists,
 
   async openPool(url, options) {
     const pool = await openDriverPool(url, options)
     return {
-      acquire: () => pool.connect().then((client) => new PostgresSession(client as Client, options.label)),
+      async acquire() {
+        const client = (await pool.connect()) as Client
+        const state = states.get(client)
+        return state ? new PostgresSession(client, options.label, state) : startSession(client, url, options)
+      },
       close: () => pool.end(),
     }
   },
@@ -203,14 +268,15 @@ export const postgres: Engine = {
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, quoted('postgres', table)))
       return (rows as string[][]).map(
-        ([name, type, base, category, modifier, isDeterministic, isGenerated, isVolatile]) => ({
+        ([name, type, base, category, modifier, isDeterministic, isGenerated, isIdentity, fallback]) => ({
           name: name!,
           type: type!,
           kind:
             category === 'e' ? 'enum' : isDeterministic === 'f' ? 'folded-text' : (KINDS[base!] ?? 'other'),
           precision: base!.startsWith('timestamp') && modifier !== '-1' ? Number(modifier) : undefined,
           isGenerated: isGenerated === 't',
-          hasVolatileDefault: isVolatile === 't' && isGenerated !== 't',
+          default: fallback ?? undefined,
+          hasVolatileDefault: isIdentity === 't' || isVolatileDefault(fallback ?? ''),
         }),
       )
     },

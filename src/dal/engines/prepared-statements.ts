@@ -8,16 +8,26 @@ export class PreparedStatements {
   readonly #options: object
   readonly #configs = new Map<string, object>()
   readonly #seen = new Set<string>()
-  #left: number
+  #left = PREPARED_MAX
+  #schemaVersion = 0
 
   /** `options` go into every query config. */
-  constructor(isEnabled: boolean, options: object) {
-    this.#left = isEnabled ? PREPARED_MAX : 0
+  constructor(options: object) {
     this.#options = options
   }
 
-  /** The query config for `pg`; undefined if the text is to be sent unprepared. */
-  configOf(text: string): object | undefined {
+  /** Outdated statements have used up most of the limit, which only a new connection restores. */
+  get isExhausted(): boolean {
+    return this.#left === 0 && this.#configs.size < PREPARED_MAX / 2
+  }
+
+  /**
+   * The query config for `pg`; undefined if the text is to be sent unprepared. The server plans a statement again after a
+   * schema change, but keeps the types of its parameters, and would still cut a time to a date.
+   */
+  configOf(text: string, schemaVersion: number): object | undefined {
+    if (schemaVersion !== this.#schemaVersion) this.#configs.clear()
+    this.#schemaVersion = schemaVersion
     const known = this.#configs.get(text)
     if (known !== undefined || this.#left === 0 || text.length > SQL_LENGTH_MAX) return known
     if (this.#seen.delete(text)) {

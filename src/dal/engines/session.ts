@@ -25,6 +25,12 @@ const CODES: Readonly<Partial<Record<SqlErrorKind, DalErrorCode>>> = {
   'connection-lost': 'DAL_CONNECTION_LOST',
 }
 
+/**
+ * `migration` lets one process at a time migrate or rebalance, and `change` lets one apply a schema change to the shards.
+ * `kysely` is the lock that Kysely's own dialect for PostgreSQL takes for a migration.
+ */
+export type SchemaLock = 'migration' | 'change' | 'kysely'
+
 /** One connection. It gives driver errors their codes and tracks the state of its transaction. */
 export abstract class Session {
   readonly engine: EngineSyntax
@@ -34,6 +40,8 @@ export abstract class Session {
   isAborted = false
   /** The connection is unusable and does not return to its pool. */
   isLost = false
+  /** Each transaction, and each statement outside one, may run on another server connection. */
+  isBehindPooler = false
   /** The server has refused a write, as a demoted primary does. The connection does not return to its pool. */
   protected isOnReadOnlyServer = false
   #hasAskedReadOnly = false
@@ -43,21 +51,21 @@ export abstract class Session {
     this.label = label
   }
 
-  protected abstract run(statement: Statement, mayPrepare: boolean): Promise<RawResult>
+  protected abstract run(statement: Statement, schemaVersion?: number): Promise<RawResult>
   /** Yields at least one result, and none with more than `rows` rows. */
   protected abstract runStream(statement: Statement, rows: number): AsyncIterable<RawResult>
   /** True if the failure of a statement has aborted the whole transaction. */
   protected abstract abortsTransaction(error: unknown, code: DalErrorCode | undefined): boolean
   abstract release(): void
-  /** Takes or releases the lock that lets one process at a time migrate or rebalance. It ends with the process. */
-  setMigrationLock?(isHeld: boolean): Promise<void>
+  /** Takes or releases a lock, by default `migration`. It ends with the process. */
+  setMigrationLock?(isHeld: boolean, lock?: SchemaLock): Promise<void>
   /** The statement with which another session cancels the running statement, or ends this session. */
   interruptSql?(scope: 'statement' | 'session'): string
 
-  /** `mayPrepare`: the statement only reads, and is worth preparing if it recurs. */
-  async query(statement: Statement, mayPrepare = false): Promise<RawResult> {
+  /** With `schemaVersion`, the statement only reads, and is worth preparing if it recurs until that number changes. */
+  async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {
     try {
-      const result = await this.run(statement, mayPrepare)
+      const result = await this.run(statement, schemaVersion)
       // PostgreSQL accepts a statement again only after a rollback to a savepoint.
       if (this.engine.name === 'postgres') this.isAborted = false
       return result

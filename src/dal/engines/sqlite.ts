@@ -4,10 +4,10 @@ import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '.
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
 import { compileSqlite } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type ColumnKind, dalError, type RawValue } from '../core/index.ts'
+import { type ColumnKind, dalError, isVolatileDefault, type RawValue } from '../core/index.ts'
 import type { Engine, Pool, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
-import { quoted, Session } from './session.ts'
+import { quoted, type SchemaLock, Session } from './session.ts'
 import { decoderOf, scalarParameter } from './values.ts'
 
 const LOCK_TIMEOUT_MS = 5_000
@@ -20,6 +20,9 @@ const POLL_MS = 2
 const STATEMENTS_PER_TURN = 64
 const WRITE =
   /^(?!.* temp(?: table |\.)fenbu_cursor\b)\s*(?:insert|update|delete|replace|create|drop|alter)\b|^\s*with\b.*\b(?:insert|update|delete)\b/is
+const CURSOR = /^(?:create temp table |insert into temp\.|drop table if exists temp\.)fenbu_cursor\b/
+/** Makes a connection reload a schema that has changed. Preparing a statement does not. */
+const RELOAD_SCHEMA = 'select 1 from sqlite_schema limit 0'
 const INSERT = /^\s*(?:insert|replace)\b|^\s*with\b.*\binsert\b/is
 
 type Rows = { readonly rows: readonly Record<string, RawValue>[]; readonly rowCount: number }
@@ -52,6 +55,7 @@ abstract class SqliteSession extends Session {
     { sql, parameters, describe }: Statement,
     size: number,
   ): AsyncGenerator<RawResult> {
+    await this.send(RELOAD_SCHEMA, [])
     const columns = this.describer.columns(describe?.sql ?? sql).map(columnOf)
     const names = columns.map((_, at) => `c${at}`)
     const values = parameters.map((each) => scalarParameter(each))
@@ -76,7 +80,8 @@ class OwnSession extends SqliteSession {
   readonly #pool: SqlitePool
   readonly #connection: SqliteConnection
   #holdsWriteLock = false
-  #migrationLock: SqliteConnection | undefined
+  #isReadOnly = false
+  #lockFiles: Map<SchemaLock, SqliteConnection> | undefined
 
   constructor(pool: SqlitePool, connection: SqliteConnection) {
     super(sqlite, pool.label)
@@ -95,6 +100,8 @@ class OwnSession extends SqliteSession {
       throw dalError('DAL_TRANSACTION_ABORTED', `${this.label} has rolled the transaction back; retry it`)
     // With libsql, a connection cannot commit again until an EXPLAIN of a write has been garbage collected.
     if (!connection.inTransaction && /^\s*explain\b/i.test(sql)) return this.#pool.queryOnce(sql, values)
+    // The pragma would also refuse the temporary table of a stream.
+    if (this.#isReadOnly) connection.exec(`pragma query_only = ${!CURSOR.test(sql)}`)
     if (connection.inTransaction || !WRITE.test(sql)) return connection.query(sql, values)
     await this.#lock()
     try {
@@ -108,7 +115,8 @@ class OwnSession extends SqliteSession {
 
   /** Takes the write lock at once: SQLite cannot wait for it after a transaction has read. */
   override async begin({ accessMode }: { readonly accessMode?: string } = {}): Promise<void> {
-    if (accessMode === 'read only') this.#connection.exec('begin')
+    this.#isReadOnly = accessMode === 'read only'
+    if (this.#isReadOnly) this.#connection.exec('begin')
     else await this.#lock()
     this.isInTransaction = true
   }
@@ -129,19 +137,15 @@ class OwnSession extends SqliteSession {
   }
 
   /** The write lock of an empty file beside the database. */
-  override async setMigrationLock(isHeld: boolean): Promise<void> {
-    if (!isHeld) return this.#releaseMigrationLock()
-    this.#migrationLock = (await sqliteOf(`sqlite:${this.#connection.path}-migration-lock`)).connect()
-    while (!tryBegin(this.#migrationLock)) await sleep(nodeTimers, 10 * POLL_MS)
-  }
-
-  #releaseMigrationLock(): void {
-    this.#migrationLock?.close()
-    this.#migrationLock = undefined
+  override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
+    if (!isHeld) return this.#lockFiles?.get(lock)?.close()
+    const file = (await sqliteOf(`sqlite:${this.#connection.path}-${lock}-lock`)).connect()
+    this.#lockFiles = new Map(this.#lockFiles).set(lock, file)
+    while (!tryBegin(file)) await sleep(nodeTimers, 10 * POLL_MS)
   }
 
   release(): void {
-    this.#releaseMigrationLock()
+    for (const file of this.#lockFiles?.values() ?? []) file.close()
     this.#unlock()
     this.#pool.release(this.#connection)
   }
@@ -168,6 +172,8 @@ class OwnSession extends SqliteSession {
 
   #unlock(): void {
     if (this.#connection.inTransaction) this.#connection.exec('rollback')
+    if (this.#isReadOnly) this.#connection.exec('pragma query_only = false')
+    this.#isReadOnly = false
     if (this.#holdsWriteLock) this.#pool.writer.release()
     this.#holdsWriteLock = false
   }
@@ -247,10 +253,9 @@ class SqlitePool implements Pool {
     this.#connect = connect
   }
 
-  /** The query makes the connection reload a schema that has changed. */
   get describer(): SqliteConnection {
     this.#describer ??= this.#connect()
-    this.#describer.query('select 1 from sqlite_schema limit 0')
+    this.#describer.query(RELOAD_SCHEMA)
     return this.#describer
   }
 
@@ -352,7 +357,9 @@ export const sqlite: Engine = {
           type,
           kind: await kindOf(session, table, name as string, type),
           isGenerated: hidden !== 0,
-          hasVolatileDefault: isRowId || /^[^']*(?:\w\(|current_)/i.test(String(fallback)),
+          hasVolatileDefault: isRowId || isVolatileDefault(String(fallback)),
+          default: (fallback as string | null) ?? undefined,
+          countsFor: isRowId ? [null] : undefined,
         })
       }
       return columns

@@ -26,7 +26,7 @@ export class Cluster {
   transactions: Transactions | undefined
   /** The sources as that coordinator knows them, if the application opened them itself. */
   handles: readonly DatabaseHandle[] | undefined
-  /** Called before a source is used. Returns a promise if the recorded layout must be read again first. */
+  /** Called before a source is used. Returns a promise if its layout or schema must be checked first. */
   checkLayout: (source: number) => Promise<void> | undefined = () => undefined
 
   constructor(options: ResolvedOptions, isBestEffort = false) {

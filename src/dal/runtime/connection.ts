@@ -1,12 +1,12 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
-import { dalError } from '../core/index.ts'
+import { dalError, settingOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { decoded } from '../engines/values.ts'
 import type { Cluster } from './cluster.ts'
-import type { Query } from './query.ts'
+import { COMPILED, type Query } from './query.ts'
 import type { Freshness } from './replicas.ts'
 import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
 
@@ -56,7 +56,11 @@ export class Connection implements DatabaseConnection, Lender {
 
   async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
     const command = query.query.kind === 'RawNode' ? commands.get(query) : undefined
-    if (!command) return decoded(await this.#router.execute(this, query), this.#cluster.columns)
+    if (!command)
+      return decoded(
+        await (this.#applySetting(query) ?? this.#router.execute(this, query)),
+        this.#cluster.columns,
+      )
     await command(this)
     return { rows: [] }
   }
@@ -67,7 +71,7 @@ export class Connection implements DatabaseConnection, Lender {
     const isSelect = query.query.kind === 'SelectQueryNode' || /^\s*select\b/i.test(query.sql)
     const results = isSelect
       ? this.#router.stream(this, query, chunkSize)
-      : [await this.#router.execute(this, query)]
+      : [await (this.#applySetting(query) ?? this.#router.execute(this, query))]
     for await (const result of results)
       if (result.rows.length > 0) yield decoded(result, this.#cluster.columns)
   }
@@ -175,6 +179,21 @@ export class Connection implements DatabaseConnection, Lender {
   async release(): Promise<void> {
     if (this.transaction) await this.end(false)
     for (const session of this.#sticky.splice(0)) session?.release()
+  }
+
+  /** Gives a setting to every source of the transaction. Undefined if the router is to run the statement. */
+  #applySetting(query: Query): Promise<RawResult> | undefined {
+    const { transaction } = this
+    if (!transaction || this.#cluster.sources.length === 1) return undefined
+    const setting = settingOf(query.query, query.sql, query.parameters)
+    if (!setting || query[COMPILED]?.hint?.source !== undefined) return undefined
+    if (!setting.isRepeatable) return void transaction.confine(setting)
+    return transaction.set(setting, query).then(([result, sessions]) => {
+      // Without `local`, the setting outlives the transaction.
+      if (transaction instanceof LocalTransaction)
+        for (const [source, session] of sessions) this.#sticky[source] = session
+      return result
+    })
   }
 
   async #newTransaction(settings: TransactionSettings, maySpanSources: boolean): Promise<Transaction> {

@@ -1,8 +1,10 @@
 import type { TransactionSettings } from 'kysely'
 import { shownError } from '../../base/index.ts'
 import type { Transaction as GlobalTransaction, Transactions } from '../../transaction/index.ts'
-import { statementOf } from '../compile/template.ts'
-import { dalError } from '../core/index.ts'
+import type { OpenTransaction } from '../../transaction/internal.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import { dalError, SERIALIZABLE, type Setting } from '../core/index.ts'
+import type { RawResult } from '../engines/raw-result.ts'
 import { abortedError, type SavepointCommand, type Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
 import { unavailable } from './source.ts'
@@ -10,16 +12,23 @@ import { unavailable } from './source.ts'
 /** No database can see a deadlock across sources, so lock waits are limited once a transaction spans several. */
 const CROSS_SOURCE_LOCK_TIMEOUT_MS = 3_000
 
+/** A savepoint, or a setting with the statement that repeats it. */
+type Step = { readonly savepoint: string } | { readonly setting: Setting; readonly statement?: Statement }
+
 /** A transaction over the sources that its statements reach. Each source joins with its first statement. */
 export abstract class Transaction {
   protected readonly cluster: Cluster
+  protected readonly settings: TransactionSettings
   protected readonly sessions: Map<number, Session> = new Map()
   protected readonly written: Set<number> = new Set()
-  /** The open savepoints, oldest first. A source that joins later gets them too. */
-  readonly #savepoints: string[] = []
+  /** The sources that have run more than settings. */
+  readonly #used = new Set<number>()
+  /** The open savepoints and the settings in force, oldest first. A source that joins later repeats them. */
+  #steps: Step[] = []
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, settings: TransactionSettings) {
     this.cluster = cluster
+    this.settings = settings
   }
 
   protected abstract join(source: number): Promise<Session>
@@ -27,8 +36,9 @@ export abstract class Transaction {
   /** Never fails, and may follow a failed commit. */
   abstract rollback(): Promise<void>
 
+  /** The sources that have run more than settings, in the order of their first use. */
   get sources(): readonly number[] {
-    return [...this.sessions.keys()]
+    return [...this.#used]
   }
 
   /** Announces writes, which fails if they could not be committed atomically. */
@@ -37,23 +47,34 @@ export abstract class Transaction {
   }
 
   async session(source: number): Promise<Session> {
-    const known = this.sessions.get(source)
-    // PostgreSQL refuses statements itself, except the one that rolls back to a savepoint.
-    for (const session of this.sessions.values())
-      if (session.isAborted && (session !== known || session.engine.name !== 'postgres'))
-        throw abortedError(session)
-    if (known) return known
-    const session = await this.join(source)
-    this.sessions.set(source, session)
-    for (const name of this.#savepoints) await session.savepoint('create', name)
+    if (!this.#used.has(source) && this.#used.size > 0) checkNotConfined(this.#confinement)
+    const session = await this.#joined(source)
+    this.#used.add(source)
     return session
+  }
+
+  /** Runs a repeatable setting in each source, and later in each that joins. Returns the sessions that have it now. */
+  async set(setting: Setting, statement: Statement): Promise<[RawResult, ReadonlyMap<number, Session>]> {
+    if (this.#used.size > 1) checkNotConfined(setting.confinement)
+    // One source reports an invalid setting at once, and gives the result.
+    const first = await this.#joined(this.sessions.keys().next().value ?? 0)
+    const result = await first.query(statement)
+    for (const session of this.sessions.values())
+      if (session !== first) await orAbort(session, session.query(statement))
+    this.#steps.push({ setting, statement })
+    return [result, this.sessions]
+  }
+
+  /** Announces a setting that only one source will get, which keeps the transaction from using another. */
+  confine(setting: Setting): void {
+    if (this.#used.size > 1) checkNotConfined(setting.confinement)
+    this.#steps.push({ setting })
   }
 
   async savepoint(command: SavepointCommand, name: string): Promise<void> {
     for (const session of this.sessions.values()) await session.savepoint(command, name)
-    const at = this.#savepoints.lastIndexOf(name)
-    if (command === 'create') this.#savepoints.push(name)
-    else if (at >= 0) this.#savepoints.length = command === 'rollback' ? at + 1 : at
+    this.#noteSavepoint(command, name)
+    if (command === 'rollback') await this.limitLockWaits()
   }
 
   /** Makes the statements of `action` one statement: if any fails, none has an effect. */
@@ -66,7 +87,7 @@ export abstract class Transaction {
     } catch (error) {
       for (const session of this.sessions.values())
         await session.savepoint('rollback', 'fenbu_statement').catch(() => (session.isAborted = true))
-      this.#savepoints.pop()
+      this.#noteSavepoint('release', 'fenbu_statement')
       throw error
     }
   }
@@ -77,6 +98,45 @@ export abstract class Transaction {
 
   protected checkNotAborted(): void {
     for (const session of this.sessions.values()) if (session.isAborted) throw abortedError(session)
+  }
+
+  /** Called when a source has joined, and when a rollback to a savepoint may have undone an earlier call. */
+  protected async limitLockWaits(): Promise<void> {}
+
+  protected get ownSettings(): readonly Setting[] {
+    return this.#steps.flatMap((step) => ('setting' in step ? [step.setting] : []))
+  }
+
+  get #confinement(): string | undefined {
+    if (this.settings.isolationLevel === 'serializable') return SERIALIZABLE
+    return this.ownSettings.find(({ confinement }) => confinement)?.confinement
+  }
+
+  async #joined(source: number): Promise<Session> {
+    const known = this.sessions.get(source)
+    // PostgreSQL refuses statements itself, except the one that rolls back to a savepoint.
+    for (const session of this.sessions.values())
+      if (session.isAborted && (session !== known || session.engine.name !== 'postgres'))
+        throw abortedError(session)
+    if (known) return known
+    const session = await this.join(source)
+    this.sessions.set(source, session)
+    for (const step of this.#steps) {
+      if ('savepoint' in step) await orAbort(session, session.savepoint('create', step.savepoint))
+      else if (step.statement) await orAbort(session, session.query(step.statement))
+    }
+    if (this.sessions.size > 1) await this.limitLockWaits()
+    return session
+  }
+
+  #noteSavepoint(command: SavepointCommand, name: string): void {
+    if (command === 'create') return void this.#steps.push({ savepoint: name })
+    const at = this.#steps.findLastIndex((step) => 'savepoint' in step && step.savepoint === name)
+    if (at < 0) return
+    // Only PostgreSQL undoes a setting with a rollback to a savepoint.
+    const keepsSettings = command === 'release' || this.cluster.engine.name !== 'postgres'
+    const kept = command === 'rollback' ? at + 1 : at
+    this.#steps = this.#steps.filter((step, index) => index < kept || (keepsSettings && 'setting' in step))
   }
 }
 
@@ -89,17 +149,15 @@ export interface Lender {
 /** One local transaction in each source. Several of them write only with `crossSourceWrites: 'best-effort'`. */
 export class LocalTransaction extends Transaction {
   readonly #lender: Lender
-  readonly #settings: TransactionSettings
 
   constructor(cluster: Cluster, lender: Lender, settings: TransactionSettings) {
-    super(cluster)
+    super(cluster, settings)
     this.#lender = lender
-    this.#settings = settings
   }
 
   override willWrite(sources: readonly number[], tables: string): void {
     const all = [...new Set([...this.written, ...sources])]
-    if (all.length > 1 && !this.cluster.isBestEffort && this.#settings.accessMode !== 'read only')
+    if (all.length > 1 && !this.cluster.isBestEffort && this.settings.accessMode !== 'read only')
       throw dalError(
         'DAL_CROSS_SOURCE_WRITE',
         `the write to ${tables} would change ${this.#names(all)} together; give sharded() the option transactions, or accept crossSourceWrites: 'best-effort'`,
@@ -108,14 +166,9 @@ export class LocalTransaction extends Transaction {
   }
 
   protected async join(source: number): Promise<Session> {
-    const others = [...this.sessions.values()]
-    checkIsolation(this.#settings, others.length)
     const session = await this.#lender.borrow(source)
     try {
-      await session.begin(this.#settings)
-      if (others.length > 0 && session.engine.name === 'postgres' && this.cluster.lockTimeoutMs === undefined)
-        for (const each of [...others, session])
-          await each.query(statementOf(`set local lock_timeout = ${CROSS_SOURCE_LOCK_TIMEOUT_MS}`))
+      await session.begin(this.settings)
       return session
     } catch (error) {
       await session.rollback()
@@ -124,11 +177,21 @@ export class LocalTransaction extends Transaction {
     }
   }
 
+  protected override async limitLockWaits(): Promise<void> {
+    const { engine, lockTimeoutMs } = this.cluster
+    if (this.sessions.size < 2 || engine.name !== 'postgres' || lockTimeoutMs !== undefined) return
+    if (this.ownSettings.some(({ setsLockTimeout }) => setsLockTimeout)) return
+    for (const session of this.sessions.values())
+      await session.query(statementOf(`set local lock_timeout = ${CROSS_SOURCE_LOCK_TIMEOUT_MS}`))
+  }
+
   async commit(): Promise<void> {
     this.checkNotAborted()
     const committed: number[] = []
     // Readers first: if one of them fails, nothing has been committed yet.
-    const order = this.sources.toSorted((a, b) => Number(this.written.has(a)) - Number(this.written.has(b)))
+    const order = [...this.sessions.keys()].sort(
+      (a, b) => Number(this.written.has(a)) - Number(this.written.has(b)),
+    )
     try {
       // A deferred constraint must fail before the first commit.
       if (this.written.size > 1 && this.cluster.engine.name === 'postgres')
@@ -165,7 +228,6 @@ export class LocalTransaction extends Transaction {
 /** The branches of a transaction of `fenbu/transaction`, which commits or rolls back all of them. */
 export class JoinedTransaction extends Transaction {
   readonly #tx: GlobalTransaction
-  readonly #settings: TransactionSettings
   readonly #end: ((commits: boolean) => Promise<void>) | undefined
 
   /** Without `end`, the caller of `tx.use` ends the transaction. */
@@ -175,9 +237,8 @@ export class JoinedTransaction extends Transaction {
     settings: TransactionSettings = {},
     end?: (commits: boolean) => Promise<void>,
   ) {
-    super(cluster)
+    super(cluster, settings)
     this.#tx = tx
-    this.#settings = settings
     this.#end = end
   }
 
@@ -187,16 +248,13 @@ export class JoinedTransaction extends Transaction {
     transactions: Transactions,
     settings: TransactionSettings,
   ): Promise<JoinedTransaction> {
-    if (settings.isolationLevel && cluster.engine.name === 'mysql')
-      throw dalError(
-        'DAL_UNSUPPORTED',
-        'an XA branch on MySQL has the default isolation level of the server; leave out setIsolationLevel',
-      )
+    const isolation = cluster.engine.name === 'sqlite' ? undefined : settings.isolationLevel
     return new Promise((resolve, reject) => {
       const run: Promise<void> = transactions.run(
         { independent: true },
         (tx) =>
           new Promise<void>((commit, rollBack) => {
+            if (isolation) (tx as OpenTransaction).setIsolation(isolation)
             const end = (commits: boolean): Promise<void> => {
               if (commits) commit()
               else rollBack(new Error('rolled back by the application'))
@@ -210,7 +268,6 @@ export class JoinedTransaction extends Transaction {
   }
 
   protected async join(index: number): Promise<Session> {
-    checkIsolation(this.#settings, this.sessions.size)
     const { cluster } = this
     const { name, control } = cluster.sources[index]!
     await cluster.checkLayout(index)
@@ -219,9 +276,6 @@ export class JoinedTransaction extends Transaction {
       .catch((cause) => Promise.reject(unavailable(name, cause)))
     const session = cluster.engine.sharding!.adopt(lent, name, await control.open())
     session.isInTransaction = true
-    const { isolationLevel } = this.#settings
-    if (isolationLevel && cluster.engine.name === 'postgres')
-      await session.query(statementOf(`set transaction isolation level ${isolationLevel}`))
     return session
   }
 
@@ -235,10 +289,24 @@ export class JoinedTransaction extends Transaction {
   }
 }
 
-function checkIsolation({ isolationLevel }: TransactionSettings, joined: number): void {
-  if (joined > 0 && isolationLevel === 'serializable')
-    throw dalError(
-      'DAL_UNSUPPORTED',
-      'a serializable transaction cannot span several sources; filter by one shard key, or lock the rows with forUpdate()',
-    )
+function checkNotConfined(confinement: string | undefined): void {
+  if (confinement === undefined) return
+  const advice =
+    confinement === SERIALIZABLE
+      ? 'lock the rows with forUpdate()'
+      : 'send the setting alone, with constant values'
+  throw dalError(
+    'DAL_UNSUPPORTED',
+    `${confinement} cannot span several sources; filter by one shard key, or ${advice}`,
+  )
+}
+
+/** A source that lacks a savepoint or a setting of the others must not commit. */
+async function orAbort(session: Session, step: Promise<unknown>): Promise<void> {
+  try {
+    await step
+  } catch (error) {
+    session.isAborted = true
+    throw error
+  }
 }

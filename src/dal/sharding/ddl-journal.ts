@@ -1,13 +1,32 @@
 // Schema changes on all shards. `fenbu_ddl` in the first source lists them, and `fenbu_step` in each source lists the actual
 // tables to which each was applied: docs/internals/dal.md.
 import { createHash } from 'node:crypto'
-import { shownError } from '../../base/index.ts'
+import { shownError, sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
 import { render, type Statement, statementOf, type Template } from '../compile/template.ts'
-import { actualName, ast, dalError, type Layout, type Node, planDdl, type Shard } from '../core/index.ts'
+import {
+  actualName,
+  ast,
+  dalError,
+  existingNameOf,
+  filledColumnsOf,
+  type Layout,
+  type Node,
+  planDdl,
+  redefines,
+  type Shard,
+  type Snapshot,
+  targetsOf,
+} from '../core/index.ts'
+import { createUnlessExists } from '../engines/concurrent-create.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
-import type { Connection } from '../runtime/connection.ts'
+import type { Access, Connection } from '../runtime/connection.ts'
+import { whileEmpty } from './broadcast-guard.ts'
+import { holesForName } from './constraint-names.ts'
+import { type MigrationRun, readSnapshot } from './migration-run.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
+import { SCHEMA_CHECK_MS } from './schema-watch.ts'
 
 const { raw, value } = ast
 
@@ -17,6 +36,10 @@ export interface Change extends Pick<Template, 'sql' | 'holes'> {
   readonly table?: string | undefined
   readonly index?: string | undefined
   readonly references: readonly string[]
+  /** A column of a broadcast table whose generated values allow the change only while the table is empty. */
+  readonly fills?: string | undefined
+  /** The definitions that a change of a migration has left, by which a rerun finds out whether it was undone. */
+  readonly after?: Snapshot | undefined
 }
 
 /** `applied`: it is on all shards, but its migration is not recorded yet, so a rerun of that migration skips it. */
@@ -28,19 +51,11 @@ export interface Entry {
   readonly change: Change
 }
 
-/** The state of Kysely's migrator on one connection. */
-interface Migration {
-  /** The migrator's own table: the first one that it reads. */
-  table?: string | undefined
-  /** The entries that this run has executed or skipped. */
-  readonly seen: Set<number>
-}
-
 export class DdlJournal {
   readonly #cluster: Cluster
   readonly #layout: Layout
   readonly #sharded: ReadonlySet<string>
-  readonly migrations: WeakMap<Connection, Migration> = new WeakMap()
+  readonly migrations: WeakMap<Connection, MigrationRun> = new WeakMap()
 
   constructor(cluster: Cluster, layout: Layout, sharded: ReadonlySet<string>) {
     this.#cluster = cluster
@@ -52,19 +67,9 @@ export class DdlJournal {
     return this.#cluster.sources[0]!.control.use(readEntries)
   }
 
-  /** The change that a statement makes. `entries` identify the table of an index. */
-  changeOf(node: Node, entries: readonly Entry[]): Change {
-    const tableOfIndex = (name: string) =>
-      entries.findLast(({ change }) => change.index === name)?.change.table
-    const { table, suffixed, index, references } = planDdl(node, this.#layout, tableOfIndex)
-    const options = { sharded: this.#sharded, suffixed: { table: table?.name ?? '', nodes: suffixed } }
-    const { sql, holes, parameters } = this.#cluster.engine.compile(node, options)
-    if (parameters.length > 0)
-      throw dalError(
-        'DAL_UNSUPPORTED',
-        `a schema change of ${table?.name} has parameters; write them with sql.lit()`,
-      )
-    return { sql, holes, table: table?.name, index, references }
+  /** The change that a statement makes, with the names that the actual tables have now. */
+  async changeOf(node: Node, entries: readonly Entry[]): Promise<Change> {
+    return this.#withActualNames(node, await this.#compile(node, entries))
   }
 
   shardsOf({ table }: Change): readonly Shard[] {
@@ -77,30 +82,172 @@ export class DdlJournal {
   /** Applies a schema change to each shard that lacks it. */
   async execute(connection: Connection, node: Node): Promise<void> {
     const entries = await this.entries()
-    const change = this.changeOf(node, entries)
-    const shards = this.shardsOf(change)
+    const change = await this.#compile(node, entries)
     const migration = this.migrations.get(connection)
-    const access = { writes: change.table ?? 'the schema', isSticky: true }
+    const access = accessOf(change)
     const isLocal = change.table !== undefined && !this.#layout.tables.has(change.table)
-    if (isLocal && (connection.transaction || !migration))
-      return void (await connection.use(0, access, (session) => session.query(statementOf(change.sql))))
+    if (isLocal && (connection.transaction || !migration)) {
+      const statement = statementOf(change.sql)
+      return void (await connection.use(
+        0,
+        access,
+        (session) => createUnlessExists(session, node, () => statement) ?? session.query(statement),
+      ))
+    }
     if (connection.transaction)
       throw dalError(
         'DAL_UNSUPPORTED',
         `a schema change of ${access.writes} is not atomic across shards; run it outside the transaction`,
       )
+    if (!migration && (await this.#isCreated(connection, node, change, entries))) return
+    await connection.use(0, access, async (session) => {
+      await session.setMigrationLock!(true, 'change')
+      try {
+        await this.#apply(connection, node, change, migration)
+      } finally {
+        await session.setMigrationLock!(false, 'change')
+      }
+    })
+    // Other processes cannot tell such a change from a result. After this time they check the schema before a statement.
+    const earlier = entries.flatMap((entry) =>
+      entry.change.table === change.table ? [entry.change.sql] : [],
+    )
+    if (!isLocal && redefines(node, change.sql, earlier)) await sleep(nodeTimers, SCHEMA_CHECK_MS)
+  }
+
+  /** Runs `record`, with which the migrator records a migration, in one transaction with the end of its changes. */
+  async completeMigration<Result>(
+    session: Session,
+    migration: MigrationRun,
+    record: () => Promise<Result>,
+  ): Promise<Result> {
+    const { unreached } = migration
+    for (const seq of unreached)
+      await run(session, raw`update fenbu_ddl set state = 'done' where seq = ${value(seq)}`)
+    if (unreached.length > 0)
+      throw dalError(
+        'DAL_DDL_INCOMPLETE',
+        `the migration skipped a change whose effect row ${unreached[0]} of fenbu_ddl had replaced, but it no longer contains that statement; run it again`,
+      )
+    return session.atomically(async () => {
+      if (await tableExists(session, 'fenbu_ddl'))
+        await runUnindexed(session, raw`update fenbu_ddl set state = 'done' where state = 'applied'`)
+      return record()
+    })
+  }
+
+  /** `entries` identify the table of an index. */
+  async #compile(node: Node, entries: readonly Entry[]): Promise<Change> {
+    const tableOfIndex = await this.#tableOfIndex(node, entries)
+    const { table, suffixed, index, references } = planDdl(node, this.#layout, () => tableOfIndex)
+    const options = { sharded: this.#sharded, suffixed: { table: table?.name ?? '', nodes: suffixed } }
+    const { sql, holes, parameters } = this.#cluster.engine.compile(node, options)
+    if (parameters.length > 0)
+      throw dalError(
+        'DAL_UNSUPPORTED',
+        `a schema change of ${table?.name} has parameters; write them with sql.lit()`,
+      )
+    return { sql, holes, table: table?.name, index, references }
+  }
+
+  /** A name that a sharded table once had may belong to a plain table now, whose changes the journal lacks. */
+  async #tableOfIndex(node: Node, entries: readonly Entry[]): Promise<string | undefined> {
+    if (!ast.is(node, 'DropIndexNode')) return undefined
+    const { name } = node.name.identifier
+    const table = entries.findLast(({ change }) => change.index === name)?.change.table
+    if (table === undefined || !this.#sharded.has(table)) return table
+    const isPlain = await this.#cluster.sources[0]!.control.use((session) => tableExists(session, name))
+    return isPlain ? undefined : table
+  }
+
+  async #withActualNames(node: Node, change: Change): Promise<Change> {
+    const { table = '' } = change
+    const [name] = ast.nodesOf(node).flatMap((each) => existingNameOf(each) ?? [])
+    if (!name || !this.#sharded.has(table)) return change
+    return {
+      ...change,
+      holes: await holesForName(this.#cluster, change, table, this.shardsOf(change), name.name),
+    }
+  }
+
+  async #filledColumn(node: Node, { table = '' }: Change): Promise<string | undefined> {
+    const { engine, sources } = this.#cluster
+    const isCopied = this.#layout.tables.get(table)?.type === 'broadcast' && sources.length > 1
+    const filled = isCopied ? filledColumnsOf(node) : []
+    if (filled.length === 0) return undefined
+    const columns = await sources[0]!.control.use((session) => engine.sharding!.columnsOf(session, table))
+    return filled.find(({ name, ifNotExists }) => !ifNotExists || !columns.some((each) => each.name === name))
+      ?.name
+  }
+
+  /** True for a repeated `create … if not exists` that has nothing to do. It needs no lock and no entry. */
+  async #isCreated(
+    connection: Connection,
+    node: Node,
+    change: Change,
+    entries: readonly Entry[],
+  ): Promise<boolean> {
+    const last = entries.findLast((entry) => entry.change.sql === change.sql)
+    if (!('ifNotExists' in node && node.ifNotExists) || !last || last.state === 'started') return false
+    const targets = targetsOf(node, change.table)
+    const { part } = targets[change.index === undefined ? 0 : 1]!
+    for (const shard of this.shardsOf(change)) {
+      const now = await connection.use(shard.source, {}, (session) => readSnapshot(session, targets, shard))
+      if (!(part in Object.values(now)[0]!)) return false
+    }
+    return true
+  }
+
+  /** Runs under the lock for changes, so an entry that is `started` belongs to no running process of this version. */
+  async #apply(
+    connection: Connection,
+    node: Node,
+    compiled: Change,
+    migration: MigrationRun | undefined,
+  ): Promise<void> {
+    const entries = await this.entries()
+    const use = <Result>({ source }: Shard, action: (session: Session) => Promise<Result>): Promise<Result> =>
+      connection.use(source, accessOf(compiled), action)
+    const [shards, targets] = [this.shardsOf(compiled), targetsOf(node, compiled.table)]
     const open = entries.filter(
       ({ seq, state }) =>
         state === 'started' || (state === 'applied' && migration && !migration.seen.has(seq)),
     )
-    const resumed = open.find((entry) => entry.change.sql === change.sql)
+    let resumed = open.find((entry) => entry.change.sql === compiled.sql)
+    if (resumed?.state === 'applied' && migration) {
+      const later = open.slice(open.indexOf(resumed) + 1)
+      const undone: Shard[] = []
+      for (const shard of shards) {
+        const now = await use(shard, (session) => readSnapshot(session, targets, shard))
+        if (!migration.maySkip(resumed, later, targets, now)) undone.push(shard)
+      }
+      if (undone.length === 0) return void migration.seen.add(resumed.seq)
+      // A rebalance replays the entries in their order, so a change that a later entry has undone needs a new one.
+      const { seq } = resumed
+      const isLast = entries.every(
+        (entry) => entry.seq <= seq || entry.change.table !== compiled.table || open.includes(entry),
+      )
+      if (isLast || undone.length < shards.length)
+        for (const shard of undone)
+          await use(shard, (session) =>
+            run(session, raw`delete from fenbu_step where step = ${value(stepOf(seq, shard))}`),
+          )
+      else {
+        await this.#inFirstSource(raw`update fenbu_ddl set state = 'done' where seq = ${value(seq)}`)
+        resumed = undefined
+      }
+    }
     const unfinished = open.find((entry) => entry.state === 'started' && entry !== resumed)
     if (unfinished && resumed?.state !== 'applied') await this.#discard(unfinished)
+    // The names of a change that has reached some shards can no longer be looked up.
+    const change = resumed?.change ?? {
+      ...(await this.#withActualNames(node, compiled)),
+      fills: await this.#filledColumn(node, compiled),
+    }
     const seq = resumed?.seq ?? (await this.#append(change, entries))
     migration?.seen.add(seq)
     try {
-      for (const shard of shards)
-        await connection.use(shard.source, access, (session) => applyChange(session, seq, change, shard))
+      for (const shard of shards) await use(shard, (session) => applyChange(session, seq, change, shard))
     } catch (cause) {
       const entry: Entry = { seq, state: 'started', change }
       if (
@@ -112,15 +259,12 @@ export class DdlJournal {
         throw cause
       throw incomplete(entry, `: ${shownError(cause)}`, cause)
     }
+    const after =
+      migration && (await use(shards[0]!, (session) => readSnapshot(session, targets, shards[0]!)))
+    const [state, entry] = [migration ? 'applied' : 'done', JSON.stringify({ ...change, after })]
     await this.#inFirstSource(
-      raw`update fenbu_ddl set state = ${value(migration ? 'applied' : 'done')} where seq = ${value(seq)}`,
+      raw`update fenbu_ddl set state = ${value(state)}, entry = ${value(entry)} where seq = ${value(seq)}`,
     )
-  }
-
-  /** Runs in the transaction in which the migrator records a migration. */
-  async completeMigration(session: Session): Promise<void> {
-    if (await tableExists(session, 'fenbu_ddl'))
-      await runUnindexed(session, raw`update fenbu_ddl set state = 'done' where state = 'applied'`)
   }
 
   async #append(change: Change, entries: readonly Entry[]): Promise<number> {
@@ -150,6 +294,10 @@ export class DdlJournal {
   }
 }
 
+function accessOf({ table = 'the schema' }: Change): Access {
+  return { writes: table, isSticky: true }
+}
+
 export async function readEntries(session: Session): Promise<Entry[]> {
   if (!(await tableExists(session, 'fenbu_ddl'))) return []
   const { rows } = await session.query(statementOf('select seq, state, entry from fenbu_ddl order by seq'))
@@ -177,19 +325,22 @@ export async function applyChange(
   await createSteps(session)
   const step = stepOf(seq, shard)
   const isDone = await isApplied(session, seq, change, shard)
+  const send = (): Promise<unknown> => session.query(renderChange(change, shard))
+  const apply = () =>
+    change.fills === undefined ? send() : whileEmpty(session, change.table!, change.fills, send)
   if (session.engine.name === 'mysql') {
     if (!isDone) {
       await run(
         session,
         raw`replace into fenbu_step values (${value(step)}, ${value(await definitionOf(session, change, shard))})`,
       )
-      await session.query(renderChange(change, shard))
+      await apply()
     }
     await run(session, raw`update fenbu_step set state = 'done' where step = ${value(step)}`)
   } else if (!isDone)
     await session.atomically(async () => {
       await markDone(session, step)
-      await session.query(renderChange(change, shard))
+      await apply()
     })
 }
 

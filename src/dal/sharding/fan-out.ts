@@ -34,7 +34,10 @@ export function fanOutStatements(
   const isMysql = engine.name === 'mysql'
   const statements = new Map<number, Statement>()
   for (const source of new Set(shards.map((shard) => shard.source))) {
-    const own = shards.filter((shard) => shard.source === source)
+    // In the order in which a schema change reaches them: see `StarColumns`.
+    const own = shards
+      .filter((shard) => shard.source === source)
+      .sort((a, b) => Number(a.suffix) - Number(b.suffix))
     const units = own.map(({ suffix }) => render(template, () => suffix))
     if (units.length === 1) {
       statements.set(source, units[0]!)
@@ -63,17 +66,19 @@ function orderOf({ order }: MergePlan, isMysql: boolean): string {
   return items.join(', ')
 }
 
-/** Merges sorted streams, holding one chunk of each. `first` has the first chunk of each stream. */
+/** Merges sorted streams, holding one chunk of each. `first` has the first chunk of each stream, and `pick` its projection. */
 export async function* mergeStreams(
   streams: readonly AsyncIterator<RawResult>[],
   first: readonly RawResult[],
+  pick: readonly ((rows: readonly RawRow[]) => readonly RawRow[])[],
   merger: Merger,
   { offset, limit = Infinity }: MergePlan,
   size: number,
 ): AsyncGenerator<readonly RawRow[]> {
   const cursors = streams.map((stream, index) => ({
     stream,
-    rows: first[index]!.rows,
+    pick: pick[index]!,
+    rows: pick[index]!(first[index]!.rows),
     at: 0,
     head: undefined as KeyedRow | undefined,
   }))
@@ -85,7 +90,7 @@ export async function* mergeStreams(
       while (cursor.at === cursor.rows.length && live.has(cursor)) {
         const next = await cursor.stream.next()
         if (next.done) live.delete(cursor)
-        else [cursor.rows, cursor.at] = [next.value.rows, 0]
+        else [cursor.rows, cursor.at] = [cursor.pick(next.value.rows), 0]
       }
       if (!live.has(cursor)) continue
       cursor.head ??= merger.keyed(cursor.rows[cursor.at]!)

@@ -24,7 +24,7 @@ export async function previewOn(router: ShardRouter, query: Query): Promise<Prev
     return { source: router.layout.sources[source]!, tables, sql, parameters }
   }
   if (ast.isDdl(query.query)) {
-    const change = router.journal.changeOf(query.query, await router.journal.entries())
+    const change = await router.journal.changeOf(query.query, await router.journal.entries())
     const tablesOf = (shard: Shard): string[] => (change.table ? [actualName(change.table, shard)] : [])
     const statements = router.journal
       .shardsOf(change)

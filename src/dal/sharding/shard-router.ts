@@ -25,16 +25,30 @@ import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import type { Access, Connection, Lease, Router } from '../runtime/connection.ts'
 import { COMPILED, freshnessOf, type Hint, type Query } from '../runtime/query.ts'
+import { checkWrittenCopies } from './broadcast-guard.ts'
 import { CatalogCache } from './catalog.ts'
+import { nameConstraintIn, withActualConstraint } from './constraint-names.ts'
 import { DdlJournal } from './ddl-journal.ts'
 import { fanOutStatements, mergeStreams } from './fan-out.ts'
 import { LayoutGuard, mismatch } from './layout-record.ts'
 import { LookupCache } from './lookup-cache.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
+import { aligned, schemaChanging, sharedColumns, unionError } from './result-columns.ts'
 
 /** Rows that a stream fetches from a source at a time, at least. */
 const FETCH_ROWS_MIN = 250
+/** Refusals that outdated columns can cause. Nothing of the statement has taken effect. */
+const SCHEMA_REFUSALS = [
+  'DAL_SCHEMA_CHANGING',
+  'DAL_KEY_INVALID',
+  'DAL_TABLE_MISSING',
+  'DAL_MERGE_UNSUPPORTED',
+  'DAL_COLLATION',
+  'DAL_BROADCAST_WRITE',
+]
+/** Plans of one statement, at most. */
+const ATTEMPTS_MAX = 4
 
 /** A query with its plan. */
 export interface Planned {
@@ -42,6 +56,8 @@ export interface Planned {
   readonly analysis: Analysis
   readonly plan: Plan
   readonly hint: Hint | undefined
+  /** True if the columns for which the plan was made have changed since. */
+  isOutdated(): boolean
   /** The last id that was generated for an insert. */
   readonly lastId?: unknown
 }
@@ -72,8 +88,12 @@ export class ShardRouter implements Router {
     )
     this.journal = new DdlJournal(this.cluster, layout, this.sharded)
     this.#guard = new LayoutGuard(this.cluster, layout)
-    this.#catalog = new CatalogCache(this.cluster, layout)
-    this.cluster.checkLayout = (source) => this.#guard.check(source)
+    const lags = options.sources.map(({ replicas, maxLagMs }) => (replicas.length > 0 ? 2 * maxLagMs : 0))
+    this.#catalog = new CatalogCache(this.cluster, layout, Math.max(...lags))
+    this.cluster.checkLayout = (source) => {
+      const [layoutCheck, schemaCheck] = [this.#guard.check(source), this.#catalog.watch.check(source)]
+      return layoutCheck ? layoutCheck.then(() => schemaCheck) : schemaCheck
+    }
   }
 
   async open(): Promise<void> {
@@ -117,14 +137,53 @@ export class ShardRouter implements Router {
     const access = this.cluster.replicas[shard.source]
       ? this.#accessOf({ analysis, hint: undefined }, shard.source)
       : {}
+    const isOutdated = this.#catalog.observe(analysis.tables)
     return connection
-      .use(shard.source, access, (session) => session.query(statement, this.#options.prepare))
-      .catch((error) => Promise.reject(withTables(error, analysis)))
+      .use<RawResult | undefined>(shard.source, access, (session) =>
+        isOutdated() ? Promise.resolve(undefined) : session.query(statement, this.#schemaVersion(analysis)),
+      )
+      .then(
+        (result) => result ?? this.#planAndExecute(connection, query),
+        (error) => Promise.reject(withTables(error, analysis)),
+      )
   }
 
   async #planAndExecute(connection: Connection, query: Query): Promise<RawResult> {
     if (ast.isDdl(query.query)) return this.#executeDdl(connection, query)
-    const planned = this.#planNow(query) ?? (await this.plan(query))
+    for (let attempt = 1; ; attempt++) {
+      let planned: Planned | undefined
+      try {
+        planned = this.#planNow(query) ?? (await this.plan(query))
+        return await this.#executePlan(connection, planned)
+      } catch (error) {
+        if (!(await this.#mayPlanAgain(query, planned, error, attempt))) throw error
+      }
+    }
+  }
+
+  /** Reads the columns again after a refusal, so that none rests on a schema that has changed. */
+  async #mayPlanAgain(
+    query: Query,
+    planned: Planned | undefined,
+    error: unknown,
+    attempt: number,
+  ): Promise<boolean> {
+    if (attempt === ATTEMPTS_MAX || !SCHEMA_REFUSALS.some((code) => isFenbuError(error, code))) return false
+    const { tables } = planned?.analysis ?? new Analysis(query.query, this.layout)
+    const isOutdated = planned?.isOutdated ?? this.#catalog.observe(tables)
+    // If they cannot be read, the refusal stands.
+    await this.#catalog.reload(tables).catch(() => {})
+    return isOutdated() || isFenbuError(error, 'DAL_SCHEMA_CHANGING')
+  }
+
+  /** Undefined unless a statement may be prepared. Changes of tables that are not configured go unnoticed. */
+  #schemaVersion({ tables }: Analysis): number | undefined {
+    const mayPrepare = this.#options.prepare && tables.every(({ name }) => this.layout.tables.has(name))
+    return mayPrepare ? this.#catalog.version : undefined
+  }
+
+  async #executePlan(connection: Connection, planned: Planned): Promise<RawResult> {
+    const { query } = planned
     const { plan, analysis, hint } = planned
     const template = plan.type === 'single' && !hint && this.#templateOf(query)
     if (template) this.#lookups.add(template, analysis)
@@ -135,17 +194,34 @@ export class ShardRouter implements Router {
         : this.#write(connection, planned, plan.units))
       return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
     } catch (error) {
-      throw withTables(error, analysis)
+      nameConstraintIn(error, this.layout)
+      throw withTables(plan.type === 'merge' ? unionError(error, namesOf(analysis)) : error, analysis)
     }
   }
 
   async *stream(connection: Connection, query: Query, size: number): AsyncGenerator<RawResult> {
-    const planned = await this.plan(query)
-    const { plan } = planned
+    for (let attempt = 1, hasYielded = false; ; attempt++) {
+      let planned: Planned | undefined
+      try {
+        planned = await this.plan(query)
+        for await (const result of this.#streamPlan(connection, planned, size)) {
+          hasYielded = true
+          yield result
+        }
+        return
+      } catch (error) {
+        if (hasYielded || !(await this.#mayPlanAgain(query, planned, error, attempt))) throw error
+      }
+    }
+  }
+
+  async *#streamPlan(connection: Connection, planned: Planned, size: number): AsyncGenerator<RawResult> {
+    const { plan, query } = planned
     const leases: Lease[] = []
     const streams: AsyncGenerator<RawResult>[] = []
     const open = async (source: number, statement: Statement, rows: number): Promise<void> => {
       leases.push(await connection.lease(source, this.#accessOf(planned, source)))
+      checkCurrent(planned)
       streams.push(leases.at(-1)!.session.stream(statement, rows))
     }
     try {
@@ -162,13 +238,18 @@ export class ShardRouter implements Router {
         plan.merge,
         limit === undefined ? undefined : offset + limit,
       )
-      for (const [source, statement] of [...statements].sort(([a], [b]) => a - b))
-        await open(source, statement, Math.max(size, FETCH_ROWS_MIN))
+      const ordered = [...statements].sort(([a], [b]) => a - b)
+      const checks = await this.#beforeMerge(planned as MergePlanned, ordered)
+      for (const [source, statement] of ordered) await open(source, statement, Math.max(size, FETCH_ROWS_MIN))
       const first = await settled(streams.map(async (stream) => (await stream.next()).value as RawResult))
-      const { merger, columns } = await this.#mergerOf(planned as MergePlanned, first[0]!)
-      for await (const rows of mergeStreams(streams, first, merger, plan.merge, size)) yield { columns, rows }
+      for (const [at, check] of checks.entries()) await check(first[at]!)
+      const shared = sharedColumns(first, namesOf(planned.analysis))
+      const { merger, columns } = await this.#mergerOf(planned as MergePlanned, shared)
+      for await (const rows of mergeStreams(streams, first, shared.pick, merger, plan.merge, size))
+        yield { columns, rows }
     } catch (error) {
-      throw withTables(error, planned.analysis)
+      const { analysis } = planned
+      throw withTables(plan.type === 'merge' ? unionError(error, namesOf(analysis)) : error, analysis)
     } finally {
       await Promise.allSettled(streams.map((stream) => stream.return(undefined)))
       for (const lease of leases) lease.end()
@@ -252,6 +333,7 @@ export class ShardRouter implements Router {
       query,
       analysis,
       hint,
+      isOutdated: this.#catalog.observe(analysis.tables),
       plan: planQuery(analysis, context, hint && { key: hint.key, source: this.#sourceOf(hint) }),
     }
   }
@@ -311,34 +393,43 @@ export class ShardRouter implements Router {
     const source =
       (plan.type === 'single' && plan.isPortable ? connection.transaction?.sources[0] : undefined) ??
       unit.source
-    if (unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql))
-      this.#catalog.clear()
     const migration = this.journal.migrations.get(connection)
     if (migration) migration.table ??= analysis.tables[0]?.name
     const recordsMigration =
       migration && ast.isWrite(unit.node) && analysis.tables[0]?.name === migration.table
-    return connection.use(source, this.#accessOf(planned, source), (session) => {
+    const result = connection.use(source, this.#accessOf(planned, source), (session) => {
+      checkCurrent(planned)
       if (!recordsMigration) return this.#run(session, planned, unit)
-      return session.atomically(async () => {
-        await this.journal.completeMigration(session)
-        return this.#run(session, planned, unit)
-      })
+      return this.journal.completeMigration(session, migration, () => this.#run(session, planned, unit))
     })
+    const isDdl = unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql)
+    return isDdl ? result.finally(() => this.#catalog.clear()) : result
   }
 
   #run(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
+    const { target } = planned.analysis
+    if (target?.type === 'sharded' && (unit.node as InsertQueryNode).onConflict?.constraint)
+      return withActualConstraint(session, target.name, unit).then((named) =>
+        this.#send(session, planned, named),
+      )
+    return this.#send(session, planned, unit)
+  }
+
+  #send(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
     const { engine } = this.cluster
     const emulated = engine.emulate?.(session, unit.node, (node) =>
       this.statementOf(planned, { ...unit, node }),
     )
-    const mayPrepare =
-      this.#options.prepare && unit.node.kind === 'SelectQueryNode' && planned.analysis.occurrences.length > 0
-    return emulated ?? session.query(this.statementOf(planned, unit), mayPrepare)
+    const mayPrepare = unit.node.kind === 'SelectQueryNode' && planned.analysis.occurrences.length > 0
+    const version = mayPrepare ? this.#schemaVersion(planned.analysis) : undefined
+    return emulated ?? session.query(this.statementOf(planned, unit), version)
   }
 
   async #write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
     const sources = [...new Set(units.map(({ source }) => source))]
-    const results = await connection.writeAtomically(sources, planned.analysis.target!.name, async () => {
+    const { name } = planned.analysis.target!
+    return connection.writeAtomically(sources, name, async () => {
+      checkCurrent(planned)
       // One order for all statements, so that two of them cannot deadlock across sources.
       const ordered = units.toSorted(
         (a, b) => a.source - b.source || a.suffixOf('').localeCompare(b.suffixOf('')),
@@ -349,9 +440,11 @@ export class ShardRouter implements Router {
           unit,
           await connection.use(unit.source, {}, (session) => this.#run(session, planned, unit)),
         )
-      return units.map((unit) => byUnit.get(unit)!)
+      const results = units.map((unit) => byUnit.get(unit)!)
+      if (planned.plan.type !== 'broadcast') return combined(units, aligned(results, name))
+      if (units.length > 1) await checkWrittenCopies(this.cluster, connection, name, planned.analysis.root)
+      return results[0]!
     })
-    return planned.plan.type === 'broadcast' ? results[0]! : combined(units, results)
   }
 
   async #merge(connection: Connection, planned: MergePlanned): Promise<RawResult> {
@@ -359,13 +452,17 @@ export class ShardRouter implements Router {
     // Sources join a transaction one at a time.
     if (connection.transaction)
       for (const [source] of statements) await connection.transaction.session(source)
-    const results = await settled(
+    const checks = await this.#beforeMerge(planned, statements)
+    const given = await settled(
       statements.map(([source, statement]) =>
-        connection.use(source, this.#accessOf(planned, source), (session) =>
-          session.query(statement, this.#options.prepare),
-        ),
+        connection.use(source, this.#accessOf(planned, source), (session) => {
+          checkCurrent(planned)
+          return session.query(statement, this.#schemaVersion(planned.analysis))
+        }),
       ),
     )
+    for (const [at, check] of checks.entries()) await check(given[at]!)
+    const results = aligned(given, namesOf(planned.analysis))
     const { maxMergeRows } = this.#options
     const { grouping, limit, offset } = planned.plan.merge
     const rows = ([] as RawRow[]).concat(...results.map((result) => result.rows))
@@ -381,9 +478,21 @@ export class ShardRouter implements Router {
     return { columns, rows: merger.merge(rows) }
   }
 
+  /** Returns the checks for the result of each source, if `*` needs them. */
+  async #beforeMerge(
+    { plan: { merge, shards } }: MergePlanned,
+    statements: readonly (readonly [source: number, Statement])[],
+  ): Promise<((result: RawResult) => Promise<void>)[]> {
+    // The results of SQLite do not show that a sort key has become text, and the check needs no round trip there.
+    if (this.cluster.engine.name === 'sqlite' && merge.hidden > 0)
+      await this.#catalog.watch.checkNow(shards[0]!.source)
+    if (merge.starred.length === 0) return []
+    return settled(statements.map(([source]) => this.#catalog.stars.expect(merge.starred, shards, source)))
+  }
+
   async #mergerOf(
     { plan }: MergePlanned,
-    { columns }: RawResult,
+    { columns }: Pick<RawResult, 'columns'>,
   ): Promise<{ merger: Merger; columns: RawResult['columns'] }> {
     const hasText = columns
       .slice(columns.length - plan.merge.hidden)
@@ -430,6 +539,11 @@ export class ShardRouter implements Router {
     this.cluster.handles = handles
     this.cluster.transactions = transactions
   }
+}
+
+/** Taking a connection checks the schema of its source, which may outdate the plan. */
+function checkCurrent({ isOutdated, analysis }: Planned): void {
+  if (isOutdated()) throw schemaChanging(namesOf(analysis), 'changed their columns before the statement ran')
 }
 
 /** Like `Promise.all`, but waits for all, so that no statement is still running when the caller sees an error. */

@@ -1,10 +1,11 @@
 import { connect, type Socket } from 'node:net'
-import { isFenbuError } from '../../base/index.ts'
+import { type FenbuError, isFenbuError } from '../../base/index.ts'
 import type { Link, LinkEvents, LinkPeer, LinkReply, LinkRequest } from '../../rpc/client/index.ts'
 import { rpcError } from '../../rpc/core/index.ts'
 import { dubboError } from '../errors.ts'
 import { HessianReader } from '../hessian/reader.ts'
 import { type HessianValue, isNode, node } from '../hessian/value.ts'
+import { withoutToken } from '../token.ts'
 import { descriptorOf, impliedType } from '../types/java-type.ts'
 import type { JavaTypes } from '../types/java-types.ts'
 import { NO_VERSION } from '../versions.ts'
@@ -13,16 +14,21 @@ import {
   ClassicFrames,
   encodeClassic,
   FLAGS,
+  HEADER_BYTES,
   HESSIAN_2,
   STATUS_OK,
+  serializationOf,
+  textOf,
 } from '../wire/classic.ts'
 import { decodeTriple } from '../wire/triple.ts'
-import { deliver, SERIALIZATION_ADVICE, type Target, Targets } from './target.ts'
+import { attachmentsFor, deliver, SERIALIZATION_ADVICE, type Target, Targets } from './target.ts'
 
 const PROTOCOL_VERSION = '2.0.2'
 const REQUEST: number = FLAGS.request | FLAGS.twoWay
 const STATUS_BAD_REQUEST = 40
 const STATUS_THREAD_POOL_EXHAUSTED = 100
+/** The message of Dubbo's `ExceedPayloadLimitException`. */
+const TOO_LARGE = /Data length too large: \d+, max payload: \d+/
 /** Unsent bytes above which requests are refused. Cancelled requests cannot be taken out of the socket's buffer. */
 const UNSENT_BYTES_MAX: number = 64 * 1024 * 1024
 
@@ -33,12 +39,14 @@ export class ClassicLink implements Link {
   readonly #targets: Targets
   readonly #types: JavaTypes
   readonly #calls = new Map<bigint, { readonly target: Target; readonly reply: LinkReply }>()
+  readonly #maxFrameBytes: number
   #lastId = 0n
 
   constructor(peer: LinkPeer, events: LinkEvents, maxFrameBytes: number, types: JavaTypes) {
     this.#events = events
     this.#targets = new Targets(peer, types)
     this.#types = types
+    this.#maxFrameBytes = maxFrameBytes
     const frames = new ClassicFrames(maxFrameBytes)
     this.#socket = connect({ host: peer.host, port: peer.port, noDelay: true })
       .on('connect', () => events.ready())
@@ -63,7 +71,7 @@ export class ClassicLink implements Link {
     const { values, types } = decodeTriple(args)
     const { path, group, version = NO_VERSION } = target
     const attachments = {
-      ...metadata,
+      ...attachmentsFor(target, metadata),
       path,
       interface: method.service,
       version,
@@ -74,7 +82,14 @@ export class ClassicLink implements Link {
     const head = [PROTOCOL_VERSION, path, version, target.method, descriptors]
     const id = ++this.#lastId
     const tail = node('map', '', Object.entries(attachments).flat())
-    this.#socket.write(encodeClassic(REQUEST, 0, id, [...head, ...values, tail]))
+    const request = encodeClassic(REQUEST, 0, id, [...head, ...values, tail])
+    // Dubbo cannot skip an oversized request, so it would fail the other calls of the connection too.
+    if (target.payloadBytesMax > 0 && request.length - HEADER_BYTES > target.payloadBytesMax)
+      throw rpcError(
+        'RPC_PAYLOAD_TOO_LARGE',
+        `the request of ${target.name} has ${request.length - HEADER_BYTES} bytes; the provider's payload is ${target.payloadBytesMax}`,
+      )
+    this.#socket.write(request)
     this.#calls.set(id, { target, reply })
     return () => this.#calls.delete(id)
   }
@@ -88,11 +103,11 @@ export class ClassicLink implements Link {
   }
 
   #receive(frame: ClassicFrame): void {
-    const { flags, id, body } = frame
+    const { flags, id, body, bodyBytes } = frame
     if (flags & FLAGS.request) {
       if (!(flags & FLAGS.event)) return
       // An event is a heartbeat, or `R` from a provider that is shutting down.
-      if (new HessianReader(body).value() === 'R') this.#events.goAway()
+      if (textOf(frame) === 'R') this.#events.goAway()
       else if (flags & FLAGS.twoWay && !this.#socket.writableNeedDrain)
         this.#socket.write(encodeClassic(FLAGS.event, STATUS_OK, id, [null]))
       return
@@ -101,23 +116,32 @@ export class ClassicLink implements Link {
     if (call === undefined) return
     this.#calls.delete(id)
     const { target, reply } = call
-    if (frame.status === STATUS_OK) {
-      deliver(target, this.#types, reply, () => answerIn(frame))
-      return
-    }
-    const reason = new HessianReader(body).value()
-    const [line] = (typeof reason === 'string' ? reason : '').split('\n', 1)
-    const advice = frame.status === STATUS_BAD_REQUEST ? `; ${SERIALIZATION_ADVICE}` : ''
-    const message = `${target.name} failed with Dubbo status ${frame.status}: ${line}${advice}`
-    if (frame.status === STATUS_THREAD_POOL_EXHAUSTED) reply.refused(rpcError('RPC_OVERLOADED', message))
-    else reply.failed(rpcError('RPC_INTERNAL', message))
+    if (body.length < bodyBytes) {
+      const what = `the result of ${target.name} has ${bodyBytes} bytes; maxFrameBytes is ${this.#maxFrameBytes}`
+      reply.failed(rpcError('RPC_PAYLOAD_TOO_LARGE', what, { outcome: 'executed' }))
+    } else if (frame.status === STATUS_OK) deliver(target, this.#types, reply, () => answerIn(frame))
+    else if (frame.status === STATUS_THREAD_POOL_EXHAUSTED) reply.refused(errorOf(target, frame))
+    else reply.failed(errorOf(target, frame))
   }
 }
 
+function errorOf({ name, token }: Target, frame: ClassicFrame): FenbuError {
+  const { status } = frame
+  const reason = textOf(frame) ?? `the reason is unreadable, in the serialization ${serializationOf(frame)}`
+  const [line = ''] = withoutToken(reason, token).split('\n', 1)
+  const message = `${name} failed with Dubbo status ${status}: ${line}`
+  if (status === STATUS_THREAD_POOL_EXHAUSTED) return rpcError('RPC_OVERLOADED', message)
+  if (TOO_LARGE.test(line)) return rpcError('RPC_PAYLOAD_TOO_LARGE', message, { outcome: 'unknown' })
+  return rpcError(
+    'RPC_INTERNAL',
+    status === STATUS_BAD_REQUEST ? `${message}; ${SERIALIZATION_ADVICE}` : message,
+  )
+}
+
 /** The body starts with 0 for an exception, 1 for a value or 2 for null, plus 3 if attachments follow. */
-function answerIn({ flags, body }: ClassicFrame): { isException: boolean; value: HessianValue } {
-  const reader = new HessianReader(body)
-  const kind = (flags & 0x1f) === HESSIAN_2 ? reader.value() : undefined
+function answerIn(frame: ClassicFrame): { isException: boolean; value: HessianValue } {
+  const reader = new HessianReader(frame.body)
+  const kind = serializationOf(frame) === HESSIAN_2 ? reader.value() : undefined
   if (typeof kind !== 'number' || kind < 0 || kind > 5)
     throw dubboError('DUBBO_MESSAGE_INVALID', 'the response is not a result in Hessian 2')
   return { isException: kind % 3 === 0, value: kind % 3 === 2 ? null : reader.value() }

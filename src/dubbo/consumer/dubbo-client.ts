@@ -9,6 +9,7 @@ import {
   type RpcClient,
 } from '../../rpc/client/index.ts'
 import { dubboError } from '../errors.ts'
+import { laneOf } from '../tags.ts'
 import { type JavaTypeOptions, JavaTypes } from '../types/java-types.ts'
 import { toJava } from '../types/to-java.ts'
 import { versionOption } from '../versions.ts'
@@ -33,6 +34,7 @@ export function createDubboClient(options: DubboClientOptions): RpcClient {
     {
       encode: (service, method, args) => encodeArguments(types, service, method, args),
       serviceOptions: (given) => ({ ...given, version: versionOption('service', given.version) }),
+      laneOf,
       connect: (peer, events, maxFrameBytes) => openLink(peer, events, maxFrameBytes, types),
     },
     clientOptions,

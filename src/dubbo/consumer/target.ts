@@ -1,6 +1,10 @@
 import { FenbuError, isFenbuError } from '../../base/index.ts'
+import type { Instance } from '../../registry/index.ts'
 import type { LinkPeer, LinkReply, LinkRequest } from '../../rpc/client/index.ts'
+import type { Metadata } from '../../rpc/core/index.ts'
 import type { HessianValue } from '../hessian/value.ts'
+import { withDubboTag } from '../tags.ts'
+import { TOKEN, TOKEN_METADATA, withoutToken } from '../token.ts'
 import { exceptionFrom, fromJava } from '../types/from-java.ts'
 import type { JavaTypes } from '../types/java-types.ts'
 import { toDubboVersion } from '../versions.ts'
@@ -17,6 +21,9 @@ export interface Target {
   readonly url: string
   readonly group: string | undefined
   readonly version: string | undefined
+  readonly token: string | undefined
+  /** The provider's limit on the body of a dubbo:// request, in bytes. 0 if it has none, or it is unknown. */
+  readonly payloadBytesMax: number
   /** True if `interfaces` has its signature. */
   readonly isDeclared: boolean
 }
@@ -29,7 +36,10 @@ export const SERIALIZATION_ADVICE =
 export class Targets {
   readonly #peer: LinkPeer
   readonly #types: JavaTypes
-  readonly #known = new WeakMap<object, Target>()
+  readonly #known = new WeakMap<
+    object,
+    { readonly key: string; readonly instance: Instance | undefined; readonly target: Target }
+  >()
 
   constructor(peer: LinkPeer, types: JavaTypes) {
     this.#peer = peer
@@ -38,9 +48,12 @@ export class Targets {
 
   of(names: LinkRequest['method']): Target {
     const known = this.#known.get(names)
-    if (known !== undefined) return known
-    const { service, group } = names
-    const listed = this.#peer.listed.get(JSON.stringify([service, group]))?.metadata
+    const { service, group, version } = names
+    const key = known?.key ?? JSON.stringify([service, group, version])
+    const instance = this.#peer.listed.get(key)
+    // The registry may announce a restarted provider, with its new token, after the connection was made.
+    if (known !== undefined && known.instance === instance) return known.target
+    const listed = instance?.metadata
     const signature = this.#types.signature(service, names.method)
     const [path, method] = [listed?.['path'] ?? service, signature?.name ?? names.method]
     const target = {
@@ -50,17 +63,25 @@ export class Targets {
       url: encodeURI(`/${path}/${method}`),
       // fenbu's group `default` stands for no group, unless the provider really has that name.
       group: group === 'default' ? listed?.['group'] : group,
-      version: toDubboVersion(names.version),
+      version: toDubboVersion(version),
+      token: listed?.[TOKEN_METADATA],
+      payloadBytesMax: Number(listed?.['payload'] ?? 0),
       isDeclared: signature !== undefined,
     }
-    this.#known.set(names, target)
+    this.#known.set(names, { key, instance, target })
     return target
   }
 }
 
+/** The metadata of a call, with Dubbo's own attachments for its lane and the provider's token. */
+export function attachmentsFor({ token }: Target, metadata: Metadata): Metadata {
+  const tagged = withDubboTag(metadata)
+  return token === undefined ? tagged : { ...tagged, [TOKEN]: token }
+}
+
 /** Decodes the answer of a method that has run, and reports it. */
 export function deliver(
-  { name }: Target,
+  { name, token }: Target,
   types: JavaTypes,
   reply: LinkReply,
   decode: () => { readonly isException: boolean; readonly value: HessianValue },
@@ -68,7 +89,9 @@ export function deliver(
   let result: unknown
   try {
     const { isException, value } = decode()
-    result = isException ? exceptionFrom(value, types) : fromJava(value, 'result', types)
+    result = isException
+      ? exceptionFrom(value, types, (message) => withoutToken(message, token))
+      : fromJava(value, 'result', types)
     if (isException) {
       reply.failed(result as FenbuError)
       return

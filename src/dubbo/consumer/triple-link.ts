@@ -3,9 +3,11 @@ import type { FenbuError } from '../../base/index.ts'
 import { formatAddress } from '../../host/index.ts'
 import type { Link, LinkEvents, LinkPeer, LinkReply, LinkRequest } from '../../rpc/client/index.ts'
 import { ERROR_CODE, RemoteError, rpcError } from '../../rpc/core/index.ts'
+import { withoutToken } from '../token.ts'
 import type { JavaTypes } from '../types/java-types.ts'
 import { addAttachments } from '../wire/attachments.ts'
 import {
+  CONNECTION_WINDOW_BYTES,
   CONTENT_TYPE,
   decodeTriple,
   EXCEPTION_HEADER,
@@ -13,10 +15,10 @@ import {
   PUSHBACK_HEADER,
   REFUSAL_HEADER,
 } from '../wire/triple.ts'
-import { deliver, SERIALIZATION_ADVICE, type Target, Targets } from './target.ts'
+import { attachmentsFor, deliver, SERIALIZATION_ADVICE, type Target, Targets } from './target.ts'
 
 const { NGHTTP2_CANCEL, NGHTTP2_REFUSED_STREAM } = constants
-const WINDOW_BYTES: number = 4 * 1024 * 1024
+const STREAM_WINDOW_BYTES: number = 4 * 1024 * 1024
 const UNIMPLEMENTED = '12'
 /** Dubbo 3.3 reports a method or overload that it cannot find with the status UNKNOWN and one of these messages. */
 const METHOD_NOT_FOUND =
@@ -35,13 +37,13 @@ export class TripleLink implements Link {
     this.#targets = new Targets(peer, types)
     this.#types = types
     this.#maxFrameBytes = maxFrameBytes
-    const settings = { enablePush: false, initialWindowSize: WINDOW_BYTES }
+    const settings = { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES }
     // Node counts unsent requests as session memory, and refuses responses above the limit, in MB.
     const session = connect(`http://${formatAddress(peer)}`, { settings, maxSessionMemory: 4096 })
     this.#session = session
     session.once('remoteSettings', () => {
       if (session.destroyed) return
-      session.setLocalWindowSize(WINDOW_BYTES)
+      session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
       events.ready()
     })
     session.on('goaway', () => events.goAway())
@@ -60,7 +62,7 @@ export class TripleLink implements Link {
     }
     if (target.group !== undefined) headers['tri-service-group'] = target.group
     if (target.version !== undefined) headers['tri-service-version'] = target.version
-    addAttachments(headers, metadata)
+    addAttachments(headers, attachmentsFor(target, metadata))
     if (this.#session.closed || this.#session.destroyed) {
       queueMicrotask(() =>
         reply.refused(rpcError('RPC_UNREACHABLE', `${target.name}: the connection has closed`)),
@@ -136,9 +138,9 @@ interface Response {
 }
 
 /** A status of a Java provider does not say whether the method ran, unless the method was not found. */
-function errorOf({ name }: Target, headers: IncomingHttpHeaders): FenbuError {
+function errorOf({ name, token }: Target, headers: IncomingHttpHeaders): FenbuError {
   const status = headers['grpc-status']
-  const message = percentDecoded(String(headers['grpc-message'] ?? ''))
+  const message = withoutToken(percentDecoded(String(headers['grpc-message'] ?? '')), token)
   const code = headers[REFUSAL_HEADER]
   if (typeof code === 'string' && ERROR_CODE.test(code)) {
     const pushBack = headers[PUSHBACK_HEADER]

@@ -1,7 +1,9 @@
 import { formatAddress } from '../../host/index.ts'
 import type { TreeView } from '../../registry/internal.ts'
 import { warn } from '../../telemetry/index.ts'
+import { DUBBO_TAG } from '../tags.ts'
 import { fetchMetadata } from './metadata-service.ts'
+import type { DubboPaths } from './paths.ts'
 import type { Export } from './provider-url.ts'
 
 export const REVISION = 'dubbo.metadata.revision'
@@ -35,6 +37,11 @@ interface Exported extends Omit<Export, 'host'> {
 export class Applications {
   /** By application and revision. A revision never changes its content. */
   readonly #served = new Map<string, readonly Exported[]>()
+  readonly #paths: DubboPaths
+
+  constructor(paths: DubboPaths) {
+    this.#paths = paths
+  }
 
   /** Skips the instances that have a `known` address, because they have registered by interface too. */
   async exportsOf(
@@ -43,7 +50,8 @@ export class Applications {
     known: ReadonlySet<string>,
     tree: TreeView,
   ): Promise<Export[]> {
-    const paths = (await tree.children(`/services/${app}`)).map((id) => `/services/${app}/${id}`)
+    const folder = this.#paths.instances(app)
+    const paths = (await tree.children(folder)).map((id) => `${folder}/${id}`)
     const texts = await Promise.all(paths.map((path) => tree.text(path)))
     const revisions = new Map<string, Member[]>()
     for (const [at, text] of texts.entries()) {
@@ -64,7 +72,7 @@ export class Applications {
   /** The exports that the members share. If they cannot be read now, the next read of the list tries again. */
   async #exported(app: string, members: readonly Member[], tree: TreeView): Promise<readonly Exported[]> {
     const { revision, metadata } = members[0]!
-    const path = `/dubbo/metadata/${app}/${revision}`
+    const path = this.#paths.exports(app, revision)
     const exported =
       metadata[STORAGE] === 'remote'
         ? parsed((await tree.text(path)) ?? '', exportsIn)
@@ -109,7 +117,7 @@ function exportAt({ host, port, endpoints, metadata }: Member, exported: Exporte
     ...exported,
     host,
     port: exported.port > 0 ? exported.port : (endpoint?.port ?? port),
-    params: { timestamp: metadata['timestamp'], 'dubbo.tag': metadata['dubbo.tag'], ...exported.params },
+    params: { timestamp: metadata['timestamp'], [DUBBO_TAG]: metadata[DUBBO_TAG], ...exported.params },
   }
 }
 

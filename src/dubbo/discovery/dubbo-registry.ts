@@ -1,9 +1,17 @@
-import type { Registry, RegistryOptions } from '../../registry/index.ts'
-import { openRegistries, registryUrls } from '../../registry/internal.ts'
+import { checkKnownOptions, invalidOption } from '../../base/index.ts'
+import { REGISTRY_DEFAULTS, type Registry, type RegistryOptions } from '../../registry/index.ts'
+import { type ForeignLayout, openRegistries, registryUrls } from '../../registry/internal.ts'
+import { warn } from '../../telemetry/index.ts'
 import { DubboLayout } from './layout.ts'
 
 /** Options of `openDubboRegistry`. With `app`, providers also register by application, under that name. */
-export type DubboRegistryOptions = Omit<RegistryOptions, 'root'>
+export interface DubboRegistryOptions extends Omit<RegistryOptions, 'root'> {
+  /** Java's `dubbo.registry.group`, which is the top-level znode. The URL may end in `?group=` instead. Default none. */
+  readonly group?: string
+}
+
+const WHERE = 'openDubboRegistry'
+const GROUP = /^\/?\w[\w.-]*(?:\/\w[\w.-]*)*$/
 
 /**
  * Opens Dubbo's registry in ZooKeeper or a fenbu server. Services are named by their Java interface, and are found
@@ -13,6 +21,30 @@ export async function openDubboRegistry(
   url: string | URL,
   options: DubboRegistryOptions = {},
 ): Promise<Registry> {
-  const wanted = registryUrls(url).map((one) => ({ url: one, options }))
-  return await openRegistries(wanted, { name: 'Dubbo', tree: ({ app }) => new DubboLayout(app) })
+  checkKnownOptions(WHERE, options, [...Object.keys(REGISTRY_DEFAULTS), 'group'])
+  const { group, ...shared } = options
+  const { root = REGISTRY_DEFAULTS.root } = shared as RegistryOptions
+  if (root !== REGISTRY_DEFAULTS.root)
+    warn(`${WHERE}: the option root has no effect; Dubbo's top-level znode is set by group`, {
+      type: 'FenbuDubbo',
+    })
+  return await openRegistries(registryUrls(url).map((one) => ({ ...locate(one, group), options: shared })))
+}
+
+/** Takes the group out of a URL. The engine refuses any other parameter. */
+function locate(given: string, option: string | undefined): { url: string; layout: ForeignLayout } {
+  const [, url = given, inUrl] = /^(.*)\?group=([^&#@]*)$/s.exec(given) ?? []
+  const [group, other = group] = [option, inUrl].filter((one) => one !== undefined).map(checkedGroup)
+  if (other !== group) throw invalidOption(WHERE, 'group', option, `the group of the URL, ${other}`)
+  if (group !== undefined && /^static:/i.test(url))
+    throw invalidOption(WHERE, 'group', group, 'left out for a static: registry')
+  // The name also selects the cache file.
+  const name = group === undefined ? 'Dubbo' : `Dubbo in the group ${group}`
+  return { url, layout: { name, tree: ({ app }) => new DubboLayout(app, group) } }
+}
+
+function checkedGroup(group: unknown): string {
+  if (typeof group !== 'string' || !GROUP.test(group))
+    throw invalidOption(WHERE, 'group', group, 'a name or path of letters, digits, dots, - and _')
+  return group.replace(/^\//, '')
 }

@@ -1,16 +1,13 @@
-// Dubbo's znodes:
-//
-//   /dubbo/<interface>/providers/<percent-encoded URL>   ephemeral; one for each provider that registers by interface
-//   /dubbo/mapping/<interface>                           the applications that provide it, separated by commas
-//   /services/<application>/<host:port>                  ephemeral; an instance, with the revision of its exports
-//   /dubbo/metadata/<application>/<revision>             the exports, unless the instance serves them itself
 import { createHash } from 'node:crypto'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, unlessCode } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import { formatAddress } from '../../host/index.ts'
 import type { Instance } from '../../registry/index.ts'
 import type { TreeLayout, TreeView, Znode } from '../../registry/internal.ts'
+import { warn } from '../../telemetry/index.ts'
+import { withoutTokenParameter } from '../token.ts'
 import { Applications, REVISION, STORAGE } from './applications.ts'
+import { DubboPaths } from './paths.ts'
 import { instanceOf, paramsOf, parseProviderName, providerName } from './provider-url.ts'
 
 const NOT_INTERFACES = ['config', 'mapping', 'metadata']
@@ -18,36 +15,53 @@ const NOT_INTERFACES = ['config', 'mapping', 'metadata']
 const MAPPING_ATTEMPTS_MAX = 20
 
 export class DubboLayout implements TreeLayout {
+  readonly redact: (text: string) => string = withoutTokenParameter
   readonly #app: string | undefined
-  readonly #applications = new Applications()
+  readonly #paths: DubboPaths
+  readonly #applications: Applications
+  /** Interfaces for which the missing `app` was reported. */
+  readonly #reported = new Set<string>()
 
-  constructor(app: string | undefined) {
+  constructor(app: string | undefined, group: string | undefined) {
     this.#app = app
+    this.#paths = new DubboPaths(group)
+    this.#applications = new Applications(this.#paths)
   }
 
   async services(tree: TreeView): Promise<readonly string[]> {
-    const names = (await Promise.all([tree.children('/dubbo'), tree.children('/dubbo/mapping')])).flat()
-    return [...new Set(names)].filter((name) => !NOT_INTERFACES.includes(name))
+    const { root, mappings, applications } = this.#paths
+    const [children, mapped] = await Promise.all([tree.children(root), tree.children(mappings)])
+    const names = children.filter((name) => !NOT_INTERFACES.includes(name))
+    // In a group, the applications stand beside the interfaces.
+    const areInterfaces = await Promise.all(
+      names.map(
+        async (name) =>
+          root !== applications || (await tree.children(`${root}/${name}`)).includes('providers'),
+      ),
+    )
+    return [...new Set([...names.filter((_, at) => areInterfaces[at]), ...mapped])]
   }
 
   async instances(service: string, tree: TreeView): Promise<readonly Instance[]> {
-    const byInterface = (await tree.children(providersPath(service))).flatMap((name) => {
+    const byInterface = (await tree.children(this.#paths.providers(service))).flatMap((name) => {
       const found = parseProviderName(name)
       if (found === undefined) tree.ignored(name)
       return found === undefined ? [] : instanceOf(service, found)
     })
-    const apps = namesIn(await tree.text(mappingPath(service)))
+    const apps = namesIn(await tree.text(this.#paths.mapping(service)))
     const known = new Set(byInterface.map(formatAddress))
     const exports = await Promise.all(
       apps.map((app) => this.#applications.exportsOf(app, service, known, tree)),
     )
+    // The znode of a killed provider outlives it. Its successor on the same port has the same id, and another token.
+    byInterface.sort((one, other) => other.registeredMs - one.registeredMs)
     return [...byInterface, ...exports.flat().flatMap((found) => instanceOf(service, found))]
   }
 
   znodes(instance: Instance): readonly Znode[] {
     return [
       {
-        path: `${providersPath(instance.service)}/${providerName(instance, this.#app)}`,
+        path: `${this.#paths.providers(instance.service)}/${providerName(instance, this.#app)}`,
         text: instance.host,
       },
     ]
@@ -58,6 +72,7 @@ export class DubboLayout implements TreeLayout {
     if (app === undefined) return []
     return [...new Set(instances.map(formatAddress))].flatMap((address) =>
       applicationZnodes(
+        this.#paths,
         app,
         instances.filter((instance) => formatAddress(instance) === address),
       ),
@@ -65,10 +80,10 @@ export class DubboLayout implements TreeLayout {
   }
 
   async prepare({ service }: Instance, client: CoordinationClient, signal: AbortSignal): Promise<void> {
-    if (this.#app === undefined) return
+    if (this.#app === undefined) return await this.#reportMissingApp(service, client, signal)
     for (let attempt = 1; ; attempt++) {
       try {
-        return await addToMapping(client, mappingPath(service), this.#app, signal)
+        return await addToMapping(client, this.#paths, service, this.#app, signal)
       } catch (error) {
         const isConflict = ['COORDINATION_BAD_VERSION', 'COORDINATION_NODE_EXISTS'].some((code) =>
           isFenbuError(error, code),
@@ -77,17 +92,33 @@ export class DubboLayout implements TreeLayout {
       }
     }
   }
+
+  /** Runs at each verification of a registration, so it also notices Java providers that start later. */
+  async #reportMissingApp(service: string, client: CoordinationClient, signal: AbortSignal): Promise<void> {
+    if (this.#reported.has(service)) return
+    const reading = client.get(this.#paths.mapping(service), { signal })
+    const mapping = await unlessCode(reading, 'COORDINATION_NO_NODE', 'COORDINATION_NO_AUTH')
+    const apps = namesIn(mapping && Buffer.from(mapping.data).toString())
+    if (apps.length === 0) return
+    this.#reported.add(service)
+    warn(
+      `Dubbo 3 consumers will not call this provider of ${service}, because they look it up by application (${apps.join(', ')}); give openDubboRegistry the option app`,
+      { type: 'FenbuDubbo' },
+    )
+  }
 }
 
 async function addToMapping(
   client: CoordinationClient,
-  path: string,
+  paths: DubboPaths,
+  service: string,
   app: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const path = paths.mapping(service)
   if ((await client.exists(path, { signal })) === undefined) {
-    if ((await client.exists('/dubbo/mapping', { signal })) === undefined)
-      await client.create('/dubbo/mapping', Buffer.alloc(0), { signal })
+    if ((await client.exists(paths.mappings, { signal })) === undefined)
+      await client.create(paths.mappings, Buffer.alloc(0), { signal })
     await client.create(path, Buffer.from(app), { signal })
     return
   }
@@ -98,7 +129,7 @@ async function addToMapping(
 }
 
 /** The exports at one address, and the instance that refers to them. The revision is unique, so both are ephemeral. */
-function applicationZnodes(app: string, instances: readonly Instance[]): readonly Znode[] {
+function applicationZnodes(paths: DubboPaths, app: string, instances: readonly Instance[]): readonly Znode[] {
   const { host, port, registeredMs } = instances[0]!
   const id = formatAddress({ host, port })
   const services = Object.fromEntries(
@@ -130,17 +161,9 @@ function applicationZnodes(app: string, instances: readonly Instance[]): readonl
     serviceType: 'DYNAMIC',
   }
   return [
-    { path: `/dubbo/metadata/${app}/${revision}`, text: JSON.stringify({ app, revision, services }) },
-    { path: `/services/${app}/${id}`, text: JSON.stringify(record) },
+    { path: paths.exports(app, revision), text: JSON.stringify({ app, revision, services }) },
+    { path: `${paths.instances(app)}/${id}`, text: JSON.stringify(record) },
   ]
-}
-
-function providersPath(service: string): string {
-  return `/dubbo/${encodeURIComponent(service)}/providers`
-}
-
-function mappingPath(service: string): string {
-  return `/dubbo/mapping/${service.replaceAll('/', '%2F')}`
 }
 
 /** Names that cannot be a znode's are left out. */

@@ -1,5 +1,7 @@
 import { formatAddress } from '../../host/index.ts'
 import type { Instance } from '../../registry/index.ts'
+import { DUBBO_TAG } from '../tags.ts'
+import { announcedToken, TOKEN, TOKEN_METADATA } from '../token.ts'
 import { fromDubboVersion, toDubboVersion } from '../versions.ts'
 
 /** One exported service, as a provider URL or an application's metadata describes it. */
@@ -15,6 +17,8 @@ export interface Export {
 const URL_PARTS = /^(\w+):\/\/(?:[^@/]*@)?\[?([^/@[\]]+?)\]?:(\d+)\/([^?]*)(?:\?(.*))?$/
 /** Parameters that become the instance's metadata, for routing rules and retries. */
 const KEPT = ['application', 'group', 'version', 'release', 'idempotent']
+/** Dubbo's default limit on the body of a dubbo:// message, in bytes. */
+const PAYLOAD_DEFAULT = String(8 * 1024 * 1024)
 /** They are sent as HTTP/2 headers. */
 const SELECTOR = /^[!-~]*$/
 
@@ -40,7 +44,12 @@ export function instanceOf(service: string, { protocol, host, port, path, params
   if (params['enabled'] === 'false' || params['disabled'] === 'true') return []
   const metadata: Record<string, string> = { protocol, ...(path && path !== service && { path }) }
   for (const key of KEPT) if (params[key]) metadata[key] = params[key]
-  if (params['dubbo.tag']) metadata['tag'] = params['dubbo.tag']
+  if (params[DUBBO_TAG]) metadata['tag'] = params[DUBBO_TAG]
+  const token = announcedToken(params[TOKEN])
+  if (token !== undefined) metadata[TOKEN_METADATA] = token
+  // A simplified URL has no `interface`, and leaves out `payload` even if it is set.
+  const payload = params['payload'] ?? (params['interface'] && PAYLOAD_DEFAULT)
+  if (protocol === 'dubbo' && payload) metadata['payload'] = payload
   return [
     {
       id: [formatAddress({ host, port }), group, version].join('/'),
@@ -71,7 +80,8 @@ export function paramsOf(instance: Instance, app: string | undefined): Readonly<
     timestamp: String(instance.registeredMs),
     zone,
     idempotent: metadata['idempotent'],
-    'dubbo.tag': metadata['tag'],
+    [DUBBO_TAG]: metadata['tag'],
+    [TOKEN]: metadata[TOKEN_METADATA],
   }
   return Object.fromEntries(Object.entries(params).filter(([, value]) => value)) as Record<string, string>
 }

@@ -6,8 +6,11 @@ import {
   wholeNumberOption,
 } from '../../base/index.ts'
 import { LISTENER_DEFAULTS } from '../../host/index.ts'
+import type { Metadata } from '../../rpc/core/index.ts'
 import { BodyBudget } from '../../rpc/http/index.ts'
 import { createForeignServer, type RpcServer, type RpcServerOptions } from '../../rpc/server/index.ts'
+import { warn } from '../../telemetry/index.ts'
+import { TOKEN_METADATA, tokenOption } from '../token.ts'
 import { type JavaTypeOptions, JavaTypes } from '../types/java-types.ts'
 import { versionOption } from '../versions.ts'
 import { openTripleEndpoint } from './triple-endpoint.ts'
@@ -41,20 +44,26 @@ export interface DubboServerOptions
     JavaTypeOptions {
   /** Time after which a silent connection is closed, in ms. Default 180 000; Dubbo's consumers ping every minute. */
   readonly keepAliveMs?: number
+  /**
+   * Dubbo's `token`: a text, or true for a random one. It is published in the registry, and calls without it are
+   * refused. Default none.
+   */
+  readonly token?: string | boolean
 }
 
 const KEEP_ALIVE_MS_DEFAULT = 180_000
 
 /**
  * Starts a Triple provider for Dubbo consumers, with the registration, governance and telemetry of `createRpcServer`.
- * A service is named by its Java interface, and has no version unless `provide` gives one. There is no TLS and no
- * authentication, so an address other than loopback needs `insecure`.
+ * A service is named by its Java interface, and has no version unless `provide` gives one. There is no TLS, so
+ * an address other than loopback needs `insecure`.
  */
 export async function createDubboServer(options: DubboServerOptions = {}): Promise<RpcServer> {
   const where = 'createDubboServer'
-  checkKnownOptions(where, options, [...SHARED_OPTIONS, 'interfaces', 'classes', 'keepAliveMs'])
-  const { interfaces: _interfaces, classes: _classes, keepAliveMs, ...serverOptions } = options
+  checkKnownOptions(where, options, [...SHARED_OPTIONS, 'interfaces', 'classes', 'keepAliveMs', 'token'])
+  const { interfaces: _interfaces, classes: _classes, keepAliveMs, token: _token, ...serverOptions } = options
   const types = new JavaTypes(where, options)
+  const token = tokenOption(where, options.token)
   const { maxConnections } = LISTENER_DEFAULTS
   const listening = {
     host: stringOption(where, 'host', options.host, '127.0.0.1'),
@@ -69,10 +78,26 @@ export async function createDubboServer(options: DubboServerOptions = {}): Promi
       open: (backend, { maxInFlight, maxFrameBytes, maxMessageBytesTotal }) =>
         openTripleEndpoint(
           { ...listening, maxInFlight },
-          { backend, types, maxFrameBytes, bodies: new BodyBudget(maxMessageBytesTotal) },
+          { backend, types, maxFrameBytes, token, bodies: new BodyBudget(maxMessageBytesTotal) },
         ),
-      provideOptions: (given) => ({ ...given, version: versionOption('provide', given.version) }),
+      provideOptions: (given) => ({
+        ...given,
+        version: versionOption('provide', given.version),
+        metadata: announcedMetadata(given.metadata, token),
+      }),
     },
     serverOptions,
   )
+}
+
+/** Other metadata than the tag is not published, because Java would read a key such as `cluster` as a setting. */
+function announcedMetadata(given: Metadata | undefined, token: string | undefined): Metadata {
+  const dropped = Object.keys(given ?? {}).filter((key) => key !== 'tag' && key !== 'idempotent')
+  if (dropped.length > 0)
+    warn(
+      `Dubbo's registry does not get the metadata ${dropped.join(', ')}; name a lane with the key tag, and set a token with the server's option`,
+      { type: 'FenbuDubbo' },
+    )
+  const { [TOKEN_METADATA]: _unchecked, ...metadata } = given ?? {}
+  return token === undefined ? metadata : { ...metadata, [TOKEN_METADATA]: token }
 }

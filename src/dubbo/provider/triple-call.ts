@@ -4,6 +4,8 @@ import { nodeTimers } from '../../host/index.ts'
 import { type RemoteFailure, rpcError, TIMEOUT_MS_MAX } from '../../rpc/core/index.ts'
 import type { Backend, BodyBudget, CallAnswer, OpenedCall } from '../../rpc/http/index.ts'
 import { failureOf } from '../../rpc/server/index.ts'
+import { withRoutingTag } from '../tags.ts'
+import { checkToken, TOKEN } from '../token.ts'
 import { fromJava } from '../types/from-java.ts'
 import type { JavaType } from '../types/java-type.ts'
 import type { JavaTypes } from '../types/java-types.ts'
@@ -26,6 +28,7 @@ export interface Serving {
   readonly types: JavaTypes
   readonly bodies: BodyBudget
   readonly maxFrameBytes: number
+  readonly token: string | undefined
 }
 
 /** Timeout of a call that sends none, in ms. */
@@ -85,6 +88,8 @@ export class TripleCall implements CallAnswer {
         if (!this.#answered) this.#opened?.abandon(rpcError('RPC_CANCELLED', `${this.#name} was cancelled`))
         this.#answered = true
       })
+    const { token } = this.#serving
+    if (token !== undefined) this.#guarded(() => checkToken(token, this.#headers[TOKEN]))
   }
 
   result(value: unknown): void {
@@ -131,7 +136,7 @@ export class TripleCall implements CallAnswer {
   #start(): void {
     // Node also ends a stream that was reset.
     if (this.#stream.closed || this.#stream.destroyed) return
-    const { backend, types } = this.#serving
+    const { backend, types, token } = this.#serving
     const headers = this.#headers
     const body = Buffer.concat(this.#chunks)
     this.#release()
@@ -151,7 +156,7 @@ export class TripleCall implements CallAnswer {
       method,
       group: String(headers['tri-service-group'] || 'default'),
       version: fromDubboVersion(String(headers['tri-service-version'] ?? '')),
-      metadata: attachmentsOf(headers),
+      metadata: withRoutingTag(attachmentsOf(headers, token && TOKEN)),
       timeoutMs: timeoutOf(String(headers['grpc-timeout'])),
       peer: this.#peer,
       principal: undefined,

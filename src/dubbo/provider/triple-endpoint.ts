@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { withTimeout } from '../../base/index.ts'
 import { checkExposure, listen, nodeTimers, peerShareOf, SocketAdmission } from '../../host/index.ts'
 import type { Endpoint } from '../../rpc/server/index.ts'
+import { CONNECTION_WINDOW_BYTES } from '../wire/triple.ts'
 import { type Serving, TripleCall } from './triple-call.ts'
 
 /** Time in which a client must send its HTTP/2 settings, in ms. */
@@ -33,6 +34,7 @@ export async function openTripleEndpoint(
   })
   http2.on('session', (session) => {
     sessions.add(session)
+    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     const { remoteAddress, remotePort } = session.socket
     const peer = `${remoteAddress}:${remotePort}`
     const handshake = nodeTimers.after(HANDSHAKE_MS, () => session.destroy())

@@ -5,7 +5,8 @@ import { fieldOf, type HessianNode, type HessianValue, isNode } from '../hessian
 import { withJavaClass } from './java-object.ts'
 import type { JavaTypes } from './java-types.ts'
 import { type Path, shownPath } from './path.ts'
-import { isPlatformClass, VALUE_CLASSES_ON_WIRE, validDate } from './value-classes.ts'
+import { validDate } from './value-class.ts'
+import { ENUM_SET, VALUE_CLASSES_ON_WIRE } from './value-classes.ts'
 
 /**
  * Values that references may repeat; 16 bytes of text count as one. Shared values stay shared here, but code that
@@ -22,7 +23,11 @@ export function fromJava(value: HessianValue, root: string, types: JavaTypes): u
 }
 
 /** Maps a `Throwable` and its causes. Its own fields are left out where they cannot be mapped. */
-export function exceptionFrom(value: HessianValue, types: JavaTypes): JavaException {
+export function exceptionFrom(
+  value: HessianValue,
+  types: JavaTypes,
+  redact = (message: string): string => message,
+): JavaException {
   if (!isThrowable(value))
     throw dubboError('DUBBO_MESSAGE_INVALID', 'the provider threw, but sent no exception')
   const chain = new Set<HessianNode>()
@@ -36,20 +41,16 @@ export function exceptionFrom(value: HessianValue, types: JavaTypes): JavaExcept
   for (const thrown of [...chain].reverse()) {
     const message = fieldOf(thrown, 'detailMessage')
     const fields = mapping.ownFields(thrown)
-    cause = new JavaException(thrown.type, typeof message === 'string' ? message : null, { fields, cause })
+    cause = new JavaException(thrown.type, typeof message === 'string' ? redact(message) : null, {
+      fields,
+      cause,
+    })
   }
   return cause!
 }
 
 function isThrowable(value: HessianValue | undefined): value is HessianNode {
   return isNode(value) && value.kind === 'object' && JAVA_NAME.test(value.type)
-}
-
-/** Hessian sends some JDK classes under the name of a substitute. */
-function sourceClassOf(type: string): string {
-  return type
-    .replace(/^.*\.hessian\.io\.java8\.(\w+)Handle$/, 'java.time.$1')
-    .replace(/^.*\.hessian\.io\.EnumSetHandler$/, 'java.util.EnumSet')
 }
 
 interface Mapped {
@@ -144,10 +145,22 @@ class Mapping {
       return value
     }
     if (this.#types.isEnum(type)) return this.#child('name', fieldOf(node, 'name') ?? null)
-    if (isPlatformClass(type))
-      this.#fail(`a ${sourceClassOf(type).slice(0, 200)}, which has no mapping; send it as a String`)
+    if (type === ENUM_SET) return this.#mapEnumSet(node)
+    if (type === 'java.util.CollSer')
+      this.#fail(
+        'an immutable collection, which Dubbo before 3.3 sends without its elements; copy it in Java',
+      )
     const entries = fields.map((field, at) => [field, this.#child(field, items[at]!)])
     return withJavaClass(type, Object.fromEntries(entries))
+  }
+
+  #mapEnumSet(node: HessianNode): Set<unknown> {
+    const constants = fieldOf(node, 'objects')
+    const names = isNode(constants) ? constants.items.map((constant) => fieldOf(constant, 'name')) : [null]
+    if (!names.every((name) => typeof name === 'string') || keysCollide(names, 1))
+      this.#fail('a malformed EnumSet')
+    this.#size += this.#sizeOfParts(node)
+    return new Set(names)
   }
 
   /** Many BigIntegers may refer to one large magnitude, so its conversion counts as a repetition. */

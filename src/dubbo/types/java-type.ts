@@ -31,10 +31,15 @@ const PRIMITIVES: ReadonlyMap<string, string> = new Map(
 const IMPORTS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     'java.lang': 'Boolean Byte Character Short Integer Long Float Double String Object Void',
-    'java.math': 'BigDecimal BigInteger',
-    'java.time': 'Instant LocalDate LocalTime LocalDateTime',
-    'java.util': 'Collection List ArrayList LinkedList Set HashSet Map HashMap LinkedHashMap Date UUID',
-    'java.util.concurrent': 'CompletableFuture',
+    'java.math': 'BigDecimal BigInteger RoundingMode',
+    'java.time':
+      'DayOfWeek Duration Instant LocalDate LocalDateTime LocalTime Month MonthDay OffsetDateTime OffsetTime Period Year ' +
+      'YearMonth ZonedDateTime ZoneId ZoneOffset',
+    'java.util':
+      'Collection List ArrayList LinkedList Vector Queue Deque ArrayDeque Set HashSet LinkedHashSet SortedSet NavigableSet ' +
+      'TreeSet EnumSet Map HashMap LinkedHashMap SortedMap NavigableMap TreeMap EnumMap Hashtable Properties BitSet ' +
+      'Calendar Currency Date Locale UUID',
+    'java.util.concurrent': 'CompletableFuture ConcurrentHashMap ConcurrentMap CopyOnWriteArrayList TimeUnit',
   }).flatMap(([home, names]) => names.split(' ').map((name) => [name, `${home}.${name}`] as const)),
 )
 

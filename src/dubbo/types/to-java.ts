@@ -6,7 +6,8 @@ import { javaClassOf } from './java-object.ts'
 import { isPrimitive, type JavaType } from './java-type.ts'
 import type { JavaTypes } from './java-types.ts'
 import { type Path, shownPath } from './path.ts'
-import { integerOf, isPlatformClass, VALUE_CLASSES, validDate } from './value-classes.ts'
+import { validDate } from './value-class.ts'
+import { ENUM_SET, integerOf, isPlatformClass, VALUE_CLASSES } from './value-classes.ts'
 
 /** Values in one argument or result. A shared value is written once for each use. */
 const VALUES_MAX = 5_000_000
@@ -67,8 +68,34 @@ const SCALARS: ReadonlyMap<string, Scalar> = new Map([
   ...VALUE_CLASSES,
 ])
 
-const COLLECTION = /^java\.util\.(?:Collection|(?:Array|Linked)?List|(?:Hash)?Set)$/
-const MAP = /^java\.util\.(?:Hash|LinkedHash)?Map$/
+/** For each declared collection, the class that Java creates. Hessian has no name for `ArrayList` and `HashMap`. */
+const COLLECTIONS = implementations({
+  '': 'Collection List ArrayList',
+  HashSet: 'Set HashSet',
+  LinkedHashSet: 'LinkedHashSet',
+  TreeSet: 'SortedSet NavigableSet TreeSet',
+  LinkedList: 'Queue Deque LinkedList',
+  ArrayDeque: 'ArrayDeque',
+  Vector: 'Vector',
+  'concurrent.CopyOnWriteArrayList': 'concurrent.CopyOnWriteArrayList',
+})
+const MAPS = implementations({
+  '': 'Map HashMap',
+  LinkedHashMap: 'LinkedHashMap',
+  TreeMap: 'SortedMap NavigableMap TreeMap',
+  EnumMap: 'EnumMap',
+  Hashtable: 'Hashtable',
+  Properties: 'Properties',
+  'concurrent.ConcurrentHashMap': 'concurrent.ConcurrentMap concurrent.ConcurrentHashMap',
+})
+
+function implementations(declaredBy: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
+  return new Map(
+    Object.entries(declaredBy).flatMap(([created, names]) =>
+      names.split(' ').map((name) => [`java.util.${name}`, created && `java.util.${created}`] as const),
+    ),
+  )
+}
 
 /**
  * Maps a value to Java: as its declared type or, without one, as the type that it implies. Throws
@@ -137,19 +164,22 @@ class Mapping {
     const { name, args } = type
     if (name === '[]' && args[0]!.name === 'byte')
       return value instanceof Uint8Array ? value : this.#misfit(value, type, 'a Uint8Array')
-    if (name === '[]' || COLLECTION.test(name)) {
+    if (name === '[]' || name === 'java.util.EnumSet' || COLLECTIONS.has(name)) {
       if (!Array.isArray(value) && !(value instanceof Set)) this.#misfit(value, type, 'an array or a Set')
-      return this.#list(listTypeOf(type), value, args[0])
+      return name === 'java.util.EnumSet'
+        ? this.#enumSet(value, args[0])
+        : this.#list(listTypeOf(type), value, args[0])
     }
-    if (MAP.test(name))
+    if (MAPS.has(name))
       return value instanceof Map || isRecord(value)
-        ? this.#map(name === 'java.util.LinkedHashMap' ? name : '', value, args)
+        ? this.#map(MAPS.get(name)!, value, args)
         : this.#misfit(value, type, 'a Map or an object')
     if (this.#types.isEnum(name))
       return typeof value === 'string'
         ? objectNode(name, { name: value })
         : this.#misfit(value, type, 'a string')
-    if (isPlatformClass(name)) this.#fail(`is declared as ${name}, which has no mapping`)
+    if (isPlatformClass(name) && !(isRecord(value) && javaClassOf(value) !== undefined))
+      this.#fail(`is declared as ${name}, which has no mapping; only a value that came from Java can be sent`)
     if (!isRecord(value)) this.#misfit(value, type, `an object; or declare it as 'enum' in classes`)
     return this.object(javaClassOf(value) ?? name, value, type)
   }
@@ -188,6 +218,16 @@ class Mapping {
     )
   }
 
+  #enumSet(values: Iterable<unknown>, element: JavaType | undefined): HessianValue {
+    if (element === undefined || element.name === 'java.lang.Object')
+      this.#fail('is declared as EnumSet without the class of its constants')
+    const constants = Array.from(values, (name) =>
+      typeof name === 'string' ? objectNode(element.name, { name }) : this.#misfit(name, element, 'a string'),
+    )
+    const type = objectNode('java.lang.Class', { name: element.name })
+    return objectNode(ENUM_SET, { type, objects: node('list', '[object', constants) })
+  }
+
   #map(type: string, value: object, [keyType, valueType]: readonly JavaType[]): HessianValue {
     const entries =
       value instanceof Map ? [...value] : Object.entries(value).filter(([, item]) => item !== undefined)
@@ -221,8 +261,7 @@ class Mapping {
 
 /** Hessian's name of a collection: none for an `ArrayList`, and `[int`, `[string` or `[demo.User` for an array. */
 function listTypeOf({ name, args }: JavaType): string {
-  if (name !== '[]')
-    return name.endsWith('Set') ? 'java.util.HashSet' : name.endsWith('LinkedList') ? name : ''
+  if (name !== '[]') return COLLECTIONS.get(name)!
   const element = args[0]!
   if (element.name === '[]') return `[${listTypeOf(element)}`
   return `[${element.name.replace(/^java\.(?:lang\.(String|Object)|util\.(Date))$/, (_, a, b) => (a ?? b).toLowerCase())}`

@@ -32,12 +32,12 @@ export function addAttachments(headers: Record<string, string>, metadata: Metada
   if (cases !== undefined) headers[CASE_HEADER] = encodeURIComponent(JSON.stringify(cases))
 }
 
-/** Reads the attachments of a Triple request. Throws `RPC_METADATA_INVALID`. */
-export function attachmentsOf(headers: IncomingHttpHeaders): Metadata {
+/** Reads the attachments of a Triple request, without the header `omitted`. Throws `RPC_METADATA_INVALID`. */
+export function attachmentsOf(headers: IncomingHttpHeaders, omitted: string | undefined): Metadata {
   const cases = casesOf(headers[CASE_HEADER])
   const metadata: Record<string, string> = Object.create(null)
   for (const [name, value] of Object.entries(headers)) {
-    if (RESERVED.test(name)) continue
+    if (RESERVED.test(name) || name === omitted) continue
     const key = cases[name]
     metadata[typeof key === 'string' && key.toLowerCase() === name ? key : name] = String(value)
   }

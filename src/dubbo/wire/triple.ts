@@ -20,6 +20,13 @@ export const PUSHBACK_HEADER = 'grpc-retry-pushback-ms'
 /** Bytes that a message may have beyond `maxFrameBytes`, for its header. */
 export const FRAME_HEADER_BYTES = 5
 
+/**
+ * The HTTP/2 connection window. Dubbo 3.2 drops a connection whose window reaches 0, and Dubbo 3.3 one whose window is
+ * the maximum, 2^31 - 1, because it starts counting one byte too high. Both sides read every stream at once and limit
+ * its size, so the window does not bound memory.
+ */
+export const CONNECTION_WINDOW_BYTES: number = 2 ** 30
+
 /** The JVM allows no more parameters. */
 const VALUES_MAX = 255
 const SERIALIZATION = Buffer.from('hessian4')

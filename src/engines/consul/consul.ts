@@ -1,17 +1,15 @@
-import type { IncomingMessage } from 'node:http'
-import { type BackgroundTask, onAbort, withoutCredentials } from '../../base/index.ts'
-import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
+import { type BackgroundTask, withoutCredentials } from '../../base/index.ts'
+import { formatAddress, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
-import { closedError, engineError } from '../errors.ts'
+import { closedError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
-import { HttpClient, readText } from '../http-client.ts'
+import { HttpClient } from '../http-client.ts'
+import { HttpServers, type ReadResponse } from '../http-servers.ts'
 import { namespaceOf } from '../namespace.ts'
-import { idleTimers } from '../time-limit.ts'
 import { keepQuerying } from './blocking-query.ts'
 
-const CALL_TIMEOUT_MS = 5_000
 const PORT_DEFAULT = 8500
 const PARTS = /^consul:\/\/(?:([^/?#@]*)@)?([^/?#@]+)(\/[^?#]*)?$/
 /** Connections for requests other than blocking queries. By default an agent accepts 200 from one address. */
@@ -20,7 +18,6 @@ const CONNECTIONS_MAX = 8
 const UNKNOWN_ID = /does not have associated TTL|Unknown (?:check|service)/i
 /** Paths of single objects. For any other, status 404 means that the server is not Consul. */
 const MAY_BE_MISSING = /^(?:kv|agent\/service|agent\/check)\//
-const MESSAGE_LENGTH_MAX = 300
 
 export interface ConsulReply<Body> {
   /** 200; 404 if the object does not exist; 409 if a transaction was rolled back. */
@@ -61,27 +58,22 @@ class Consul implements ConsulEngine {
   readonly name = 'consul'
   readonly url: string
   readonly namespace: string
-  readonly #hosts: readonly string[]
-  readonly #headers: Readonly<Record<string, string>>
+  readonly #agents: HttpServers
   readonly #calls: HttpClient
   /** Blocking queries hold their connections for long, so they have a pool of their own. */
   readonly #queries: HttpClient
   readonly #renewals: HttpClient
   readonly #watches = new Set<BackgroundTask>()
-  /** The requests in flight, all of which lead to the current agent. */
-  readonly #inFlight = new Set<AbortController>()
-  /** Counts the moves to the next agent. */
-  #at = 0
-  #isClosed = false
 
   constructor(url: string, hosts: readonly string[], namespace: string, token: string, tls?: TlsOptions) {
     this.url = url
     this.namespace = namespace
-    this.#hosts = hosts
-    this.#headers = token === '' ? {} : { 'x-consul-token': token }
     this.#calls = new HttpClient(tls, CONNECTIONS_MAX)
     this.#renewals = new HttpClient(tls, CONNECTIONS_MAX)
     this.#queries = new HttpClient(tls)
+    const headers = token === '' ? {} : { 'x-consul-token': token }
+    const clients = [this.#calls, this.#renewals, this.#queries]
+    this.#agents = new HttpServers({ url, hosts, basePath: '/v1/', headers, clients })
   }
 
   get<Body>(path: string, options?: EngineCallOptions): Promise<ConsulReply<Body>> {
@@ -93,7 +85,7 @@ class Consul implements ConsulEngine {
   }
 
   watch(path: string, listener: (index: bigint | undefined) => void): () => void {
-    if (this.#isClosed) throw closedError(this.url)
+    if (this.#agents.isClosed) throw closedError(this.url)
     const query = async (parameters: string, options: EngineCallOptions): Promise<bigint> =>
       (await this.#request(this.#queries, 'GET', `${path}&${parameters}`, undefined, options)).index
     const watch = keepQuerying(query, listener, new TaskLog(`watch on ${this.url}`))
@@ -122,68 +114,28 @@ class Consul implements ConsulEngine {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
     for (const watch of this.#watches) void watch.stop()
-    for (const request of this.#inFlight) request.abort()
-    this.#calls.close()
-    this.#queries.close()
-    this.#renewals.close()
+    this.#agents.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  async #request<Body>(
+  #request<Body>(
     client: HttpClient,
     method: 'GET' | 'PUT',
     path: string,
     body: object | undefined,
-    { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge }: EngineCallOptions = {},
+    options: EngineCallOptions | undefined,
   ): Promise<ConsulReply<Body>> {
-    if (this.#isClosed) throw closedError(this.url)
-    signal?.throwIfAborted()
-    const [limit, at] = [new AbortController(), this.#at]
-    const host = this.#hosts[at % this.#hosts.length]!
-    let answer: IncomingMessage | undefined
-    const timers = isLarge ? idleTimers(() => answer?.socket?.bytesRead) : peerTimers
-    const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
-    const removeListener = onAbort(signal, () => limit.abort())
-    this.#inFlight.add(limit)
-    let refusal: string
-    try {
-      const request = { method, host, path: `/v1/${path}`, headers: this.#headers, body }
-      answer = await client.send({ ...request, signal: limit.signal })
-      const [text, status = 0] = [await readText(answer), answer.statusCode]
-      const index = BigInt(String(answer.headers['x-consul-index'] ?? 0))
+    const read: ReadResponse<ConsulReply<Body>> = (status, text, headers) => {
+      const index = BigInt(String(headers['x-consul-index'] ?? 0))
       if (status === 200 || status === 409)
         return { status, index, body: text === '' ? undefined : JSON.parse(text) }
       const isMissing = status === 404 || (status === 500 && UNKNOWN_ID.test(text))
-      if (isMissing && MAY_BE_MISSING.test(path)) return { status: 404, index, body: undefined }
-      refusal = `${text.trim().slice(0, MESSAGE_LENGTH_MAX)} (HTTP status ${status})`
-      if (status >= 500 || status === 429) throw new Error(refusal)
-    } catch (error) {
-      signal?.throwIfAborted()
-      const cause: unknown = limit.signal.aborted ? limit.signal.reason : error
-      this.#inFlight.delete(limit)
-      this.#failOverFrom(at)
-      const details = { cause, outcome: 'unknown' } as const
-      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(cause)}`, details)
-    } finally {
-      timer.cancel()
-      removeListener()
-      this.#inFlight.delete(limit)
+      return isMissing && MAY_BE_MISSING.test(path) ? { status: 404, index, body: undefined } : undefined
     }
-    throw engineError('ENGINE_REFUSED', `${this.url} refuses ${path.replace(/\?.*/s, '')}: ${refusal}`)
-  }
-
-  /** Moves to the next agent only once for requests that fail together; otherwise they could cycle back to it. */
-  #failOverFrom(at: number): void {
-    if (at !== this.#at) return
-    this.#at++
-    this.#calls.closeIdle()
-    this.#queries.closeIdle()
-    this.#renewals.closeIdle()
-    for (const request of this.#inFlight) request.abort(new Error('another request to the agent has failed'))
+    return this.#agents.request(client, { method, path, body }, read, options)
   }
 }

@@ -8,14 +8,14 @@ const LINGER_MS = 1_000
  * meanwhile, because closing a socket with unread input resets it and destroys the bytes in transit (RFC 1122
  * §4.2.2.13).
  */
-export function linger(socket: ByteStream, takenBytes: () => number, upkeep: Timers): void {
+export function linger(socket: ByteStream, takenBytes: () => number, unrefTimers: Timers): void {
   let before = takenBytes()
   const check = (): void => {
     const now = takenBytes()
     if (now === before) socket.destroy()
-    else timer = upkeep.after(LINGER_MS, check)
+    else timer = unrefTimers.after(LINGER_MS, check)
     before = now
   }
-  let timer = upkeep.after(LINGER_MS, check)
+  let timer = unrefTimers.after(LINGER_MS, check)
   socket.once('close', () => timer.cancel())
 }

@@ -20,7 +20,8 @@ export function silentEndAdvice(
   { name, servedBy }: Pick<Protocol, 'name' | 'servedBy'>,
   isPlain: boolean,
 ): string | undefined {
-  const served = servedBy === undefined ? [] : [`${name} is spoken by ${servedBy} alone: is it one?`]
+  const served =
+    servedBy === undefined ? [] : [`${name} is served only by ${servedBy}: is this such a server?`]
   const advice = isPlain ? [...served, WANTS_TLS] : served
   return advice.length === 0 ? undefined : advice.join(' ')
 }

@@ -1,6 +1,7 @@
 // Validation of the arguments that all data sets share, and the conversion of values to and from JSON.
 import {
   checkKnownOptions,
+  parseExactJson,
   type StandardSchema,
   shown,
   shownError,
@@ -108,7 +109,7 @@ export class ValueFormat<Value> {
   async decode(key: string, text: string): Promise<Value> {
     let value: unknown
     try {
-      value = JSON.parse(text)
+      value = parseExactJson(text, 'javascript')
     } catch (cause) {
       throw this.#invalid(key, 'is not JSON; another program has written it', cause)
     }

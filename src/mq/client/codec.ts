@@ -1,4 +1,4 @@
-import { stringifyJson } from '../../base/index.ts'
+import { type JsonSender, parseExactJson, stringifyJson } from '../../base/index.ts'
 
 /** Converts between message bodies and bytes. */
 export interface MessageCodec {
@@ -17,11 +17,15 @@ const POOL_BYTES = 16 * 1024
 let pool = Buffer.alloc(0)
 let poolUsed = 0
 
-/** The default codec: JSON in UTF-8. */
+/** The default codec: JSON in UTF-8. It decodes an integer that a `number` would round as a `bigint`. */
 export const jsonCodec: MessageCodec = {
   contentType: 'application/json',
   encode: encodeJson,
-  decode: (bytes) => JSON.parse(decoder.decode(bytes)),
+  decode: decodeJson,
+}
+
+export function decodeBody(codec: MessageCodec, bytes: Uint8Array, sender: JsonSender): unknown {
+  return codec.decode === decodeJson ? parseExactJson(decoder.decode(bytes), sender) : codec.decode(bytes)
 }
 
 /**
@@ -50,6 +54,10 @@ function pooled(text: string): Uint8Array {
   const start = poolUsed
   poolUsed += pool.write(text, start)
   return pool.subarray(start, poolUsed)
+}
+
+function decodeJson(bytes: Uint8Array): unknown {
+  return decodeBody(jsonCodec, bytes, 'javascript')
 }
 
 function encodeJson(value: unknown): Uint8Array {

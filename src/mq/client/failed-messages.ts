@@ -1,6 +1,6 @@
 import { backoffMs, isFenbuError, shownError, sleep, type Timers } from '../../base/index.ts'
 import type { Delivery } from './delivery.ts'
-import { HEADER, withHeaders } from './message-headers.ts'
+import { HEADER, withHeaders, withShortError } from './message-headers.ts'
 import type { Publisher } from './publisher.ts'
 import type { Failure, MessageCopy, RetryPolicy } from './retry-policy.ts'
 
@@ -78,13 +78,13 @@ export class FailedMessages {
     const retry = failure.copy ?? this.#policy.retry(delivery, failure)
     let refusal: unknown
     try {
-      if (retry) return await this.#publish(delivery, retry).then(() => 'retried' as const)
+      if (retry) return await this.#publishWithError(delivery, retry).then(() => 'retried' as const)
     } catch (error) {
       if (!delivery.canSettle || TRANSIENT_CODES.some((code) => isFenbuError(error, code))) throw error
       refusal = error
     }
     try {
-      await this.#publish(delivery, this.#policy.deadLetter(delivery, failure.error))
+      await this.#publishWithError(delivery, this.#policy.deadLetter(delivery, failure.error))
     } catch (error) {
       if (!isFenbuError(error, 'MQ_BODY_INVALID')) throw error
       await this.#publish(delivery, this.#policy.bareDeadLetter(delivery))
@@ -92,6 +92,17 @@ export class FailedMessages {
     if (refusal)
       this.#warn(`a message was dead-lettered because its retry was refused: ${shownError(refusal)}`)
     return 'dead'
+  }
+
+  /** Shortens the error text of a copy whose headers exceed a frame, so that the text does not cost the message its retries. */
+  async #publishWithError(delivery: Delivery, copy: MessageCopy): Promise<void> {
+    try {
+      await this.#publish(delivery, copy)
+    } catch (error) {
+      const properties = isFenbuError(error, 'MQ_BODY_INVALID') && withShortError(copy.properties)
+      if (!properties) throw error
+      await this.#publish(delivery, { ...copy, properties })
+    }
   }
 
   async #publish(delivery: Delivery, copy: MessageCopy): Promise<void> {

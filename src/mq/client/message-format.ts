@@ -1,6 +1,6 @@
-import { copyOf, invalidOption, type SchemaIssue, shownError } from '../../base/index.ts'
+import { copyOf, invalidOption, type JsonSender, type SchemaIssue, shownError } from '../../base/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../core/index.ts'
-import { encodeBody, isJsonCodec } from './codec.ts'
+import { decodeBody, encodeBody, isJsonCodec } from './codec.ts'
 import type { Delivery } from './delivery.ts'
 import { type MqClientErrorCode, mqClientError } from './errors.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
@@ -126,7 +126,7 @@ export class MessageFormat {
    * which is never retried. Deliveries for batches are validated concurrently, but reach the handler in order.
    */
   handle<Body>(delivery: Delivery, handler: DeliveryHandler<Body>, isBatched = false): unknown {
-    const value = this.decode(delivery.message.body)
+    const value = this.decode(delivery.message.body, senderOf(delivery.message.properties))
     if (!this.hasSchema) return start(value as Body, delivery, handler)
     const checked = this.#checked(value)
     const handle = (body: unknown): unknown => start(body as Body, delivery, handler)
@@ -137,10 +137,10 @@ export class MessageFormat {
   }
 
   /** Decodes an empty body as `undefined`. Throws `MQ_MESSAGE_REFUSED`. */
-  decode(bytes: Uint8Array): unknown {
+  decode(bytes: Uint8Array, sender: JsonSender): unknown {
     if (bytes.length === 0) return undefined
     try {
-      return this.#options.codec.decode(bytes)
+      return decodeBody(this.#options.codec, bytes, sender)
     } catch (cause) {
       const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
       throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
@@ -167,6 +167,11 @@ export class MessageFormat {
 const EMPTY_BODY = new Uint8Array(0)
 /** Default options, recognised by identity so that the common case skips validation. */
 export const NO_OPTIONS: SendOptions = {}
+
+/** Every release of fenbu sets these properties, so a message without one of them is another program's. */
+function senderOf({ messageId, type, timestamp }: MessageProperties): JsonSender {
+  return messageId === undefined || type === undefined || timestamp === undefined ? 'exact' : 'javascript'
+}
 
 /** Calls the handler, unless the broker has taken the message back. */
 function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Body>): unknown {

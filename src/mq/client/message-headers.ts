@@ -87,9 +87,18 @@ export function isDeadLetter(properties: MessageProperties): boolean {
 
 /** Maximum length of the error text in a header: all headers must fit into one frame. */
 const ERROR_CHARS_MAX = 1_000
+/** Its length beside headers that leave no room for more. */
+const SHORT_ERROR_CHARS = 50
 
 export function errorText(error: unknown): string {
   return shownError(error).slice(0, ERROR_CHARS_MAX)
+}
+
+/** Returns a copy of the properties with only the start of the error text; undefined if there is no more than that. */
+export function withShortError(properties: MessageProperties): MessageProperties | undefined {
+  const text = properties.headers?.get(HEADER.ERROR)
+  if (typeof text !== 'string' || text.length <= SHORT_ERROR_CHARS) return undefined
+  return withHeaders(properties, [[HEADER.ERROR, text.slice(0, SHORT_ERROR_CHARS)]])
 }
 
 /** Returns a copy of the properties with added headers. */

@@ -133,7 +133,10 @@ export class Requests {
       return
     }
     try {
-      waiting.answered(waiting.format.decode(body))
+      // Every reply of fenbu has a message id.
+      waiting.answered(
+        waiting.format.decode(body, properties.messageId === undefined ? 'exact' : 'javascript'),
+      )
     } catch (error) {
       waiting.failed(error)
     }

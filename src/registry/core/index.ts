@@ -7,7 +7,7 @@ export type {
   InstanceState,
   ListSource,
 } from './instance.ts'
-export { INSTANCE_FIELDS, invalidField } from './instance-fields.ts'
+export { INSTANCE_FIELDS, invalidField, WEIGHT_MAX } from './instance-fields.ts'
 export {
   type DecodedRecord,
   decodeInstance,

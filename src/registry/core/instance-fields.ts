@@ -2,7 +2,7 @@ import type { Instance } from './instance.ts'
 
 /** Limits of one registration, applied both when writing and when reading. */
 const NAME_LENGTH_MAX = 200
-const WEIGHT_MAX = 10_000
+export const WEIGHT_MAX = 10_000
 const METADATA_ENTRIES_MAX = 64
 const METADATA_VALUE_LENGTH_MAX = 1024
 

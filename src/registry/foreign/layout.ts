@@ -1,5 +1,6 @@
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { Instance } from '../core/index.ts'
+import type { ConsulLayout } from '../leased/consul-layout.ts'
 import type { LeaseStore } from '../leased/lease-store.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 
@@ -9,7 +10,8 @@ export interface ForeignLayout {
   readonly name: string
   /** Returns the layout in ZooKeeper or a fenbu server. */
   tree(options: ResolvedRegistryOptions): TreeLayout
-  consul?(url: string, options: ResolvedRegistryOptions): LeaseStore
+  consul?(namespace: string): ConsulLayout
+  eureka?(url: string, options: ResolvedRegistryOptions): LeaseStore
 }
 
 export interface TreeLayout {
@@ -20,6 +22,8 @@ export interface TreeLayout {
   znodes(instance: Instance): readonly Znode[]
   /** Ephemeral znodes that describe all own instances together, in the order of their creation. */
   sharedZnodes?(instances: readonly Instance[]): readonly Znode[]
+  /** Removes secrets from the text of an error, which may quote the path of an own znode. */
+  redact?(text: string): string
   /** Writes the persistent znodes of an own instance. Idempotent. */
   prepare?(instance: Instance, client: CoordinationClient, signal: AbortSignal): Promise<void>
 }

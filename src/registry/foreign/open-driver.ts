@@ -2,6 +2,7 @@ import { withoutCredentials } from '../../base/index.ts'
 import { completeCoordinationUrl, engineUrl, openCoordinationEngine, schemeOf } from '../../engines/index.ts'
 import type { RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
+import { openConsulStore } from '../leased/consul-store.ts'
 import { LeaseDriver } from '../leased/lease-driver.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { ForeignLayout } from './layout.ts'
@@ -13,13 +14,14 @@ export async function openForeignDriver(
   options: ResolvedRegistryOptions,
   layout: ForeignLayout,
 ): Promise<RegistryDriver> {
+  if (layout.eureka && url.startsWith('eureka:')) return new LeaseDriver(layout.eureka(url, options), options)
   const scheme = schemeOf(url, 'registry')
   if (scheme === 'consul' && layout.consul)
-    return new LeaseDriver(layout.consul(engineUrl(url), options), options)
+    return new LeaseDriver(openConsulStore(engineUrl(url), options, layout.consul), options)
   if (scheme !== 'zookeeper' && scheme !== 'fenbu')
     throw registryError(
       'REGISTRY_URL_INVALID',
-      `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://${layout.consul ? ', consul://' : ''} or fenbu://`,
+      `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://${layout.consul ? ', consul://' : ''}${layout.eureka ? ', eureka://' : ''} or fenbu://`,
     )
   const shownUrl = withoutCredentials(completeCoordinationUrl(url))
   const { coordination, sessionTimeoutMs, tls } = options

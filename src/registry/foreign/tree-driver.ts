@@ -67,7 +67,9 @@ export class TreeDriver extends ZooKeeperDriver {
       })
       // The caller handles the error.
       this.#updating = updating.catch(() => {})
-      return updating
+      return updating.catch((error: unknown) => {
+        throw this.#redacted(error)
+      })
     }
     return {
       name: `${first.service} at ${first.host.includes(':') ? `[${first.host}]` : first.host}:${first.port}`,
@@ -83,6 +85,15 @@ export class TreeDriver extends ZooKeeperDriver {
       write: update,
       remove: (signal) => update(undefined, signal),
     }
+  }
+
+  #redacted(error: unknown): unknown {
+    if (!(error instanceof Error)) return error
+    for (const key of Object.getOwnPropertyNames(error)) {
+      const text: unknown = Reflect.get(error, key)
+      if (typeof text === 'string') Reflect.set(error, key, this.#layout.redact?.(text) ?? text)
+    }
+    return error
   }
 
   /** Creates or repairs the wanted znodes, and then deletes the others of `paths`. */

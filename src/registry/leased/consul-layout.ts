@@ -1,76 +1,32 @@
-// An instance in Consul is a service instance with a TTL check:
-//
-//   Name   [<namespace>-][<root>-]<service>, reduced to the characters of a DNS label; the default root is omitted
-//   ID     <Name>:<instance id>
-//   Tags   fenbu:<namespace>/<root>/<encoded service>, which separates services that get the same Name
-//   Meta   fenbu-0, fenbu-1, …: the instance record in pieces, with all characters beyond ASCII escaped
-import { DEFAULT_ROOT, encodeInstance, encodeName, type Instance } from '../core/index.ts'
-import { registryError } from '../errors.ts'
-
-/** Consul's limits on the metadata of a service. */
-const META_PAIRS_MAX = 64
-const META_VALUE_BYTES_MAX = 512
-const TAG_PREFIX = 'fenbu:'
+import type { Instance } from '../core/index.ts'
 
 export type ConsulMeta = Readonly<Record<string, string>>
 
-export class ConsulLayout {
-  readonly #namePrefix: string
-  readonly #tagPrefix: string
-
-  constructor(namespace: string, root: string) {
-    this.#namePrefix = `${namespace && `${namespace}-`}${root === DEFAULT_ROOT ? '' : `${root}-`}`
-    this.#tagPrefix = `${TAG_PREFIX}${namespace}/${root}/`
-  }
-
-  nameOf(service: string): string {
-    const name = (this.#namePrefix + service).replace(/[^A-Za-z0-9-]/gu, '-')
-    // The agents' own service has this name.
-    return name.toLowerCase() === 'consul' ? `${name}-` : name
-  }
-
-  idOf({ service, id }: Instance): string {
-    return `${this.nameOf(service)}:${id}`
-  }
-
-  /** The instance id in the ID of a Consul service instance. */
-  instanceIdIn(consulId: string): string {
-    return consulId.slice(consulId.lastIndexOf(':') + 1)
-  }
-
-  tagOf(service: string): string {
-    return this.#tagPrefix + encodeName(service)
-  }
-
-  /** The encoded service name of a tag; undefined for a tag of another namespace, root or program. */
-  serviceIn(tag: string): string | undefined {
-    const name = tag.slice(this.#tagPrefix.length)
-    return tag.startsWith(this.#tagPrefix) && !name.includes('/') ? name : undefined
-  }
-
-  /** True for an instance that fenbu registered for another service, namespace or root. */
-  belongsToOther(service: string, tags: readonly string[]): boolean {
-    return tags.some((tag) => tag.startsWith(TAG_PREFIX)) && !tags.includes(this.tagOf(service))
+/** One instance in a response of Consul's health API. */
+export interface ConsulEntry {
+  readonly Node: { readonly Node: string; readonly Address: string }
+  readonly Service: {
+    readonly ID: string
+    readonly Address: string
+    readonly Port: number
+    readonly Tags: readonly string[] | null
+    readonly Meta: ConsulMeta | null
+    readonly ModifyIndex: number
   }
 }
 
-/** Throws `REGISTRY_REFUSED` if the record exceeds Consul's limits. */
-export function metaOf(instance: Instance): ConsulMeta {
-  const text = new TextDecoder()
-    .decode(encodeInstance(instance))
-    .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
-  if (text.length > META_PAIRS_MAX * META_VALUE_BYTES_MAX)
-    throw registryError(
-      'REGISTRY_REFUSED',
-      `the record has ${text.length} bytes, and Consul stores at most ${META_PAIRS_MAX * META_VALUE_BYTES_MAX}; shorten its metadata`,
-    )
-  const pieces = text.match(new RegExp(`.{1,${META_VALUE_BYTES_MAX}}`, 'g')) ?? []
-  return Object.fromEntries(pieces.map((piece, at) => [`fenbu-${at}`, piece]))
-}
-
-/** Joins the pieces of a record. The result is empty for an instance that another program registered. */
-export function recordIn(meta: ConsulMeta | null | undefined): string {
-  let text = ''
-  for (let at = 0; meta?.[`fenbu-${at}`] !== undefined; at++) text += meta[`fenbu-${at}`]
-  return text
+/** Maps instances to the service instances of Consul, in fenbu's format or in that of another framework. */
+export interface ConsulLayout {
+  nameOf(service: string): string
+  /** The ID of an own instance. It has no character that a path or a filter would have to escape. */
+  idOf(instance: Instance): string
+  /** The tags and metadata of an own instance. Undefined if Consul must not list it. */
+  describe(instance: Instance): { readonly Tags: readonly string[]; readonly Meta: ConsulMeta } | undefined
+  /** The service names, encoded by `encodeName`. `catalog` has the tags of each of Consul's names. */
+  services(
+    catalog: Readonly<Record<string, readonly string[] | null>>,
+    entriesOf: (service: string) => Promise<readonly ConsulEntry[]>,
+  ): Promise<readonly string[]>
+  /** The records of a service, by encoded instance id. The entries are sorted from the oldest change to the newest. */
+  records(service: string, entries: readonly ConsulEntry[]): Map<string, Uint8Array>
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { onAbort } from '../../base/index.ts'
 import {
   type ConsulEngine,
@@ -6,29 +7,27 @@ import {
   isCatalogHidden,
   openConsul,
 } from '../../engines/index.ts'
-import type { Instance } from '../core/index.ts'
+import { encodeName, type Instance } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
-import { ConsulLayout, type ConsulMeta, metaOf, recordIn } from './consul-layout.ts'
+import type { ConsulEntry, ConsulLayout, ConsulMeta } from './consul-layout.ts'
+import { NativeConsulLayout } from './consul-native-layout.ts'
 import type { LeaseStore, ReadChanges } from './lease-store.ts'
 
 /** Time after which the agent deletes an expired instance; Consul's minimum. Consumers stop seeing it at once. */
 const DEREGISTER_AFTER = '1m'
 
-interface ConsulService {
-  readonly ID: string
-  readonly Tags: readonly string[] | null
-  readonly Meta: ConsulMeta | null
-  readonly ModifyIndex: number
-}
-
-type HealthEntries = readonly { readonly Service: ConsulService }[]
-
-export function openConsulStore(url: string, options: ResolvedRegistryOptions): LeaseStore {
-  return new ConsulStore(openConsul(url, options.tls), options)
+/** `layoutOf` gets the URL's namespace, and defaults to fenbu's own layout. */
+export function openConsulStore(
+  url: string,
+  { tls, root, sessionTimeoutMs }: ResolvedRegistryOptions,
+  layoutOf: (namespace: string) => ConsulLayout = (namespace) => new NativeConsulLayout(namespace, root),
+): LeaseStore {
+  const engine = openConsul(url, tls)
+  return new ConsulStore(engine, layoutOf(engine.namespace), sessionTimeoutMs)
 }
 
 /**
- * Records as service instances of a Consul agent; the layout is in `consul-layout.ts`. After a move to another agent,
+ * Records as service instances of a Consul agent; a `ConsulLayout` gives their format. After a move to another agent,
  * the renewal fails and the instance is registered there, while its old copy expires.
  */
 class ConsulStore implements LeaseStore {
@@ -38,11 +37,11 @@ class ConsulStore implements LeaseStore {
   readonly #leaseMs: number
   #seesCatalog = false
 
-  constructor(engine: ConsulEngine, { root, sessionTimeoutMs }: ResolvedRegistryOptions) {
+  constructor(engine: ConsulEngine, layout: ConsulLayout, leaseMs: number) {
     this.url = engine.url
     this.#engine = engine
-    this.#layout = new ConsulLayout(engine.namespace, root)
-    this.#leaseMs = sessionTimeoutMs
+    this.#layout = layout
+    this.#leaseMs = leaseMs
   }
 
   async probe(call: EngineCallOptions): Promise<void> {
@@ -52,20 +51,21 @@ class ConsulStore implements LeaseStore {
 
   async put(instance: Instance, call: EngineCallOptions): Promise<void> {
     const { service, host, port } = instance
-    const [id, meta] = [this.#layout.idOf(instance), metaOf(instance)]
+    const [id, described] = [this.#layout.idOf(instance), this.#layout.describe(instance)]
+    if (described === undefined) return await this.remove(instance, call)
     const check = {
       TTL: `${this.#leaseMs}ms`,
       Status: 'passing',
       DeregisterCriticalServiceAfter: DEREGISTER_AFTER,
     }
-    const [Name, Tags] = [this.#layout.nameOf(service), [this.#layout.tagOf(service)]]
-    const definition = { ID: id, Name, Tags, Address: host, Port: port, Meta: meta, Check: check }
+    const Name = this.#layout.nameOf(service)
+    const definition = { ID: id, Name, Address: host, Port: port, ...described, Check: check }
     await this.#engine.put('agent/service/register', definition, call)
     // A repeated registration keeps the status that the check had.
     await this.renew(instance, call)
     // The agent accepts a registration even if it cannot pass it on to the servers.
-    const { body = [] } = await this.#engine.get<HealthEntries>(this.#query(service, id), call)
-    if (!body.some(({ Service }) => recordIn(Service.Meta) === recordIn(meta)))
+    const { body = [] } = await this.#engine.get<readonly ConsulEntry[]>(this.#query(service, id), call)
+    if (!body.some(({ Service }) => hasMeta(Service, described.Meta)))
       throw engineError(
         'ENGINE_UNREACHABLE',
         `${this.url}: the agent has accepted ${id}, but the catalog does not show it; check the agent's log and its own ACL token`,
@@ -74,27 +74,31 @@ class ConsulStore implements LeaseStore {
   }
 
   async renew(instance: Instance, call: EngineCallOptions): Promise<boolean> {
+    if (this.#layout.describe(instance) === undefined) return true
     const path = `agent/check/pass/service:${this.#layout.idOf(instance)}`
     return (await this.#engine.put(path, undefined, call)).status === 200
   }
 
   /** Asks the agent, whose anti-entropy keeps the catalog equal to its own state. */
   async isStored(instance: Instance, call: EngineCallOptions): Promise<boolean> {
-    const { body } = await this.#engine.get<ConsulService>(
+    const { body } = await this.#engine.get<ConsulEntry['Service']>(
       `agent/service/${this.#layout.idOf(instance)}`,
       call,
     )
-    return recordIn(body?.Meta) === recordIn(metaOf(instance))
+    const described = this.#layout.describe(instance)
+    return described === undefined ? body === undefined : body !== undefined && hasMeta(body, described.Meta)
   }
 
   async remove(instance: Instance, call: EngineCallOptions): Promise<void> {
-    await this.#engine.put(`agent/service/deregister/${this.#layout.idOf(instance)}`, undefined, call)
+    const id = this.#layout.idOf(instance)
+    // With ACLs, an agent may refuse to deregister an instance that it does not have.
+    if ((await this.#engine.get(`agent/service/${id}`, call)).status === 200)
+      await this.#engine.put(`agent/service/deregister/${id}`, undefined, call)
   }
 
   async services(call: EngineCallOptions): Promise<readonly string[]> {
     const { body = {} } = await this.#engine.get<Record<string, string[] | null>>('catalog/services', call)
-    const tags = Object.values(body).flatMap((list) => list ?? [])
-    return [...new Set(tags.flatMap((tag) => this.#layout.serviceIn(tag) ?? []))]
+    return await this.#layout.services(body, async (service) => (await this.#passing(service, call)).entries)
   }
 
   /**
@@ -116,9 +120,8 @@ class ConsulStore implements LeaseStore {
       if (known && !wantsAll && !isHinted && (await this.#engine.get(indexQuery, call)).index === known.index)
         return { complete: false, records: new Map(), count: known.count }
       isHinted = false
-      const path = `health/service/${this.#layout.nameOf(service)}?passing=true`
-      const { body = [], index } = await this.#engine.get<HealthEntries>(path, call)
-      const records = this.#recordsOf(service, body)
+      const { entries, index } = await this.#passing(service, call)
+      const records = this.#layout.records(service, entries)
       known = { index, count: records.size }
       return { complete: true, records, count: records.size }
     }
@@ -137,17 +140,26 @@ class ConsulStore implements LeaseStore {
       )
   }
 
-  /** The query for one instance. Consul's ID has no character that a filter would have to escape. */
+  /** The query for one instance. */
   #query(service: string, id: string): string {
-    return `health/service/${this.#layout.nameOf(service)}?filter=${encodeURIComponent(`Service.ID == "${id}"`)}`
+    return `${this.#healthPath(service)}?filter=${encodeURIComponent(`Service.ID == "${id}"`)}`
   }
 
-  /** Of the copies of an instance at several agents, the newest wins. */
-  #recordsOf(service: string, entries: HealthEntries): Map<string, Uint8Array> {
-    const own = entries
-      .map(({ Service }) => Service)
-      .filter(({ Tags }) => !this.#layout.belongsToOther(service, Tags ?? []))
-      .sort((one, other) => one.ModifyIndex - other.ModifyIndex)
-    return new Map(own.map(({ ID, Meta }) => [this.#layout.instanceIdIn(ID), Buffer.from(recordIn(Meta))]))
+  /** Reads the instances whose checks pass, with the newest change last. */
+  async #passing(
+    service: string,
+    call: EngineCallOptions,
+  ): Promise<{ readonly entries: readonly ConsulEntry[]; readonly index: bigint }> {
+    const path = `${this.#healthPath(service)}?passing=true`
+    const { body = [], index } = await this.#engine.get<ConsulEntry[]>(path, call)
+    return { entries: body.sort((one, other) => one.Service.ModifyIndex - other.Service.ModifyIndex), index }
   }
+
+  #healthPath(service: string): string {
+    return `health/service/${encodeName(this.#layout.nameOf(service))}`
+  }
+}
+
+function hasMeta({ Meta }: ConsulEntry['Service'], wanted: ConsulMeta): boolean {
+  return isDeepStrictEqual(Meta, wanted)
 }

@@ -330,7 +330,10 @@ class CallingClient implements RpcClient {
     const nowMs = this.#world.clock.monotonicMs()
     const ambient = ambientCall()
     const parent = ambient?.ended === false ? ambient : undefined
-    const inherited = inheritedMetadata(ambient?.metadata ?? NO_METADATA, options.tag !== false)
+    const lane = this.#world.foreign?.laneOf?.(options.metadata)
+    let inherited = inheritedMetadata(ambient?.metadata ?? NO_METADATA, options.tag !== false)
+    if (lane?.tag !== undefined && options.tag === undefined)
+      inherited = { ...inherited, [TAG_KEY]: lane.tag }
     const policy = target.policies.of(method)
     const { choices } = policy
     const timeoutMs = timeoutMsOf(called, policy)
@@ -367,7 +370,7 @@ class CallingClient implements RpcClient {
       parent,
       context,
       key: options.key,
-      routed: routedCall(method, options, inherited[TAG_KEY], choices.routing.length > 0),
+      routed: routedCall(method, options, inherited[TAG_KEY], lane?.tagRequired, choices.routing.length > 0),
       sticky: options.sticky,
       mayFallBack: options.mayFallBack && called.only === undefined,
       earlier: 0,
@@ -523,8 +526,11 @@ function routedCall(
   method: string,
   { metadata, hashKey, tag: own }: ResolvedCallOptions,
   inheritedTag: string | undefined,
+  tagRequired: boolean | undefined,
   rules: boolean,
 ): RoutedCall | undefined {
   const tag = typeof own === 'string' ? own : inheritedTag
-  return rules || hashKey !== undefined || tag !== undefined ? { method, metadata, hashKey, tag } : undefined
+  return rules || hashKey !== undefined || tag !== undefined
+    ? { method, metadata, hashKey, tag, tagRequired }
+    : undefined
 }

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
-import { rpcError } from '../core/index.ts'
-import { codecNamed } from '../transport/codecs.ts'
+import { fromJson, rpcError } from '../core/index.ts'
 import type { BodyBudget } from './body-budget.ts'
+import { senderOf } from './json.ts'
 import { requestInvalid } from './request-invalid.ts'
 
 /**
@@ -43,9 +43,9 @@ export async function readBody(
 }
 
 /** A JSON array is the argument list, any other value is the only argument, and an empty body means none. */
-export function argumentsOf(body: Uint8Array): readonly unknown[] {
+export function argumentsOf({ headers }: IncomingMessage, body: Uint8Array): readonly unknown[] {
   if (body.length === 0) return []
-  const value = codecNamed('json').decode(body, 0, body.length)
+  const value = fromJson(body, 0, body.length, senderOf(headers))
   return Array.isArray(value) ? value : [value]
 }
 

@@ -1,12 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { FenbuError } from '../../base/index.ts'
-import { type RemoteFailure, rpcError } from '../core/index.ts'
+import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
 import type { AnswerStream, Backend, CallAnswer, CallHead, OpenedCall } from './backend.ts'
 import { argumentsOf, readBody } from './body.ts'
 import type { BodyBudget } from './body-budget.ts'
-import { jsonBytes } from './json.ts'
 import { MessageStream, streamFormatFor } from './message-stream.ts'
-import { answerFailure, answerJson } from './response.ts'
+import { answerFailure, answerValue } from './response.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
 export interface ExchangeLimits {
@@ -38,7 +37,7 @@ export class Exchange implements CallAnswer {
     try {
       const body = await readBody(this.#request, this.#limits.bodyBytesMax, budget)
       call.hold(body.length)
-      call.run(argumentsOf(body))
+      call.run(argumentsOf(this.#request, body))
     } catch (error) {
       call.abandon(error instanceof FenbuError ? error : gone())
       throw error
@@ -46,17 +45,18 @@ export class Exchange implements CallAnswer {
   }
 
   result(value: unknown): void {
-    const bytes = jsonBytes(value)
+    const json = toJson(value)
+    const bytes = Buffer.byteLength(json.text)
     const { answerBytesMax, responseLimits } = this.#limits
-    if (bytes.length > answerBytesMax)
+    if (bytes > answerBytesMax)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `the result has ${bytes.length} bytes; the limit is ${answerBytesMax} (maxFrameBytes)`,
+        `the result has ${bytes} bytes; the limit is ${answerBytesMax} (maxFrameBytes)`,
         {
           outcome: 'executed',
         },
       )
-    answerJson(this.#response, 200, bytes, responseLimits)
+    answerValue(this.#response, 200, json, responseLimits)
   }
 
   failure(failure: RemoteFailure): void {

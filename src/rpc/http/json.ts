@@ -1,22 +1,22 @@
-import { ByteWriter } from '../../bytes/index.ts'
-import { type RemoteFailure, withoutDetails } from '../core/index.ts'
-import { codecNamed } from '../transport/codecs.ts'
+import type { IncomingHttpHeaders } from 'node:http'
+import { EXACT_INTEGERS_HEADER, type JsonSender, type JsonText } from '../../base/index.ts'
+import { type RemoteFailure, toJson, withoutDetails } from '../core/index.ts'
 
-const json = codecNamed('json')
+const JAVASCRIPT_AGENT = /^(?:mozilla|node|undici|axios|got|deno|bun)\b/i
 
-/** Encodes a value as JSON. Throws `RPC_VALUE_UNENCODABLE` if JSON cannot represent it. */
-export function jsonBytes(value: unknown): Buffer {
-  const writer = new ByteWriter(256)
-  json.encode(writer, value)
-  return Buffer.from(writer.copyAndReset())
+/** Identifies a JavaScript caller: `node:http` sends no `User-Agent`, and the other clients name themselves. */
+export function senderOf(headers: IncomingHttpHeaders): JsonSender {
+  if (headers[EXACT_INTEGERS_HEADER] === 'true') return 'exact'
+  const agent = headers['user-agent']
+  return agent === undefined || JAVASCRIPT_AGENT.test(agent) ? 'javascript' : 'exact'
 }
 
 /** Encodes `{ code, message, outcome, details? }`. Details that JSON cannot represent are omitted. */
-export function jsonFailure({ code, message, outcome, details }: RemoteFailure): string {
+export function jsonFailure({ code, message, outcome, details }: RemoteFailure): JsonText {
   const body = { code, message, outcome }
-  if (details === undefined) return JSON.stringify(body)
+  if (details === undefined) return { text: JSON.stringify(body), hasBigint: false }
   try {
-    return jsonBytes({ ...body, details }).toString()
+    return toJson({ ...body, details })
   } catch (error) {
     return jsonFailure(withoutDetails({ ...body, details }, error))
   }

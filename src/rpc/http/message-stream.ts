@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { Timer, Timers } from '../../base/index.ts'
 import type { BudgetShare } from '../../host/index.ts'
-import { type RemoteFailure, rpcError } from '../core/index.ts'
-import { jsonBytes, jsonFailure } from './json.ts'
+import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
+import { jsonFailure } from './json.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
 /** The format of a stream in a response body. */
@@ -18,8 +18,8 @@ export interface StreamFormat {
 /** One JSON text on each line; a failure is `{"error":{…}}`, so messages are wrapped: `{"message":…}`. */
 const NDJSON: StreamFormat = {
   contentType: 'application/x-ndjson',
-  message: (value) => `{"message":${jsonBytes(value).toString()}}\n`,
-  failure: (failure) => `{"error":${jsonFailure(failure)}}\n`,
+  message: (value) => `{"message":${toJson(value).text}}\n`,
+  failure: (failure) => `{"error":${jsonFailure(failure).text}}\n`,
   end: () => '{"end":true}\n',
   heartbeat: '\n',
 }
@@ -27,8 +27,8 @@ const NDJSON: StreamFormat = {
 /** Server-sent events: `message` with the JSON text, then `end` or `failure` (not `error`, which browsers fire). */
 const EVENTS: StreamFormat = {
   contentType: 'text/event-stream',
-  message: (value) => `data: ${jsonBytes(value).toString()}\n\n`,
-  failure: (failure) => `event: failure\ndata: ${jsonFailure(failure)}\n\n`,
+  message: (value) => `data: ${toJson(value).text}\n\n`,
+  failure: (failure) => `event: failure\ndata: ${jsonFailure(failure).text}\n\n`,
   end: () => 'event: end\ndata:\n\n',
   heartbeat: ':\n\n',
 }
@@ -55,7 +55,7 @@ export class MessageStream {
     format: StreamFormat,
     stallMs: number,
     messageBytesMax: number,
-    { outgoing, upkeep }: ResponseLimits,
+    { outgoing, unrefTimers }: ResponseLimits,
   ) {
     this.#response = response
     this.#format = format
@@ -68,8 +68,8 @@ export class MessageStream {
       'x-content-type-options': 'nosniff',
     })
     response.flushHeaders()
-    this.#timers = upkeep
-    this.#nextHeartbeat = upkeep.after(HEARTBEAT_MS, this.#heartbeat)
+    this.#timers = unrefTimers
+    this.#nextHeartbeat = unrefTimers.after(HEARTBEAT_MS, this.#heartbeat)
     response.once('close', () => {
       this.#nextHeartbeat.cancel()
       this.#share.release()
@@ -107,7 +107,7 @@ export class MessageStream {
   }
 }
 
-function drained(response: ServerResponse, waitMs: number, upkeep: Timers): Promise<boolean> {
+function drained(response: ServerResponse, waitMs: number, unrefTimers: Timers): Promise<boolean> {
   return new Promise((resolve) => {
     const settle = (taken: boolean): void => {
       timer.cancel()
@@ -117,7 +117,7 @@ function drained(response: ServerResponse, waitMs: number, upkeep: Timers): Prom
     }
     const onDrain = (): void => settle(true)
     const onClose = (): void => settle(false)
-    const timer = upkeep.after(waitMs, () => settle(false))
+    const timer = unrefTimers.after(waitMs, () => settle(false))
     response.once('drain', onDrain)
     response.once('close', onClose)
   })

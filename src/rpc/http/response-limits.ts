@@ -5,5 +5,5 @@ import type { MemoryBudget } from '../../host/index.ts'
 export interface ResponseLimits {
   /** Above this budget, the sockets with the oldest unread responses are closed. */
   readonly outgoing: MemoryBudget
-  readonly upkeep: Timers
+  readonly unrefTimers: Timers
 }

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { FenbuError } from '../../base/index.ts'
+import { EXACT_INTEGERS_HEADER, FenbuError, type JsonText } from '../../base/index.ts'
 import { pushBackMs } from '../../governance/internal.ts'
 import type { RemoteFailure } from '../core/index.ts'
 import { pushBackDetails } from '../policy/push-back.ts'
@@ -21,10 +21,22 @@ const COPIES = 2
 export function answerJson(
   response: ServerResponse,
   status: number,
-  json: string | Uint8Array,
+  json: string,
   limits: ResponseLimits,
 ): void {
   answer(response, status, 'application/json', json, limits)
+}
+
+/** Sends the result or error of a call. */
+export function answerValue(
+  response: ServerResponse,
+  status: number,
+  { text, hasBigint }: JsonText,
+  limits: ResponseLimits,
+): void {
+  if (hasBigint && !response.headersSent) response.setHeader(EXACT_INTEGERS_HEADER, 'true')
+  // Bytes, because a string would wait for a slow reader in the heap, at up to twice the size.
+  answer(response, status, 'application/json', Buffer.from(text), limits)
 }
 
 export function answer(
@@ -32,7 +44,7 @@ export function answer(
   status: number,
   contentType: string,
   body: string | Uint8Array,
-  { outgoing, upkeep }: ResponseLimits,
+  { outgoing, unrefTimers }: ResponseLimits,
 ): void {
   if (response.headersSent || response.destroyed) return
   response.writeHead(status, {
@@ -46,7 +58,7 @@ export function answer(
   // The response to a pipelined request has no socket of its own yet.
   const destroy = (): void => void response.req.socket.destroy()
   const share = outgoing.share(destroy)
-  const cut = upkeep.after(WRITE_TIMEOUT_MS, destroy)
+  const cut = unrefTimers.after(WRITE_TIMEOUT_MS, destroy)
   response.once('close', () => {
     cut.cancel()
     share.release()
@@ -65,7 +77,7 @@ export function answerFailure(
   const afterSeconds = retryAfterSeconds(status, failure.details)
   if (afterSeconds !== undefined) response.setHeader('retry-after', String(afterSeconds))
   if (status === 401) response.setHeader('www-authenticate', 'Bearer')
-  answerJson(response, status, jsonFailure(failure), limits)
+  answerValue(response, status, jsonFailure(failure), limits)
 }
 
 /** Returns `Retry-After` in whole seconds (RFC 9110 §10.2.3), rounded up. Undefined if retrying is pointless. */

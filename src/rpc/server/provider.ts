@@ -139,7 +139,7 @@ export class Provider {
     this.#http = await HttpEndpoint.open(options, this.backend(), {
       ...this.#state.limits,
       outgoing: this.#state.messages.outgoing,
-      upkeep: this.#state.world.upkeep,
+      unrefTimers: this.#state.world.upkeep,
     })
     return this.#http
   }

@@ -50,7 +50,7 @@ export interface MultiplexerOptions {
   /** Time that this side may receive without writing, in ms. */
   readonly heartbeatMs: number
   /** Timers that do not keep the process alive. */
-  readonly upkeep: Timers
+  readonly unrefTimers: Timers
 }
 
 /**
@@ -76,7 +76,7 @@ export class Multiplexer {
   readonly #scratch = new ByteWriter(0)
   readonly #memory: MemoryAccounting
   readonly #heartbeat: Heartbeat
-  readonly #upkeep: Timers
+  readonly #unrefTimers: Timers
   readonly #creditHolders = new Set<CreditHolder>()
   #creditTimer: Timer | undefined
   #nextTick: NodeJS.Immediate | undefined
@@ -86,7 +86,7 @@ export class Multiplexer {
     connection: Connection,
     codec: Codec,
     agreement: Agreement,
-    { maxFrameBytes, compression, incoming, outgoing, heartbeatMs, upkeep }: MultiplexerOptions,
+    { maxFrameBytes, compression, incoming, outgoing, heartbeatMs, unrefTimers }: MultiplexerOptions,
     emptied: () => void,
   ) {
     this.#connection = connection
@@ -102,7 +102,7 @@ export class Multiplexer {
     this.#memory = new MemoryAccounting(connection, bytes, incoming, outgoing)
     this.#emptied = emptied
     this.#heartbeat = new Heartbeat(connection, heartbeatMs)
-    this.#upkeep = upkeep
+    this.#unrefTimers = unrefTimers
     if (compression !== undefined && (this.features & FEATURE_BITS.compression) !== 0)
       this.#compression = new Compression(compression)
   }
@@ -295,7 +295,7 @@ export class Multiplexer {
 
   #flushCreditLater(): void {
     if (this.#creditTimer === undefined && !this.#connection.closed)
-      this.#creditTimer = this.#upkeep.after(CREDIT_DELAY_MS, this.#flushCredit)
+      this.#creditTimer = this.#unrefTimers.after(CREDIT_DELAY_MS, this.#flushCredit)
   }
 
   readonly #flushCredit = (): void => {

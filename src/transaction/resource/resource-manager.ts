@@ -49,6 +49,8 @@ export interface BranchLimits {
   readonly lockTimeoutMs: number
   /** Time limit of the application's function, and so of each statement. */
   readonly timeoutMs: number
+  /** One of `ISOLATION_LEVELS`, instead of the default of the pool. SQLite is always serializable. */
+  readonly isolation?: string
 }
 
 /** Result of `Dialect.inspect`. A dialect adds what `hasCommitted` needs to identify the local transaction. */

@@ -8,6 +8,7 @@ import type { EventTopic } from '../outbox/event-topic.ts'
 import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
 import { Branch, type Work } from '../resource/branch.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
+import { ISOLATION_LEVELS } from '../resource/proxy/transaction-control.ts'
 import type { BranchLimits, ResourceManager } from '../resource/resource-manager.ts'
 import { callsOf } from '../saga/saga-resource.ts'
 import type { Step } from '../saga/step.ts'
@@ -53,7 +54,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #steps: Steps
-  readonly #limits: Limits
+  #limits: Limits
   #isRevoked = false
   /** Number of nested runs in flight. */
   #joined = 0
@@ -145,6 +146,13 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
       input,
       this.#databases.size > 0 ? this.outboxDatabase(false) : undefined,
     )
+  }
+
+  /** Sets the isolation level of the branches that begin from now on. */
+  setIsolation(isolation: string): void {
+    if (!ISOLATION_LEVELS.includes(isolation))
+      throw invalidOption('transaction', 'the isolation level', isolation, ISOLATION_LEVELS.join(', '))
+    this.#limits = { ...this.#limits, isolation }
   }
 
   /** The branch in a database. It begins on first use. */

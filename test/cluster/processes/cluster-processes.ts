@@ -7,7 +7,7 @@ import { askServer, type GroupReport, type NodeReport } from '../../../src/clust
 import type { Hosts } from './hosts.ts'
 
 const CLI = join(import.meta.dirname, '../../../dist/cli/main.js')
-/** On a machine however busy. */
+/** Long enough for a busy machine. */
 const READY_MS = 45_000
 const SECRET = 'the secret of servers under test'
 
@@ -17,7 +17,7 @@ export class ClusterProcesses {
   readonly folder: string
   readonly #flags: readonly string[]
   readonly #children: (ChildProcess | undefined)[] = []
-  /** What each said beside that it is ready, for messages. */
+  /** The output of each server besides its ready line, for failure messages. */
   readonly said: string[] = []
 
   private constructor(places: Hosts, folder: string, flags: readonly string[]) {
@@ -55,7 +55,7 @@ export class ClusterProcesses {
     return this.#children[server] !== undefined
   }
 
-  /** Resolves once it says that it is ready, which takes a majority; rejects if it ends before. */
+  /** Resolves at the ready line, which needs a majority; rejects if the process exits before. */
   async start(server: number): Promise<void> {
     const { addresses } = this.places
     const [host = '', port = ''] = (this.places.listening ?? addresses)[server]!.split(':')
@@ -112,7 +112,7 @@ export class ClusterProcesses {
     return askServer(this.places.addresses[server]!, request, { credentials: { secret: SECRET } })
   }
 
-  /** What a server knows of the group, which leads for itself. */
+  /** A server's report of one group. Each group has its own leader. */
   async group(server: number, name: string): Promise<GroupReport | undefined> {
     return (await this.report(server)).groups.find((group) => group.name === name)
   }
@@ -128,7 +128,7 @@ export class ClusterProcesses {
     }
   }
 
-  /** What every server says of itself, for a test that failed. */
+  /** The status and output of every server, for a test that failed. */
   async story(): Promise<string> {
     const reports = this.places.addresses.map(async (_, server) => {
       const report = await this.report(server).catch((error: unknown) => String(error))

@@ -16,7 +16,7 @@ import type { ClusterProcesses } from './cluster-processes.ts'
 
 const CLIENTS = 8
 const CALL_MS = 1_500
-/** On a machine however busy. */
+/** Long enough for a busy machine. */
 const RECOVERY_MS = 30_000
 
 export type Fault = 'kill' | 'stop' | 'cut' | 'full disk' | 'older disk'
@@ -94,7 +94,7 @@ async function inject(cluster: ClusterProcesses, fault: Fault, server: number, f
   else await exchangeDisk(cluster, server)
 }
 
-/** Left free by what fills a disk: less than a log needs for another file. */
+/** Free space on a filled disk: less than a log needs for another file. */
 const LEFT_BYTES = 4 * 2 ** 20
 /** As many changes as fill the files that a log has. */
 const LARGE_CHANGES = 1_000
@@ -122,7 +122,7 @@ async function fillDisk(cluster: ClusterProcesses): Promise<void> {
 async function exchangeDisk(cluster: ClusterProcesses, server: number): Promise<void> {
   const data = cluster.data(server)
   await cluster.kill(server)
-  // Claims hold sockets, which no backup has.
+  // Locks include sockets, which no backup has.
   await cp(data, `${data}-older`, { recursive: true, filter: (path) => !basename(path).startsWith('lock.') })
   await cluster.start(server)
   await pause(1_500)

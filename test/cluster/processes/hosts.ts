@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process'
 import { freePort } from '../../free-port.ts'
 
-/** Where the servers of a test run, and what may happen to the ways between them. */
+/** The hosts of a test's servers, and the network faults between them. */
 export interface Hosts {
   /** `host:port` of each server, for the others and for clients in this process. */
   readonly addresses: readonly string[]
   /** `host:port` on which each server listens, if proxies stand at `addresses`. */
   readonly listening?: readonly string[]
-  /** What stands in front of the command of a server. */
+  /** The prefix of a server's command line. */
   prefix(server: number): readonly string[]
   /** Packets from one to the other vanish; those in the other direction arrive. */
   cut(from: number, to: number): void
@@ -106,7 +106,7 @@ export function namespaceHosts(count: number): Hosts {
   return {
     addresses: Array.from({ length: count }, (_, server) => `${host(server)}:${PORT}`),
     prefix: (server) => ['ip', 'netns', 'exec', name(server)],
-    // The sender believes in a station that is not there.
+    // Gives the sender a neighbour entry with a MAC address that does not exist.
     cut(from, to) {
       cuts.add([from, to])
       inside(

@@ -1,7 +1,7 @@
 import { connect, type KvClient } from '../../../src/kv/index.ts'
 import type { ClusterProcesses } from './cluster-processes.ts'
 
-/** On a machine however busy. */
+/** Long enough for a busy machine. */
 const TIMEOUT_MS = 60_000
 
 const keyOf = (number: number): string => `kept/${number}`
@@ -13,7 +13,7 @@ export async function keep({ places }: ClusterProcesses, number: number): Promis
   )
 }
 
-/** What some server does not have any more of the first `count` things, as `server: key`. */
+/** The first `count` marker keys that are missing on any server, as `server: key`. */
 export async function missing({ places }: ClusterProcesses, count: number): Promise<readonly string[]> {
   const lost: string[] = []
   for (const address of places.addresses)

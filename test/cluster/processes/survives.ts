@@ -14,7 +14,7 @@ const FOR_MS = lastingMs(60_000)
 const ROUNDS = 8
 export const TIMEOUT_MS = 300_000 + 2 * FOR_MS
 
-/** `last`: what comes once in each stretch, after the others. */
+/** `last`: faults that are injected once in each period, after the others. */
 export async function survives(
   places: Hosts,
   faults: readonly Fault[],

@@ -65,7 +65,7 @@ export function checkHistory(cluster: VirtualCluster<MapNode>, history: History)
   if (problems.length > 0) throw new Error(problems.map(String).join('\n'))
 }
 
-/** Something happens to a node, or is mended. */
+/** Injects or repairs one random fault. */
 export function injectFault(cluster: VirtualCluster<VirtualNode>, random: Random, seen: Set<string>): void {
   const node = pick(random, cluster.nodes)
   const other = pick(random, cluster.nodes)
@@ -105,7 +105,7 @@ export async function runClient(
     const { map } = pick(random, cluster.nodes)
     if (!map) continue
     const operation = doSomething(mapClientOf(map), client, random, `${name} ${number}`)
-    // A node that dies never answers: the client goes on as another.
+    // A crashed node never answers, so the client continues as a new process of the history.
     await Promise.race([operation, pause(cluster, 300 + below(random, 1_000))])
     if (client.isBusy) client = history.client()
   }

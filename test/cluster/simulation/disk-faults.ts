@@ -16,10 +16,10 @@ export type DiskFaultInjector = (scene: Scene) => Promise<void>
 
 /** Time for which a fault waits for a matching disk operation. */
 const AMBUSH_MS = 300
-/** In this time the log notes that its last batch was durable; damage to it is a torn write before (ADR 0002). */
+/** Time in which the log writes a sync marker. Before that, damage to its last batch counts as a torn write (ADR 0002). */
 const MARK_MS = 30
 
-/** What leaves everything acknowledged as it is: any number of servers may suffer it. */
+/** Faults that keep all acknowledged data, and may therefore hit any number of servers. */
 export const RECOVERABLE_FAULTS: readonly DiskFaultInjector[] = [
   tornWrite,
   tornWrite,
@@ -33,7 +33,7 @@ export const RECOVERABLE_FAULTS: readonly DiskFaultInjector[] = [
   },
 ]
 
-/** What destroys acknowledged data. */
+/** Faults that destroy acknowledged data. */
 export const CORRUPTIONS: readonly DiskFaultInjector[] = [bitRot, badSector, misdirectedWrite]
 
 /** The power goes between a large write to the log and its sync. */
@@ -79,7 +79,7 @@ function misdirectedWrite(scene: Scene): Promise<void> {
   })
 }
 
-/** While the server is down: one that runs soon writes another. */
+/** Call it while the server is down, because a running one soon writes another snapshot. */
 export function rotSnapshot({ node, random }: Scene): void {
   const [path, bytes] = [...node.copyOfDisk()].findLast(([name]) => name.endsWith('.snapshot')) ?? []
   if (!path || !bytes) return
@@ -115,7 +115,7 @@ async function decay(
   await cluster.run(MARK_MS)
 }
 
-/** Shows `strike` the operations of the disk until it says what one of them meets. */
+/** Passes each disk operation to `strike`, until that returns a fault for one. */
 async function ambush(
   { cluster, node }: Scene,
   strike: (operation: string, path: string) => 'none' | 'error' | undefined,

@@ -4,7 +4,7 @@ import type { WriteAheadLog } from '../../../src/storage/index.ts'
 import { MapNode } from './map-node.ts'
 import type { PartSetup } from './virtual-node.ts'
 
-/** A server on a bad disk. It may stop for what was done to that, and for nothing else; it never starts with less than it had. */
+/** A server on a faulty disk. It may stop only because of an injected fault, and never starts with less data than it had. */
 export class FaultyDiskNode extends MapNode {
   /** Files whose contents were damaged. */
   readonly damaged = new Set<string>()

@@ -12,7 +12,7 @@ import {
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Some hundred times what a second takes. */
+/** A few hundred times the number of events in a second. */
 const EVENTS_MAX = 300_000
 
 const NOWHERE = { host: 'nowhere', port: 1 }
@@ -34,7 +34,7 @@ export class VirtualCluster<Node extends VirtualNode> {
   readonly #network: VirtualNetwork
   readonly #consensus: ConsensusName
   readonly #make: NodeMaker<Node>
-  /** Who cannot reach whom; `a>b`. */
+  /** The links that are cut, as `a>b`. */
   readonly #cuts = new Set<string>()
   readonly #dialled: { readonly from: string; readonly to: string; readonly client: unknown }[] = []
 

@@ -21,7 +21,7 @@ const LOG_OPTIONS: WriteAheadLogOptions = {
 /** What comes in one message must fit into one batch of the log. */
 const CONSENSUS_OPTIONS = { maxMessageBytes: 8 * 1024 }
 
-/** How nodes reach each other; the cluster cuts ways. */
+/** The network between the nodes, whose links the cluster can cut. */
 export interface Routes {
   listen(address: Address, accept: (stream: ByteStream) => void): void
   unlisten(address: Address): void
@@ -35,7 +35,7 @@ export interface NodePlan {
   readonly failed: (error: unknown) => void
 }
 
-/** With what a part of a server is opened that all have alike. */
+/** The dependencies that every part of a server is opened with. */
 export interface PartSetup {
   readonly world: World
   readonly wal: WriteAheadLog
@@ -51,7 +51,7 @@ export interface Part {
   service?(): Service
 }
 
-/** A server on virtual ground: the shipped code over a disk and a network that fail. */
+/** A simulated server: the shipped code on a virtual disk and network that can fail. */
 export abstract class VirtualNode<P extends Part = Part> {
   readonly member: Member
   readonly disk: VirtualDisk

@@ -6,7 +6,7 @@ import { World } from '../../by-hand/world.ts'
 import { PaxosDriver, paxosRole, shownBallot, textOf } from './paxos-driver.ts'
 
 /**
- * Who can play: `paxos a b d`, or `hasty a b d`, who try again at once when they are refused. The command of their own is
+ * The setups of a scenario: `paxos a b d`, or `hasty a b d`, whose nodes retry without backoff. They add the command
  *
  *     propose a red
  */

@@ -13,8 +13,8 @@ const groups = fc.tuple(some(1), some(0)).map(([voters, others]) => ({
 
 const ids = (list: readonly Member[]): string => `${list.map(({ id }) => id).sort()}`
 
-describe('the way from some members to others', () => {
-  test('arrives, and each step shares a group of voters with the one before: majorities always meet', () => {
+describe('a membership change', () => {
+  test('reaches its target, and consecutive configurations share a group of voters, so that majorities intersect', () => {
     fc.assert(
       fc.property(groups, groups, (from, to) => {
         let members: Members = { ...from, outgoing: [] }

@@ -10,7 +10,7 @@ function reachedByMajority(values: readonly number[]): number {
   return values.toSorted((one, other) => other - one)[Math.floor(values.length / 2)]!
 }
 
-test('a majority has reached what more than half of a group have', () => {
+test('the quorum index is the highest that more than half of a group have reached', () => {
   fc.assert(
     fc.property(group, (values) => {
       expect(reachedByQuorum([values], itself)).toBe(reachedByMajority(values))

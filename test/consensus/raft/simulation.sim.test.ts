@@ -10,7 +10,7 @@ import {
 } from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 
-/** What must happen in a least share of the runs, or the others prove little; with few seeds half of it is enough. */
+/** Minimum share of the runs in which each event must occur; with few seeds, half of it is enough. */
 const SHARES: Readonly<Record<string, number>> = {
   election: 0.99,
   'entries read back': 0.8,

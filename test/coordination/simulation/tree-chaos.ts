@@ -22,17 +22,20 @@ const RECOVERY_MS = 15_000
 /** Longer than any session lives without its client. */
 const EXTINCTION_MS = 14_000
 
-/** What all clients of one run write down. */
+/** The records of all clients of one run. */
 interface Notes {
   readonly history: History
   readonly faults: string[]
   readonly seen: Set<string>
-  /** For each connection the nodes that it asked for without waiting, in order, and how many it knows to be there. */
+  /** For each connection, the nodes whose creation it has pipelined, in order, and how many were acknowledged. */
   readonly rows: { readonly paths: string[]; answered: number }[]
   isFinished: boolean
 }
 
-/** One cluster under one seed: clients with sessions do what clients do, servers fail; then all heals, and must add up. */
+/**
+ * One cluster under one seed: clients use their sessions while servers fail; then all faults heal, and the results are
+ * checked.
+ */
 export async function runTreeChaos(seed: number): Promise<ReadonlySet<string>> {
   const random = seededRandom(`tree chaos ${seed}`)
   const names = chance(random, 0.2) ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c']
@@ -86,7 +89,7 @@ async function prepare(cluster: TreeCluster, notes: Notes): Promise<void> {
   await client.close()
 }
 
-/** Goes from server to server until one lets it in. */
+/** Tries random servers until one accepts the session. */
 async function anyClient(
   cluster: TreeCluster,
   notes: Notes,
@@ -168,7 +171,7 @@ async function ended(
   }
 }
 
-/** Asks for several nodes without waiting: those that come to be must be the first ones. */
+/** Pipelines the creation of several nodes: those that exist afterwards must be a prefix. */
 async function fillRow(
   cluster: TreeCluster,
   client: TreeClient,
@@ -212,5 +215,5 @@ function pause(cluster: TreeCluster, ms: number): Promise<void> {
   return new Promise((resolve) => void cluster.time.after(ms, resolve))
 }
 
-/** What becomes of it is judged at the end. */
+/** The outcome is checked at the end. */
 const ignore = (): void => undefined

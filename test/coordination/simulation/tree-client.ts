@@ -34,7 +34,7 @@ export class TreeSession {
   lastZxid = 0n
 }
 
-/** A reply that says no, or none because the connection ended. */
+/** An error reply, or the end of the connection before the reply. */
 export class TreeError extends Error {
   /** Undefined if the outcome of the request is unknown. */
   readonly code: number | undefined

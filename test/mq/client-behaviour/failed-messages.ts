@@ -11,6 +11,9 @@ const FULL = { 'x-max-length': 0, 'x-overflow': 'reject-publish' }
 /** The part of the client's contract on retries and dead letters. */
 export function describeFailedMessages(name: string, scene: ClientScene): void {
   const { open, fresh, publishRaw, count, take } = scene
+  /** The headers of the queue's first dead letter. */
+  const deadHeaders = (mq: ReturnType<typeof open>, queue: string) =>
+    new Promise((resolve) => void mq.queue(`${queue}.dead`).consume((_, { headers }) => resolve(headers)))
 
   describe(`${name}: a handler that fails`, () => {
     it('gets the message again after the delay, flagged as redelivered', async () => {
@@ -156,8 +159,34 @@ export function describeFailedMessages(name: string, scene: ClientScene): void {
         throw new Error('x'.repeat(1_000))
       }
       await queue.consume(fail, { ...QUICK_RETRY, onDead() {} })
-      await queue.send('x', { headers: { large: 'x'.repeat(7_500) } })
-      expect(await take(mq.queue(`${queue.name}.dead`), 1)).toEqual(['x'])
+      await queue.send('x', { headers: { large: 'x'.repeat(8_020 - queue.name.length) } })
+      expect(await deadHeaders(mq, queue.name)).not.toHaveProperty('fenbu-error')
+    })
+
+    it('is retried, with a shorter error text, if its headers leave no room for the whole text', async () => {
+      const mq = open({}, `amqp://127.0.0.1:${scene.broker.port}?frame_max=8192`)
+      const queue = mq.queue<string>(fresh())
+      const attempts: number[] = []
+      const fail = (_: string, { attempt }: MessageContext): never => {
+        attempts.push(attempt)
+        throw new Error('错'.repeat(1_000))
+      }
+      await queue.consume(fail, { ...QUICK_RETRY, onDead() {} })
+      await queue.send('x', { headers: { large: 'x'.repeat(6_000) } })
+      expect(await deadHeaders(mq, queue.name)).toMatchObject({
+        'fenbu-error': `Error: ${'错'.repeat(43)}`,
+        'fenbu-queue': queue.name,
+      })
+      expect(attempts).toEqual([1, 2])
+    })
+
+    it('records the message of a thrown object that is not an Error', async () => {
+      const mq = open()
+      const queue = mq.queue<string>(fresh())
+      const fail = () => Promise.reject({ message: 'no such customer', password: 'secret' })
+      await queue.consume(fail, { retryDelaysMs: [], onDead() {} })
+      await queue.send('x')
+      expect(await deadHeaders(mq, queue.name)).toMatchObject({ 'fenbu-error': 'no such customer' })
     })
 
     it('is dead-lettered at once if it would expire before its retry, whichever client sent it', async () => {

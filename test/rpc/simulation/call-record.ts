@@ -15,7 +15,7 @@ export interface HandlerRun {
   end: 'answered' | 'failed' | 'stopped' | undefined
 }
 
-/** What a call came to, for its caller. */
+/** The outcome of a call, as its caller sees it. */
 export type CallEnd =
   | { readonly type: 'answered' | 'read to the end' | 'left early' }
   | { readonly type: 'failed'; readonly error: unknown }
@@ -29,7 +29,7 @@ const BUGS = [
   'RPC_BODY_INVALID',
 ]
 
-/** The truth about one call. */
+/** The recorded events of one call. */
 export class CallRecord {
   readonly plan: CallPlan
   readonly runs: HandlerRun[] = []

@@ -162,7 +162,7 @@ export function handlersOf(
     download,
     upload,
     chat,
-    // The same, declared idempotent by who calls.
+    // The same methods, which the caller declares idempotent.
     unaryTwice: unary,
     downloadTwice: download,
     uploadTwice: upload,

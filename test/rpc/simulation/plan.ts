@@ -114,7 +114,7 @@ function drawFault(random: Random, spanMs: number, servers: number): Fault {
   return { type, atMs, lastsMs, server: below(random, servers) } as Fault
 }
 
-/** Everything that is drawn for one seed before it runs. */
+/** All random choices of one seed, made before the run. */
 export interface RunPlan {
   readonly servers: number
   readonly spanMs: number

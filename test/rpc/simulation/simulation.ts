@@ -29,7 +29,7 @@ const HEALING_MS = 3_000
 /** A peer that reads nothing is disconnected after 30 s. */
 const CLOSE_MS_MAX = 40_000
 
-/** One seed: a client, its servers, a network that treats them badly, and the truth about every call. */
+/** One seed: a client, its servers, a faulty network, and a record of every call. */
 export class Simulation {
   readonly plan: RunPlan
   readonly records: readonly CallRecord[]
@@ -52,7 +52,7 @@ export class Simulation {
   readonly #client: RpcClient
   readonly #service: Client<SimulatedService>
   readonly #pause = pauseIn(this.time)
-  /** By runs before this one that failed. */
+  /** Bytes that earlier runs still hold because they failed. */
   readonly #heldBefore = [processReceiveBudget.heldBytes, processSendBudget.heldBytes]
   #ended = 0
   #healed = false
@@ -289,7 +289,7 @@ export class Simulation {
     }
   }
 
-  /** The network is whole again; connections that swallowed may stay as they are. */
+  /** Ends all network faults; connections that dropped traffic may stay as they are. */
   #heal(): void {
     this.#log(() => 'healed')
     this.#healed = true
@@ -302,7 +302,7 @@ export class Simulation {
 
   async #checkHealed(): Promise<void> {
     await this.#idle(HEALING_MS)
-    // A new call waits behind what former ones had written, which takes seconds on the narrowest ways.
+    // A new call waits behind the data of earlier ones, which takes seconds on the slowest links.
     await this.#until('what was written has left', QUIET_MS_MAX, () =>
       this.#network.links.every(
         ({ closed, client, server }) => closed || client.writableLength + server.writableLength === 0,
@@ -330,7 +330,10 @@ export class Simulation {
     await this.#within('the client closes', CLOSE_MS_MAX, this.#client.close({ timeoutMs: 60_000 }))
   }
 
-  /** Connections may be retired younger than a call needs to arrive, and now and then four in a row are: then it is refused. */
+  /**
+   * The maximum connection age may be shorter than a call needs to arrive. After four such connections the call is
+   * refused.
+   */
   async #ping(value: number): Promise<number> {
     const service = this.#service.with({ timeoutMs: 2_000 })
     try {
@@ -396,7 +399,7 @@ export class Simulation {
     if (this.#network.links.some(({ client }) => client.pauses > 0)) this.seen.add('client stopped reading')
   }
 
-  /** Lets things happen until it is so. */
+  /** Runs the simulation until the condition holds. */
   async #until(what: string, maxMs: number, done: () => boolean): Promise<void> {
     const endMs = this.time.nowMs + maxMs
     await this.time.run(settle, EVENTS_MAX, () => done() || this.time.nowMs > endMs)

@@ -1,14 +1,14 @@
 import type { LinkWatcher, PipeWatcher } from '../../../sim/simulator/index.ts'
 import { FRAMES, type FrameName } from '../../../src/rpc/core/index.ts'
 
-/** As docs/internals/rpc.md says them; on purpose not read from the code. */
+/** The values of docs/internals/rpc.md, deliberately not imported from the code. */
 const FRAME_COST = 64
 const STREAM_COST_MAX = 128 * 1024
 const STREAM_WINDOW = 256 * 1024
 const PREFACE_BYTES = 8
 const LENGTH_BYTES = 4
 const HEADER_BYTES = 10
-/** Of a frame, what is looked at. */
+/** Bytes at the start of a frame that are inspected. */
 const HEAD_BYTES = 64
 
 const NAMES = new Map(Object.entries(FRAMES).map(([name, { type }]) => [type as number, name as FrameName]))
@@ -37,7 +37,7 @@ export class WireLedger implements LinkWatcher {
 
 /** Credit of one stream, or of all of a connection. */
 interface Account {
-  /** Cost of what set out, and of what arrived. */
+  /** Cost of the frames that were sent, and of those that arrived. */
   sent: number
   arrived: number
   /** Credit that the receiver gave, and that of it which arrived. */
@@ -61,7 +61,7 @@ class WireWay implements PipeWatcher {
   readonly #arrived = new FrameCutter((frame) => this.#onArrived(frame))
   readonly #whole = account()
   readonly #streams = new Map<number, Account>()
-  /** Calls of which the sender has said its last. */
+  /** Calls for which the sender has sent its last frame. */
   readonly #over = new Set<number>()
   #opposite: WireWay | undefined
 
@@ -130,7 +130,7 @@ class WireWay implements PipeWatcher {
     this.#check(stream, this.#sender === 'server' ? STREAM_WINDOW : 0, `stream ${callId}`)
   }
 
-  /** The receiver of this way gives credit back. */
+  /** The receiver of this direction returns credit. */
   #give(callId: number, bytes: number): void {
     const it = this.#account(callId)
     it.given += bytes

@@ -66,7 +66,7 @@ describe('a violation', () => {
     expect(explored(symmetric).violation?.path.steps).toHaveLength(3)
   })
 
-  test('may be a step between two states that are right', () => {
+  test('may be a transition between two valid states', () => {
     const system: typeof right = {
       ...right,
       stepViolation: (before, { type }) =>

@@ -8,7 +8,7 @@ function fingerprintOf(...values: readonly unknown[]): string {
   return `${fingerprint.high} ${fingerprint.low}`
 }
 
-test('what differs in anything has another fingerprint', () => {
+test('different values have different fingerprints', () => {
   const values = [
     ...[0, 1, -1, 0.5, 0.25, 2 ** 31, 2 ** 32, 2 ** 32 + 1, -(2 ** 40), Number.POSITIVE_INFINITY, Number.NaN],
     ...['', 'a', 'b', 'ab', 'ba', 'a\0', '0', null, undefined, true, false, 'true'],

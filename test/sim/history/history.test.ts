@@ -27,7 +27,7 @@ function recorded(): History {
   return history
 }
 
-test('a history names for each event who, what, when and with which result', () => {
+test('a history records the process, operation, time and result of each event', () => {
   expect(historyToNdjson(recorded().events)).toMatchInlineSnapshot(`
     "{"process":0,"type":"invoke","f":"write","key":"x","value":1,"time":0,"index":0}
     {"process":1,"type":"invoke","f":"read","key":"x","value":null,"time":1000000,"index":1}

@@ -29,7 +29,7 @@ describe.each(SAMPLES)('histories of a $name', (sample) => {
       expect(judged.verdict, `seed ${seed}`).toBe(isLegal ? 'legal' : 'illegal')
       if (judged.verdict !== 'illegal') continue
       illegal++
-      // The beginning that it shows has no explanation, and without its last event it has one.
+      // The reported prefix is not linearizable, and is without its last event.
       expect(isLinearizable(judged.events, object), `seed ${seed}`).toBe(false)
       expect(isLinearizable(judged.events.slice(0, -1), object), `seed ${seed}`).toBe(true)
     }

@@ -11,7 +11,7 @@ import type { Random } from '../../../src/base/index.ts'
 export interface Sample<State = unknown> {
   readonly name: string
   readonly object: SequentialObject<State>
-  /** Makes the object anew: each call runs at once and gives the result. */
+  /** Creates a new object, on which each call runs at once and returns its result. */
   readonly make: () => (f: string, argument: HistoryValue) => HistoryValue
   readonly draw: (random: Random) => { readonly f: string; readonly argument: HistoryValue }
 }

@@ -92,7 +92,7 @@ describe('a register cannot give', () => {
     ['null after a write', '[write 1] [read = null]'],
     ['a value before it is written', '[read = 1] [write 1]'],
     [
-      'the old value to one who reads after another saw the new one',
+      'the old value to a read that starts after another has seen the new one',
       `
 [write 1] [write 2                            ]
                [read = 2] [read = 1]`,

@@ -13,7 +13,7 @@ function playback() {
   }))
 }
 
-test('a run that is looked at is the run that is simulated, moment by moment', () => {
+test('a playback has the same events as the simulation, at the same times', () => {
   const events: string[] = []
   new Simulation(model, plan, { watch: (at, moment) => events.push(JSON.stringify([at, moment])) }).run()
   const healed = events.findIndex((text) => text.includes('"healed"'))
@@ -26,7 +26,7 @@ test('a run that is looked at is the run that is simulated, moment by moment', (
   expect(seen).toEqual(events.slice(0, healed))
 })
 
-test('an earlier instant shows what it showed before, however far the run was looked at', () => {
+test('an earlier frame is unchanged, however far the playback has advanced', () => {
   const played = playback()
   const early = JSON.stringify(played.frame(40))
   expect(played.frameAt(2_000_000)).toBeGreaterThan(40)
@@ -36,7 +36,7 @@ test('an earlier instant shows what it showed before, however far the run was lo
   expect(played.frameAt(-1)).toBe(0)
 })
 
-test('it shows who is down, what is on its way, and what is not on disk yet', () => {
+test('a frame shows crashed nodes, messages in flight and pending writes', () => {
   const played = playback()
   const shown = { down: 0, pendingWrites: 0, flights: 0 }
   for (let number = 0; played.frame(number); number++) {

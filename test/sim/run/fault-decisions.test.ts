@@ -26,7 +26,7 @@ test('the decision for a message does not depend on earlier messages', () => {
   expect(messages(new RandomDecisions(8), WILD, moments)).not.toEqual(whole)
 })
 
-test('messages of one moment, and of different links, fare differently', () => {
+test('messages of one moment, and of different links, get independent decisions', () => {
   const fates = new RandomDecisions(7)
   const drawn = [0, 1, 2].flatMap((nth) =>
     [1, 2].map((to) => MOMENTS.slice(0, 5).map((at) => fates.message(0, to, at, nth, CALM))),
@@ -34,7 +34,7 @@ test('messages of one moment, and of different links, fare differently', () => {
   expect(new Set(drawn.map(String)).size).toBe(6)
 })
 
-test('as many are lost, late and copied as the weather says; half of the others take less than the median', () => {
+test('messages are lost, delayed and duplicated at the configured rates; half of the others take less than the median', () => {
   const fates = new RandomDecisions(3)
   const fared = messages(fates, WILD)
   const share = (some: readonly unknown[]): number => some.length / MOMENTS.length

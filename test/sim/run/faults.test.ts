@@ -23,7 +23,7 @@ describe('a network in which', () => {
     expect(new Set(pings).size).toBe(pings.length)
   })
 
-  test('two sides are parted lets messages through within each side only', () => {
+  test('two sides are partitioned delivers messages within each side only', () => {
     expect(linksAtWork(ping([{ kind: 'partition', atMs: AT_MS, nodes: [0] }]).observations)).toEqual([
       '1>2',
       '2>1',
@@ -151,7 +151,7 @@ describe('a process that', () => {
     expect(observations.filter(({ what, atMs }) => what === 'start' && atMs > 0).length).toBe(3)
   })
 
-  test('stands still takes what came meanwhile in its order, and one tick for all that it missed', () => {
+  test('is paused handles its buffered input in order, and gets one tick for all that it missed', () => {
     const { observations } = ping([{ kind: 'pause', atMs: AT_MS, nodes: [1] }])
     const own = observations.filter(({ node }) => node === 1)
     expect(own.filter(during)).toEqual([])

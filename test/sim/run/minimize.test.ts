@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { minimize } from '../../../sim/simulator/run/minimize.ts'
 
-test('what is left has exactly the items that it takes, in their order', () => {
+test('minimize keeps exactly the necessary items, in their order', () => {
   const cases = fc.tuple(
     fc.uniqueArray(fc.nat(200), { maxLength: 60 }),
     fc.array(fc.nat(59), { maxLength: 6 }),

@@ -26,7 +26,7 @@ describe('a plan', () => {
     expect(Math.max(...faults.map(({ atMs, forMs }) => atMs + forMs))).toBeLessThanOrEqual(model.chaosMs)
   })
 
-  test('costs no more nodes their disk or their life than the others can do without, if they must go on', () => {
+  test('loses the disks or processes of no more nodes than the protocol tolerates, if it must make progress', () => {
     const five: Model = {
       ...(registerModel() as Model),
       nodes: [5],

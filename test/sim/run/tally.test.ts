@@ -8,7 +8,7 @@ it('runs that just meet their quota fall short of nothing', () => {
   expect(shortfallsOf(model, enough)).toEqual([])
 })
 
-it('runs say what they have seen never or too seldom, and that they were too short', () => {
+it('runs report coverage goals that they reached never or too seldom, and too few events', () => {
   expect(shortfallsOf(model, { seeds: 10, events: 19_999, coverage: { doubt: 4, restart: 0 } })).toEqual([
     'below its quota: 4 of 10 runs have seen "doubt", not 50 %',
     'no run has seen "restart"',

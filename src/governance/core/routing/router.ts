@@ -38,8 +38,9 @@ export class Router<Choice extends Member> {
     this.#main = this.#lane(members.filter((member) => member.tags['tag'] === undefined))
   }
 
-  /** Returns the candidates; empty if no instance fits a rule with `ifNone: 'refuse'`. */
+  /** Returns the candidates; empty if no instance fits a required tag, or a rule with `ifNone: 'refuse'`. */
   route(call: RoutedCall | undefined, random: () => number): Subset<Choice> {
+    if (call?.tagRequired && call.tag !== undefined && !this.#lanes.has(call.tag)) return this.#empty
     // A lane without instances of its own is served by the main one.
     const lane = (call?.tag === undefined ? undefined : this.#lanes.get(call.tag)) ?? this.#main
     if (call === undefined) return lane.all

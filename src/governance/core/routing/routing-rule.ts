@@ -6,6 +6,8 @@ export interface RoutedCall {
   readonly method: string
   /** The call's lane; undefined for the main lane. */
   readonly tag?: string | undefined
+  /** True if the main lane must not stand in for a lane without instances. */
+  readonly tagRequired?: boolean | undefined
   /** For consistent hashing. */
   readonly hashKey?: string | undefined
   readonly metadata?: Readonly<Record<string, string>> | undefined

@@ -155,7 +155,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
 
   #nativeConnection({ connection, inProcess }: ReachedNatively): ChannelConnection {
     this.#reachedInProcess = inProcess
-    const { codec, options, messages, upkeep } = this.#world
+    const { codec, options, messages } = this.#world
     const { credentials } = options
     // Compression gains nothing within one process.
     const compression = inProcess ? undefined : options.compression
@@ -165,7 +165,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
       messages,
       // Rare, because a write to a server that has closed its socket resets it and discards the responses in transit.
       heartbeatMs: options.keepaliveMs / 2,
-      upkeep,
+      unrefTimers: this.#world.upkeep,
     })
   }
 

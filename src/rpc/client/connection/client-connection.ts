@@ -52,7 +52,7 @@ export interface ConnectionOwner {
 }
 
 /** Settings and memory budget, shared by all connections of a client. */
-export interface MessageOptions extends Pick<MultiplexerOptions, 'heartbeatMs' | 'upkeep'> {
+export interface MessageOptions extends Pick<MultiplexerOptions, 'heartbeatMs' | 'unrefTimers'> {
   readonly compression: ResolvedCompressionOptions | undefined
   readonly messages: MemoryBudget
 }

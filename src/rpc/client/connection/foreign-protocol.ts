@@ -11,12 +11,14 @@ export interface ForeignProtocol {
   encode(service: string, method: string, args: readonly unknown[]): Uint8Array
   /** Translates the options of a service, such as the version. */
   serviceOptions?(options: ServiceOptions): ServiceOptions
+  /** Reads the lane that a call's metadata asks for in the protocol's own keys. The option `tag` takes precedence. */
+  laneOf?(metadata: Metadata): { readonly tag: string | undefined; readonly tagRequired: boolean }
   /** Starts to connect. It reports no event synchronously. */
   connect(peer: LinkPeer, events: LinkEvents, maxFrameBytes: number): Link
 }
 
 export interface LinkPeer extends Address {
-  /** The latest instance of each service at this address, by `JSON.stringify([service, group])`. */
+  /** The latest instance of each service at this address, by `JSON.stringify([service, group, version])`. */
   readonly listed: ReadonlyMap<string, Instance>
 }
 

@@ -25,8 +25,8 @@ export class Route {
   readonly #host: Address
   readonly #world: ChannelWorld
   /**
-   * The latest instance of each service listed at this address. If our server provides any of them, the address is
-   * ours.
+   * The latest instance of each service, group and version listed at this address. If our server provides any of them,
+   * the address is ours.
    */
   readonly #listed = new Map<string, Instance>()
 
@@ -42,7 +42,7 @@ export class Route {
   }
 
   leadsTo(instance: Instance): void {
-    this.#listed.set(JSON.stringify([instance.service, instance.group]), instance)
+    this.#listed.set(JSON.stringify([instance.service, instance.group, instance.version]), instance)
   }
 
   async connect(signal: AbortSignal): Promise<Reached> {

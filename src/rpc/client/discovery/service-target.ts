@@ -160,7 +160,9 @@ export class ServiceTarget {
 
   #noneListed(): FenbuError {
     const listed = this.list?.instances ?? []
-    const others = [...new Set(listed.map((one) => `${one.version} in group ${one.group} (${one.state})`))]
+    const shown = ({ version, group, state, metadata: { tag } }: ListedInstance): string =>
+      `${version} in group ${group} (${state}${tag === undefined ? '' : `, tag ${tag}`})`
+    const others = [...new Set(listed.map(shown))]
     const version = this.range.text === '*' ? 'any version' : `version ${this.range.text}`
     return rpcError(
       'RPC_NO_INSTANCE',
@@ -218,7 +220,11 @@ export class ServiceTarget {
   #instance(listed: ListedInstance, known: Instance | undefined): Instance {
     const channel = this.#channels.to(listed)
     const same =
-      known?.channel === channel && known.weight === listed.weight && known.version === listed.version
+      known?.channel === channel &&
+      known.weight === listed.weight &&
+      known.version === listed.version &&
+      // A foreign instance keeps its id when it restarts, perhaps in another lane.
+      known.tags['tag'] === listed.metadata['tag']
     if (same) return known
     return new Instance(listed, channel, known?.channel === channel ? known : undefined, this.#world.clock)
   }

@@ -1,4 +1,13 @@
-import { builtInTypeOf, type FenbuError, opaqueTypeOf } from '../../../base/index.ts'
+import {
+  builtInTypeOf,
+  endOfJsonString,
+  type FenbuError,
+  type JsonSender,
+  type JsonText,
+  opaqueTypeOf,
+  parseExactJson,
+  stringifyExactJson,
+} from '../../../base/index.ts'
 import type { ByteWriter } from '../../../bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import { type Codec, DEPTH_MAX, objectsMax, tooManyObjects } from './codec.ts'
@@ -11,20 +20,32 @@ import { readText } from './text.ts'
  * becomes 0.
  */
 export function jsonCodec(): Codec {
-  return { name: 'json', encode: encodeJson, decode: decodeJson }
+  return {
+    name: 'json',
+    encode: encodeJson,
+    decode: (bytes, start, end) => fromJson(bytes, start, end, 'javascript'),
+  }
 }
 
 function encodeJson(writer: ByteWriter, value: unknown): void {
-  let text: string | undefined
+  const { text, hasBigint } = toJson(value)
+  // A frame cannot declare its integers as exact, and a peer of an earlier release would round them.
+  if (hasBigint) throw notInJson('it has no bigint')
+  writer.utf8(text)
+}
+
+/** Serializes a value, with a bigint as its digits. Throws `RPC_VALUE_UNENCODABLE`. */
+export function toJson(value: unknown): JsonText {
+  let json: JsonText | undefined
   try {
-    text = JSON.stringify(value === undefined ? null : value, refuseLossy)
+    json = stringifyExactJson(value === undefined ? null : value, { replacer: refuseLossy })
   } catch (cause) {
     throw cause instanceof TypeError || cause instanceof RangeError ? notInJson(cause.message) : cause
   }
-  if (text === undefined) throw notInJson(`it has no ${typeof value}`)
-  const problem = sizeProblem(text)
+  if (json === undefined) throw notInJson(`it has no ${typeof value}`)
+  const problem = sizeProblem(json.text)
   if (problem) throw notInJson(problem)
-  writer.utf8(text)
+  return json
 }
 
 /** A replacer for `JSON.stringify`. `this[key]` is the value before `toJSON()`. */
@@ -32,7 +53,6 @@ function refuseLossy(this: unknown, key: string, value: unknown): unknown {
   if (typeof value === 'function') throw functionInside()
   if (typeof value === 'symbol') throw notInJson('it has no symbols')
   if (typeof value === 'number' && !Number.isFinite(value)) throw notInJson(`it has no ${value}`)
-  if (typeof value === 'bigint') throw notInJson('it has no bigint')
   const original: unknown = (this as Readonly<Record<string, unknown>>)[key]
   if (typeof original === 'object' && original !== null) refuseLossyObject(original, value)
   return value
@@ -54,24 +74,26 @@ function notInJson(why: string): FenbuError {
   )
 }
 
-function decodeJson(bytes: Uint8Array, start: number, end: number): unknown {
+/** Parses a text within the limits of a message. Throws `RPC_BODY_INVALID`. */
+export function fromJson(bytes: Uint8Array, start: number, end: number, sender: JsonSender): unknown {
   const text = readText(bytes, start, end - start)
   const problem = sizeProblem(text)
   if (problem) throw invalid(problem)
   try {
-    // A reviver visits every value, so use it only if the text could contain the key, plain or escaped.
-    return text.includes('__proto__') || text.includes('\\u')
-      ? JSON.parse(text, refusePrototype)
-      : JSON.parse(text)
+    const value = parseExactJson(text, sender)
+    // The check visits every value, so it runs only if the text could contain the key, plain or escaped.
+    if (text.includes('__proto__') || text.includes('\\u')) refusePrototype(value)
+    return value
   } catch (cause) {
     if (cause instanceof SyntaxError) throw invalid('it cannot be parsed')
     throw cause
   }
 }
 
-function refusePrototype(key: string, value: unknown): unknown {
-  if (key === '__proto__') throw invalid('a key __proto__')
-  return value
+function refusePrototype(value: unknown): void {
+  if (typeof value !== 'object' || value === null) return
+  if (Object.hasOwn(value, '__proto__')) throw invalid('a key __proto__')
+  for (const inner of Object.values(value)) refusePrototype(inner)
 }
 
 /**
@@ -85,7 +107,7 @@ function sizeProblem(text: string): string | undefined {
   let objects = 0
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i)
-    if (code === QUOTE) i = endOfText(text, i)
+    if (code === QUOTE) i = endOfJsonString(text, i)
     else if (code === 0x5b || code === 0x7b) {
       if (++depth > DEPTH_MAX) return `nested deeper than ${DEPTH_MAX} levels`
       objects++
@@ -95,17 +117,6 @@ function sizeProblem(text: string): string | undefined {
 }
 
 const QUOTE = 0x22
-const BACKSLASH = 0x5c
-
-/** Returns the index of the quotation mark that closes the string opened at `open`. */
-function endOfText(text: string, open: number): number {
-  for (let close = text.indexOf('"', open + 1); close !== -1; close = text.indexOf('"', close + 1)) {
-    let backslashes = 0
-    while (text.charCodeAt(close - 1 - backslashes) === BACKSLASH) backslashes++
-    if (backslashes % 2 === 0) return close
-  }
-  return text.length
-}
 
 function invalid(what: string): FenbuError {
   return rpcError('RPC_BODY_INVALID', `JSON: ${what}`)

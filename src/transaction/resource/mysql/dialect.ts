@@ -69,7 +69,7 @@ export const mysqlDialect: Dialect = {
   async begin(
     session: Session,
     branchId: BranchId,
-    { lockTimeoutMs, timeoutMs }: BranchLimits,
+    { lockTimeoutMs, timeoutMs, isolation }: BranchLimits,
   ): Promise<void> {
     const [settings] = await session.query<Settings & { autocommit: number }>(
       `select @@innodb_lock_wait_timeout as lockWait, @@lock_wait_timeout as tableWait, @@wait_timeout as idle,
@@ -82,6 +82,7 @@ export const mysqlDialect: Dialect = {
     // This process enforces the timeout. The server's longer one applies if the process is frozen.
     const lockWait = Math.ceil(lockTimeoutMs / 1_000)
     await session.query(set({ lockWait, tableWait: lockWait, idle: Math.ceil((2 * timeoutMs) / 1_000) }))
+    if (isolation) await session.query(`set transaction isolation level ${isolation}`)
     await session.query(`xa start ${xidOf(branchId)}`)
   },
 

@@ -84,8 +84,9 @@ export const postgresDialect: Dialect = {
   identity: async (session) => (await session.query<{ id: string }>(IDENTITY))[0]!.id,
 
   begin(session: Session, _: BranchId, limits: BranchLimits, mayDefer = false) {
-    if (!mayDefer || !session.defer) return session.query(`begin; select where ${limitsSql(limits)}`)
-    session.defer('begin')
+    const begin = limits.isolation ? `begin isolation level ${limits.isolation}` : 'begin'
+    if (!mayDefer || !session.defer) return session.query(`${begin}; select where ${limitsSql(limits)}`)
+    session.defer(begin)
     const identify = `select txid_current()::text as xid, ${SERVER} as server where (${limitsSql(limits)}) is not true`
     session.defer(identify, [], ([row]) =>
       identified.set(session, { ...(row as PostgresChanges), hasChanged: true }),

@@ -5,6 +5,7 @@ import java.io.InputStreamReader;
 import java.math.BigDecimal;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
+import org.apache.dubbo.common.Version;
 import org.apache.dubbo.config.*;
 import org.apache.dubbo.config.bootstrap.DubboBootstrap;
 import org.apache.dubbo.rpc.RpcContext;
@@ -12,7 +13,9 @@ import org.apache.dubbo.rpc.RpcException;
 
 /**
  * Provides Greeter, and calls other providers on command. Arguments: registry address, Triple port, dubbo:// port.
- * Reads one command per line from standard input, and answers with a line that starts with "= ".
+ * Reads one command per line from standard input, and answers with a line that starts with "= ". The system properties
+ * `peer.group`, `peer.token` and `peer.tag` set the registry group, and the token and tag of the providers.
+ * It uses only API that Dubbo 2.7, 3.2 and 3.3 share.
  */
 public class DubboPeer {
   private static final Map<String, Object> REFERENCES = new HashMap<>();
@@ -23,12 +26,15 @@ public class DubboPeer {
     application.setQosEnable(false);
     registry = new RegistryConfig("zookeeper://" + args[0]);
     registry.setTimeout(60_000);
-    ProtocolConfig triple = new ProtocolConfig("tri", Integer.parseInt(args[1]));
+    registry.setGroup(System.getProperty("peer.group"));
     ProtocolConfig classic = new ProtocolConfig("dubbo", Integer.parseInt(args[2]));
+    // Dubbo 2.7 has no Triple.
+    boolean hasTriple = !Version.getVersion().startsWith("2.");
+    ProtocolConfig triple = hasTriple ? new ProtocolConfig("tri", Integer.parseInt(args[1])) : classic;
     DubboBootstrap.getInstance()
         .application(application)
         .registry(registry)
-        .protocols(List.of(triple, classic))
+        .protocols(hasTriple ? List.of(triple, classic) : List.of(classic))
         .service(greeter(triple, null, null))
         .service(greeter(triple, "blue", "2.0"))
         .service(greeter(classic, "classic", "1.0.0"))
@@ -60,9 +66,15 @@ public class DubboPeer {
       case "sample": return greeter.sample();
       case "describe": return greeter.describe(Sample.filled());
       case "rename": return greeter.rename(Sample.filled().users, User.of(2, words[2], null)).get(0).toString();
-      case "unmappable": return greeter.unmappable(words[2]);
+      case "values": return greeter.values();
+      case "describeValues": return greeter.describeValues(Values.filled());
+      case "cycle": return greeter.cycle();
+      case "long": return greeter.hello("x".repeat(Integer.parseInt(words[2])), 1).length();
+      case "lane":
+        RpcContext.getContext().setAttachment("dubbo.tag", words[2]);
+        return greeter.lane();
       case "attachment":
-        RpcContext.getClientAttachment().setAttachment("tenantId", words[2]);
+        RpcContext.getContext().setAttachment("tenantId", words[2]);
         return greeter.attachment("tenantId");
       case "fail":
         greeter.fail(words[2]);
@@ -87,11 +99,15 @@ public class DubboPeer {
 
   private static ServiceConfig<Greeter> greeter(ProtocolConfig protocol, String group, String version) {
     ServiceConfig<Greeter> service = new ServiceConfig<>();
+    // Dubbo 2.7 keeps one service for each id, which defaults to the interface.
+    service.setId("greeter-" + group);
     service.setInterface(Greeter.class);
     service.setRef(new JavaGreeter(group == null ? "java" : group));
     service.setProtocol(protocol);
     service.setGroup(group);
     service.setVersion(version);
+    service.setToken(System.getProperty("peer.token"));
+    service.setTag(System.getProperty("peer.tag"));
     return service;
   }
 

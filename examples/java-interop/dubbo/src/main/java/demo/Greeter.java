@@ -26,6 +26,16 @@ public interface Greeter {
 
   void sleep(int ms);
 
-  /** Returns a value that fenbu cannot map: `currency` or `cycle`. */
-  Object unmappable(String kind);
+  Values values();
+
+  String describeValues(Values values);
+
+  /** Returns the attachment `dubbo.tag`. */
+  String lane();
+
+  /** Returns collections of `List.of`, `Set.of` and `Map.of`. */
+  Object immutable();
+
+  /** Returns a map that contains itself. */
+  Object cycle();
 }

@@ -41,7 +41,7 @@ public class JavaGreeter implements Greeter {
   }
 
   public String attachment(String key) {
-    return RpcContext.getServerAttachment().getAttachment(key);
+    return RpcContext.getContext().getAttachment(key);
   }
 
   public void fail(String message) {
@@ -56,9 +56,25 @@ public class JavaGreeter implements Greeter {
     }
   }
 
-  public Object unmappable(String kind) {
+  public Values values() {
+    return Values.filled();
+  }
+
+  public String describeValues(Values values) {
+    return values.toString();
+  }
+
+  public String lane() {
+    return RpcContext.getContext().getInvocation().getAttachment("dubbo.tag");
+  }
+
+  public Object immutable() {
+    return Map.of("field", List.of(Set.of(1)));
+  }
+
+  public Object cycle() {
     Map<String, Object> map = new HashMap<>();
-    map.put("field", kind.equals("cycle") ? new ArrayList<>(List.of(map)) : Currency.getInstance("CNY"));
+    map.put("field", new ArrayList<>(List.of(map)));
     return map;
   }
 }

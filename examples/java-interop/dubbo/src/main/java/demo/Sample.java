@@ -64,7 +64,7 @@ public class Sample implements Serializable {
     s.names = new String[] {"a", null};
     User user = User.of(1, "Li", User.Role.ADMIN);
     s.users = new ArrayList<>(List.of(user, user));
-    s.fixed = List.of("x", "y");
+    s.fixed = Collections.unmodifiableList(Arrays.asList("x", "y"));
     s.ids = new HashSet<>(List.of(5L));
     s.byId = new HashMap<>(Map.of(1L, user));
     return s;

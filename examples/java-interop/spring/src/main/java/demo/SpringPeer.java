@@ -6,6 +6,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.*;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.cloud.loadbalancer.annotation.LoadBalancerClient;
 import org.springframework.cloud.openfeign.EnableFeignClients;
 import org.springframework.cloud.openfeign.FeignClient;
 import org.springframework.http.ResponseEntity;
@@ -13,10 +14,11 @@ import org.springframework.web.bind.annotation.*;
 
 /**
  * The Spring Cloud service `inventory`, with a Feign client of fenbu's service `order`. Reads one item per line from
- * standard input, buys it, and answers with a line that starts with "= ".
+ * standard input, buys it, and answers with a line that starts with "= ". For a number, it asks for the next id.
  */
 @SpringBootApplication
 @EnableFeignClients
+@LoadBalancerClient(name = "order", configuration = WeightedSuppliers.class)
 @RestController
 public class SpringPeer {
   /** fenbu's HTTP endpoint takes the arguments of a method as a JSON array. */
@@ -24,6 +26,14 @@ public class SpringPeer {
   interface OrderService {
     @PostMapping(value = "/order/buy", consumes = "application/json")
     Map<String, Object> buy(@RequestBody List<Object> arguments);
+
+    @PostMapping(value = "/order/nextId", consumes = "application/json")
+    Long nextId(@RequestBody List<Long> arguments);
+  }
+
+  @GetMapping("/id/{id}")
+  long id(@PathVariable("id") long id) {
+    return id;
   }
 
   @GetMapping("/stock/{item}")
@@ -43,7 +53,9 @@ public class SpringPeer {
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String item; (item = input.readLine()) != null; ) {
       try {
-        System.out.println("= " + orderService.buy(List.of(item)));
+        boolean isId = item.matches("\\d+");
+        Object answer = isId ? orderService.nextId(List.of(Long.valueOf(item))) : orderService.buy(List.of(item));
+        System.out.println("= " + answer);
       } catch (RuntimeException error) {
         System.out.println("= threw " + error.toString().replace('\n', ' '));
       }

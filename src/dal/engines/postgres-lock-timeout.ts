@@ -1,0 +1,45 @@
+const BEGINS = /^\s*(?:begin|start\s+transaction)\b/i
+const ENDS =
+  /(?:^|;)\s*(?:commit|end|abort|rollback|prepare\s+transaction)\b(?![^;]*\b(?:to|and\s+chain)\b)[^;]*;?\s*$/i
+/** Statements that wait for no lock, or whose meaning a transaction would change. */
+const RUNS_ALONE = /^\s*(?:set|reset|show|savepoint|release|commit|end|abort|rollback|lock|declare)\b/i
+/** `active_sql_transaction` and `invalid_transaction_termination`: the statement cannot run in a transaction. */
+const NEEDS_AUTOCOMMIT = ['25001', '2D000']
+
+type Send<Result> = (sql: string, values: readonly unknown[]) => Promise<Result>
+
+/**
+ * Applies `lock_timeout` behind a pooler, where only a transaction has a server connection to itself: the setting of a session
+ * would reach other clients instead. A statement outside a transaction gets one, for two more round trips.
+ */
+export class LocalLockTimeout {
+  readonly #setting: string
+  /** Follows the statements, because raw SQL can begin a transaction too. */
+  #isInTransaction = false
+
+  constructor(timeoutMs: number) {
+    this.#setting = `set local lock_timeout = ${timeoutMs}`
+  }
+
+  async run<Result>(sql: string, values: readonly unknown[], send: Send<Result>): Promise<Result> {
+    if (BEGINS.test(sql)) {
+      this.#isInTransaction = !ENDS.test(sql)
+      return send(sql.replace(/;|$/, `; ${this.#setting};`), values)
+    }
+    if (this.#isInTransaction || RUNS_ALONE.test(sql)) {
+      if (RUNS_ALONE.test(sql) && ENDS.test(sql)) this.#isInTransaction = false
+      return send(sql, values)
+    }
+    await send(`begin; ${this.#setting}`, [])
+    let result: Result
+    try {
+      result = await send(sql, values)
+    } catch (error) {
+      await send('rollback', []).catch(() => Promise.reject(error))
+      if (NEEDS_AUTOCOMMIT.includes((error as { readonly code: string }).code)) return send(sql, values)
+      throw error
+    }
+    await send('commit', [])
+    return result
+  }
+}

@@ -1,0 +1,110 @@
+import { sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
+import { statementOf } from '../compile/template.ts'
+import { dalError } from '../core/index.ts'
+import type { SchemaLock, Session } from './session.ts'
+
+/** A waiter polls: one that blocked would occupy a server connection of a pooler, and block `create index concurrently`. */
+const POLL_MS = 50
+
+/** A lock of a session and a lock of a transaction exclude each other if they have the same key. */
+const KEYS: Readonly<Record<SchemaLock, string>> = {
+  migration: `hashtext('fenbu_dal.' || coalesce(current_schema(), ''))`,
+  change: `hashtext('fenbu_ddl.' || coalesce(current_schema(), ''))`,
+  kysely: '3853314791062309107',
+}
+
+/** READ COMMITTED keeps no snapshot while the transaction is idle. The server's time limits would end the lock. */
+const BEGIN = `begin isolation level read committed; select set_config(name, '0', true) from pg_settings
+  where name in ('idle_in_transaction_session_timeout', 'transaction_timeout')`
+
+/** A connection outside the pool. */
+export interface LockConnection {
+  readonly session: Session
+  close(): Promise<void>
+}
+
+/**
+ * The advisory locks of one session, released in the reverse order of their acquisition. A pooler may send each statement to
+ * another server connection, and keeps that connection open when its client is gone. So behind a pooler the locks belong to a
+ * transaction, which stays open on a second connection.
+ */
+export class AdvisoryLocks {
+  readonly #session: Session
+  readonly #connect: (() => Promise<LockConnection>) | undefined
+  readonly #held: SchemaLock[] = []
+  #second: LockConnection | undefined
+
+  /** `connect` is given behind a pooler. */
+  constructor(session: Session, connect: (() => Promise<LockConnection>) | undefined) {
+    this.#session = session
+    this.#connect = connect
+  }
+
+  get isHeld(): boolean {
+    return this.#held.length > 0
+  }
+
+  /** Fails if the second connection has ended, and the locks with it. */
+  check(): void {
+    if (this.#second?.session.isLost && this.isHeld)
+      throw dalError(
+        'DAL_CONNECTION_LOST',
+        `${this.#session.label}: the connection that held the migration lock was closed; check the pooler's idle_transaction_timeout, and run the change again`,
+        { outcome: 'not-executed' },
+      )
+  }
+
+  async acquire(lock: SchemaLock, timeoutMs: number = Infinity): Promise<void> {
+    const deadline = performance.now() + timeoutMs
+    try {
+      if (this.#connect) this.#second ??= await this.#connect()
+      while (!(await this.#tryLock(lock))) {
+        if (performance.now() > deadline)
+          throw dalError(
+            'DAL_TIMEOUT',
+            `${this.#session.label}: another process has held the migration lock for ${timeoutMs} ms; wait for it, or raise lockTimeoutMs`,
+          )
+        await sleep(nodeTimers, POLL_MS)
+      }
+      this.#held.push(lock)
+    } finally {
+      if (!this.isHeld) await this.close()
+    }
+  }
+
+  async release(lock: SchemaLock): Promise<void> {
+    if (this.#held.at(-1) !== lock) return
+    this.#held.pop()
+    const holder = this.#second?.session ?? this.#session
+    const sql = this.#second ? this.#undoSql(lock) : `select pg_advisory_unlock(${KEYS[lock]})`
+    try {
+      await holder.query(statementOf(sql))
+    } catch {
+      // Closing the connection also releases the lock.
+      holder.isLost = true
+    }
+    if (!this.isHeld) await this.close()
+  }
+
+  /** Closes the second connection. */
+  async close(): Promise<void> {
+    const second = this.#second
+    this.#second = undefined
+    await second?.close()
+  }
+
+  async #tryLock(lock: SchemaLock): Promise<boolean> {
+    const second = this.#second?.session
+    if (!second) return (await this.#session.scalar(`select pg_try_advisory_lock(${KEYS[lock]})`)) === 't'
+    const begin = this.isHeld ? `savepoint ${lock}` : BEGIN
+    if ((await second.scalar(`${begin}; select pg_try_advisory_xact_lock(${KEYS[lock]})`)) === 't')
+      return true
+    await second.query(statementOf(this.#undoSql(lock)))
+    return false
+  }
+
+  #undoSql(lock: SchemaLock): string {
+    return this.isHeld ? `rollback to ${lock}; release ${lock}` : 'rollback'
+  }
+}

@@ -1,0 +1,104 @@
+// The migration lock and lockTimeoutMs behind PgBouncer in transaction mode.
+import { Migrator, sql } from 'kysely'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
+import { databases, failure } from './databases.ts'
+
+describe('behind PgBouncer', () => {
+  const made = databases('postgres')
+  let port = ''
+  beforeAll(async () => {
+    const pooler = await startRealPgBouncer(await made.url())
+    made.onClose(pooler.stop)
+    port = new URL(pooler.url).port
+  })
+  const database = async () => {
+    const direct = await made.url()
+    return { url: Object.assign(new URL(direct), { port }).href, admin: made.plain(direct) }
+  }
+  const OPENERS = {
+    sharded: (url, options) =>
+      made.sharded({
+        sources: { ds0: url },
+        tables: { orders: { key: 'id', tablesPerSource: 2 } },
+        ...options,
+      }),
+    dialect: made.plain,
+  }
+  const migrate = (db, up) =>
+    new Migrator({ db, provider: { getMigrations: async () => ({ first: { up } }) } }).migrateToLatest()
+  const createOrders = (db) => db.schema.createTable('orders').addColumn('id', 'integer').execute()
+  const lockHolders = async (admin) =>
+    (
+      await sql`select pid from pg_locks where locktype = 'advisory'
+        and database = (select oid from pg_database where datname = current_database())`.execute(admin)
+    ).rows
+  const RELEASED_KEY = sql`hashtext('fenbu_dal.public')`
+
+  for (const [name, open] of Object.entries(OPENERS)) {
+    it(`${name}() runs a migration once among more migrators than server connections, and leaves no lock`, async () => {
+      const { url, admin } = await database()
+      const requests = []
+      const up = async (db) => {
+        // Takes the server connection that was used last.
+        requests.push(await made.plain(url).startTransaction().execute())
+        await createOrders(db)
+      }
+      const results = await Promise.all(Array.from({ length: 6 }, () => migrate(open(url), up)))
+      for (const request of requests) await request.commit().execute()
+      expect([results.flatMap(({ error }) => error ?? []), requests.length]).toEqual([[], 1])
+      expect(await lockHolders(admin)).toEqual([])
+    })
+
+    it(`${name}() applies lockTimeoutMs to its own statements only`, async () => {
+      const { url, admin } = await database()
+      const db = open(url, { lockTimeoutMs: 50 })
+      await db.schema.createTable('notes').addColumn('id', 'integer').execute()
+      await admin.transaction().execute(async (holder) => {
+        await sql`lock table notes`.execute(holder)
+        const insert = (on) => on.insertInto('notes').values({ id: 1 }).execute()
+        for (const blocked of [() => insert(db), () => db.transaction().execute(insert)])
+          expect((await failure(blocked)).code).toBe('DAL_TIMEOUT')
+      })
+      expect((await sql`show lock_timeout`.execute(made.plain(url))).rows).toEqual([{ lock_timeout: '0' }])
+      await sql`vacuum notes`.execute(db)
+      await db.connection().execute(async (own) => {
+        for (const text of [
+          'begin',
+          'insert into notes values (1)',
+          'rollback',
+          'insert into notes values (2)',
+        ])
+          await sql.raw(text).execute(own)
+      })
+      expect(await admin.selectFrom('notes').selectAll().execute()).toEqual([{ id: 2 }])
+    })
+  }
+
+  it('the migration lock and the session lock of release cb9c403 exclude each other', async () => {
+    const { url, admin } = await database()
+    await admin.connection().execute(async (released) => {
+      await sql`select pg_advisory_lock(${RELEASED_KEY})`.execute(released)
+      const { error } = await migrate(OPENERS.sharded(url, { lockTimeoutMs: 200 }), createOrders)
+      expect(error).toMatchObject({ code: 'DAL_TIMEOUT' })
+      await sql`select pg_advisory_unlock(${RELEASED_KEY})`.execute(released)
+    })
+    const { error } = await migrate(OPENERS.sharded(url), async (db) => {
+      await createOrders(db)
+      await sql`create index concurrently on kysely_migration (timestamp)`.execute(db)
+      const { rows } = await sql`select pg_try_advisory_lock(${RELEASED_KEY}) as taken`.execute(admin)
+      expect(rows).toEqual([{ taken: false }])
+    })
+    expect(error).toBeUndefined()
+  })
+
+  it('a migration stops when the connection of its lock ends', async () => {
+    const { url, admin } = await database()
+    const { error } = await migrate(OPENERS.sharded(url), async (db) => {
+      const [{ pid }] = await lockHolders(admin)
+      await sql`select pg_terminate_backend(${pid})`.execute(admin)
+      for (;;) await sql`select 1`.execute(db)
+    })
+    expect(error).toMatchObject({ code: 'DAL_CONNECTION_LOST' })
+  })
+})

@@ -1,0 +1,73 @@
+// Cases that a real Eureka cannot be made to show quickly. `eureka.deep.test.ts` has the real server.
+import { createServer } from 'node:http'
+import { expect, it, onTestFinished } from 'vitest'
+import { openRegistry } from '../../src/registry/index.ts'
+import { openSpringRegistry } from '../../src/spring-cloud/index.ts'
+import { listening } from '../dubbo/recording.ts'
+
+/** `answer` returns the status and body for a request such as `GET /eureka/apps`. */
+async function serve(answer) {
+  const server = await listening(
+    createServer(async (request, response) => {
+      const text = Buffer.concat(await request.toArray()).toString()
+      const [status, body = {}] = answer(`${request.method} ${request.url}`, text && JSON.parse(text))
+      response.writeHead(status).end(JSON.stringify(body))
+    }),
+  )
+  onTestFinished(server.close)
+  return `127.0.0.1:${server.port}`
+}
+
+async function open(hosts, options) {
+  const registry = await openSpringRegistry(`eureka://${hosts}`, { registerTimeoutMs: 60_000, ...options })
+  onTestFinished(() => registry.close())
+  return registry
+}
+
+it('reads from the next server while one refuses reads, and calls only plain ports that are up', async () => {
+  const instance = [['UP'], ['STARTING'], ['UP', 'false']].map(([status, enabled = 'true'], at) => ({
+    instanceId: `host:order:${at}`,
+    hostName: 'host',
+    status,
+    port: { $: 8080, '@enabled': enabled },
+    metadata: { '@class': 'java.util.Collections$EmptyMap' },
+  }))
+  const full = await serve((request) => [
+    200,
+    request === 'GET /eureka/apps/ORDER' && { application: { instance } },
+  ])
+  const registry = await open(`${await serve(() => [403])},${full}`)
+  const { instances } = await registry.watch('order').ready()
+  expect(instances.map(({ state, metadata }) => [state, metadata])).toEqual([
+    ['up', {}],
+    ['draining', {}],
+  ])
+})
+
+it.each([
+  ['registers again when a heartbeat gets 404', 300, ['POST', 'PUT', 'POST']],
+  ['sends no more heartbeats than its lease needs', undefined, ['POST']],
+])('%s', async (_title, sessionTimeoutMs, expected) => {
+  let [stored, reads] = [undefined, 0]
+  const writes = []
+  const host = await serve((request, body) => {
+    const [method] = request.split(' ')
+    if (method === 'POST') stored = body
+    if (method !== 'GET') writes.push(method)
+    else if (request.includes('/ORDER/')) reads++
+    return method === 'PUT' ? [404] : [200, stored]
+  })
+  await (await open(host, { sessionTimeoutMs, verifyMs: 10 })).register({
+    service: 'order',
+    host: 'a',
+    port: 1,
+  })
+  await expect.poll(() => reads > 5 && writes.slice(0, 3)).toEqual(expected)
+})
+
+it('refuses a URL with a query, and points from openRegistry to openSpringRegistry', async () => {
+  await expect(openSpringRegistry('eureka://127.0.0.1:1?zone=a')).rejects.toMatchObject({
+    code: 'ENGINE_URL_INVALID',
+  })
+  await expect(openRegistry('eureka://127.0.0.1:1')).rejects.toThrow('openSpringRegistry')
+})

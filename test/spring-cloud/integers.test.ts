@@ -1,0 +1,115 @@
+// 64-bit integers at the entry points that other languages use.
+import { createServer } from 'node:http'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import { connect } from '../../src/mq/index.ts'
+import { openRegistry } from '../../src/registry/index.ts'
+import { createRpcClient, createRpcServer, defineService } from '../../src/rpc/index.ts'
+import { createSpringClient } from '../../src/spring-cloud/index.ts'
+import { startManaged } from '../admin/api.ts'
+import { fenbu } from '../cli/command-line.ts'
+import { listening } from '../dubbo/recording.ts'
+
+const ID = 1234567890123456789n
+/** Also the digits that JavaScript prints for 2 ** 60. */
+const AMBIGUOUS = 1152921504606847000n
+const JAVA = { 'user-agent': 'Java/17.0.12' }
+const shown = (value) => `${typeof value} ${value}`
+
+let [server, java, registry, client, url] = []
+beforeAll(async () => {
+  server = await createRpcServer({ http: { port: 0 } })
+  await server.provide('any', {
+    show: (...values) => values.map(shown),
+    mixed: () => [AMBIGUOUS, 2 ** 60],
+    number: () => 2 ** 60,
+    async *ids() {
+      yield ID
+    },
+  })
+  const methods = {
+    long: { input: [z.coerce.bigint()], output: z.bigint() },
+    double: { input: [z.number()], output: z.number() },
+  }
+  await server.provide(defineService('typed', { methods }), { long: (id) => id, double: (value) => value })
+  java = await listening(createServer((_, response) => response.end(`[${ID},${AMBIGUOUS},7]`)))
+  url = `static:http=127.0.0.1:${server.httpAddress.port};java=127.0.0.1:${java.port};any=127.0.0.1:${server.address.port}`
+  registry = await openRegistry(url)
+  client = createSpringClient({ registry, timeoutMs: 60_000 })
+})
+afterAll(async () => {
+  for (const resource of [client, registry, java, server]) await resource.close()
+})
+
+const post = (path, body, headers = {}) =>
+  client
+    .service('http')
+    .fetch(path, { method: 'POST', body, headers: { 'content-type': 'application/json', ...headers } })
+
+it('passes a Long to an HTTP handler unchanged, and a number of JavaScript as a number', async () => {
+  const body = `[${ID},${AMBIGUOUS},${1e20}]`
+  const seen = async (headers) => await (await post('/any/show', body, headers)).json()
+  for (const headers of [JAVA, { 'exact-integers': 'true' }])
+    expect(await seen(headers)).toEqual([ID, AMBIGUOUS, 1e20].map(shown))
+  for (const headers of [{}, { 'user-agent': 'node' }])
+    expect(await seen(headers)).toEqual([ID, 2 ** 60, 1e20].map(shown))
+})
+
+it('gives a schema the exact value, or refuses the call', async () => {
+  for (const id of [7n, ID, AMBIGUOUS])
+    expect(await (await post('/typed/long', `[${id}]`, JAVA)).text()).toBe(`${id}`)
+  const refused = await post('/typed/double', `[${ID}]`, JAVA)
+  expect([refused.status, (await refused.json()).code]).toEqual([400, 'RPC_INPUT_INVALID'])
+})
+
+it('writes a bigint into a response, and reads it back', async () => {
+  expect(await (await post('/any/mixed')).json()).toEqual([AMBIGUOUS, 2 ** 60])
+  expect(await (await post('/any/number')).json()).toBe(2 ** 60)
+  expect(await (await post('/any/ids')).text()).toBe(`{"message":${ID}}\n{"end":true}\n`)
+  expect(await (await client.service('java').fetch('/')).clone().json()).toEqual([ID, AMBIGUOUS, 7])
+})
+
+it('keeps the numbers of the JSON codec, which refuses a bigint', async () => {
+  const rpc = createRpcClient({ registry, codec: 'json', timeoutMs: 60_000 })
+  onTestFinished(() => rpc.close())
+  expect(await rpc.invoke('any', 'show', [2 ** 60, 1e20])).toEqual([2 ** 60, 1e20].map(shown))
+  await expect(rpc.invoke('any', 'show', [ID])).rejects.toMatchObject({ code: 'RPC_VALUE_UNENCODABLE' })
+})
+
+it('passes the arguments of fenbu call unchanged', async () => {
+  const { stdout } = await fenbu(
+    'call',
+    'any',
+    'show',
+    `${AMBIGUOUS}`,
+    '--registry',
+    url,
+    '--timeout-ms',
+    '60000',
+  )
+  expect(JSON.parse(stdout)).toEqual([shown(AMBIGUOUS)])
+})
+
+it("keeps the integers of another program's message, and the numbers of fenbu's", async () => {
+  const { server: broker, api } = await startManaged()
+  const mq = connect(`amqp://127.0.0.1:${broker.port}`)
+  onTestFinished(() => mq.close())
+  const queue = mq.queue('ids')
+  await queue.send([2 ** 60, 1e20])
+  await expect(queue.send(ID)).rejects.toMatchObject({ code: 'MQ_BODY_INVALID' })
+  const publish = (id) =>
+    api(
+      'POST exchanges/%2F/amq.default/publish',
+      `{"routing_key":"ids","payload":"[${ID},${AMBIGUOUS}]","properties":{"headers":{"id":${id}}}}`,
+    )
+  expect((await publish(2n ** 64n + 1n)).status).toBe(400)
+  await publish(AMBIGUOUS)
+  const seen = []
+  await queue.consume((body, { headers }) => void seen.push([body, headers.id]))
+  await expect
+    .poll(() => seen)
+    .toEqual([
+      [[2 ** 60, 1e20], undefined],
+      [[ID, AMBIGUOUS], AMBIGUOUS],
+    ])
+})
