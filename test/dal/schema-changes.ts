@@ -120,6 +120,7 @@ export function schemaChanges(engine) {
       const filled = async () => {
         const made = await fresh()
         await create(made.db)
+          .addPrimaryKeyConstraint('lines_key', ['user_id'])
           .addColumn('old', 'integer')
           .addColumn('cents', 'integer')
           .addColumn('tax', 'integer')
@@ -263,7 +264,7 @@ export function schemaChanges(engine) {
     it('generated values cannot make the copies of a broadcast table differ', async () => {
       const { db, open, direct } = await fresh()
       const random =
-        { postgres: sql`('p' || random())`, sqlite: sql`('p' || random())` }[engine] ?? sql`('1' + rand())`
+        { postgres: sql`('p' || random())`, sqlite: sql`('p' || random())` }[engine] ?? sql`('1' + now())`
       const addToken = (on) =>
         alter(on, 'plans').addColumn('token', 'varchar(40)', (column) => column.defaultTo(random))
       const insert = (row) => db.insertInto('plans').values({ user_id: 1, ...row })
