@@ -16,13 +16,15 @@ export function kept(resource) {
 export const bodyOf = (...values) => encodeClassic(0, 0, 0n, values).subarray(16)
 export const result = (value) => ({ body: bodyOf(1, value) })
 
-/** A dubbo:// provider of methods without parameters. Resolves with its port. */
+/** A dubbo:// provider of methods with at most one parameter. Resolves with its port. */
 export async function classicProvider(answer) {
   const server = createServer((socket) => {
     const frames = new ClassicFrames(1 << 20)
     const reply = async ({ id, body }) => {
       const reader = new HessianReader(body)
-      const [, path, version, method, , { items }] = Array.from({ length: 6 }, () => reader.value())
+      const [, path, version, method, descriptors] = Array.from({ length: 5 }, () => reader.value())
+      if (descriptors !== '') reader.value()
+      const { items } = reader.value()
       const attachments = Object.fromEntries(
         items.flatMap((key, at) => (at % 2 ? [] : [[key, items[at + 1]]])),
       )
