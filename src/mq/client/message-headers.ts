@@ -1,7 +1,7 @@
 import { shownError } from '../../base/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../core/index.ts'
 
-/** Headers that this client adds to messages; `docs/guide/mq.md` lists them. */
+/** Headers that this client adds to messages; `docs/guide/mq-reference.md` lists them. */
 export const HEADER = {
   /** The message was sent before without a confirm, so it may be a duplicate. */
   RESENT: 'fenbu-resent',
