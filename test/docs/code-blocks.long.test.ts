@@ -11,6 +11,10 @@ const blocks = pages()
   .filter((page) => !page.startsWith('docs/reference/api/'))
   .flatMap((page) => codeBlocks(page))
 const programs = blocks.filter(({ language }) => language === 'ts' || language === 'js')
+/** These samples are compiled but not run, because they need a deployment and do not end. */
+const samples = ['docs/guide/application.md', 'docs/operating/deploying.md']
+  .flatMap((page) => codeBlocks(page))
+  .filter(({ language }) => language === 'typescript')
 /** A translated program does what the first one does. */
 const isRepeated = (i: number): boolean =>
   programs.findIndex(({ code }) => withoutComments(code) === withoutComments(programs[i]!.code)) < i
@@ -33,6 +37,7 @@ describe('every program in the documentation', () => {
     programs.forEach((block, i) => {
       writeFileSync(`${folder}/block-${i}.${block.language === 'ts' ? 'mts' : 'mjs'}`, block.code)
     })
+    for (const [i, { code }] of samples.entries()) writeFileSync(`${folder}/sample-${i}.mts`, code)
     const options = {
       target: 'es2023',
       lib: ['es2023', 'esnext.disposable'],
