@@ -68,14 +68,16 @@ describe('the package, installed into an empty project', () => {
   it('holds no tests, sources, build leftovers or simulator', () => {
     const files = installedFiles(project)
     const unwanted = /^(test|scripts|sim|build|dist\/(sim|models))\/|\.(tsbuildinfo|map)$|(?<!\.d)\.ts$/
-    expect(files.filter((path) => unwanted.test(path))).toEqual([])
+    // The manual links to protocol traces as its worked examples.
+    const trace = /^test\/.*\/(scenarios|traces)\/[^/]+\.txt$/
+    expect(files.filter((path) => unwanted.test(path) && !trace.test(path))).toEqual([])
     expect(files).toEqual(
       expect.arrayContaining(['README.md', 'README.zh-CN.md', 'examples/shop/page/index.html']),
     )
   })
 
-  it('holds every file that its README and its guides link to', () => {
-    const pages = installedFiles(project).filter((path) => /^(README.*|docs\/guide\/.*)\.md$/.test(path))
+  it('holds every file that its pages link to', () => {
+    const pages = installedFiles(project).filter((path) => path.endsWith('.md'))
     expect(pages).toContain('README.md')
     const linked = pages.flatMap((page) => linkedFiles(join(project, 'node_modules/fenbu', page)))
     expect(linked.filter((target) => !existsSync(target))).toEqual([])
