@@ -1,3 +1,4 @@
+import { shardKeys } from './keys.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -10,6 +11,7 @@ portability('mysql')
 sameValues('mysql')
 sharding('mysql')
 schemaChanges('mysql')
+shardKeys('mysql')
 transactionsAcrossShards('mysql')
 transactionSettings('mysql')
 rebalancing('mysql')

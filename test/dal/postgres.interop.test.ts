@@ -1,4 +1,5 @@
 import { differential } from './differential.ts'
+import { shardKeys } from './keys.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -11,6 +12,7 @@ portability('postgres')
 sameValues('postgres')
 sharding('postgres')
 schemaChanges('postgres')
+shardKeys('postgres')
 transactionsAcrossShards('postgres')
 transactionSettings('postgres')
 rebalancing('postgres')

@@ -16,6 +16,7 @@ export const TABLES = {
   },
   tags: { key: 'label', shard: (key, shards) => key.length % shards, tablesPerSource: 2 },
   events: { key: 'at', interval: { unit: 'month', from: '2025-11-01', to: '2026-04-01' } },
+  devices: { key: 'device', tablesPerSource: 2 },
   regions: 'broadcast',
 }
 
@@ -69,6 +70,7 @@ const VALUES = {
   label: (random) => random.pick(TEXTS),
   at: (random) => new Date(`${random.pick(TIMES)}Z`),
   seen: (random) => new Date(`${random.pick(TIMES)}Z`),
+  device: (random) => `${random.pick(['0', '9', 'a', 'A', 'f', 'F'])}0000000-0000-4000-8000-000000000000`,
   note: (random) => random.pick(TEXTS),
   qty: (random) => random.below(9) - 3,
   price: (random) =>
@@ -79,7 +81,7 @@ const VALUES = {
 }
 const COLUMNS = Object.keys(VALUES)
 const NUMBERS = ['qty', 'price', 'rate', 'region']
-const SHARDED = ['orders', 'orders', 'orders', 'items', 'ledger', 'tags', 'events']
+const SHARDED = ['orders', 'orders', 'orders', 'items', 'ledger', 'tags', 'events', 'devices']
 const keyOf = (table) => TABLES[table].key ?? 'id'
 
 export async function createTables(db, engine) {
@@ -93,6 +95,7 @@ export async function createTables(db, engine) {
     label,
     at: 'timestamptz',
     seen: 'timestamp(3)',
+    device: 'uuid',
     note,
     qty: 'integer',
     price: 'decimal(12, 2)',
@@ -247,7 +250,13 @@ function rowSelect(random, db) {
     random,
     selected,
     [...columns, 'c0', 'product', lowered],
-    aliases.flatMap((each) => [`${each}.id`, `${each}.user_id`, `${each}.label`, `${each}.at`]),
+    aliases.flatMap((each) => [
+      `${each}.id`,
+      `${each}.user_id`,
+      `${each}.label`,
+      `${each}.at`,
+      `${each}.device`,
+    ]),
   )
 }
 
@@ -255,7 +264,7 @@ function groupSelect(random, db, engine) {
   const { query, aliases, columns } = randomSource(random, db)
   const keys = random.chance(0.35) ? [] : random.some(columns, 2)
   const number = () => `${random.pick(aliases)}.${random.pick(NUMBERS)}`
-  const comparable = () => random.pick(columns.filter((column) => !column.endsWith('paid')))
+  const comparable = () => random.pick(columns.filter((column) => !/(?:paid|device)$/.test(column)))
   // SQLite adds decimals as doubles, so the last digit depends on the order of the rows.
   const exact = () =>
     engine === 'sqlite' ? `${aliases[0]}.qty` : random.pick([number(), number(), `${aliases[0]}.user_id`])

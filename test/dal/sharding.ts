@@ -596,8 +596,7 @@ export function sharding(engine) {
           )
       const folding = open({ tables: { ...TABLES, names: { key: 'name' } } })
       const type = engine === 'sqlite' || engine === 'postgres' ? sql`text collate nocase` : 'varchar(20)'
-      await folding.schema.createTable('names').addColumn('name', type).execute()
-      expect(await failure(folding.insertInto('names').values({ name: 'A' }))).toMatchObject({
+      expect(await failure(folding.schema.createTable('names').addColumn('name', type))).toMatchObject({
         code: 'DAL_KEY_INVALID',
         message: expect.stringContaining('binary collation'),
       })

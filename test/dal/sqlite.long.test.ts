@@ -4,6 +4,7 @@ import Database from 'libsql'
 import { describe, expect, it } from 'vitest'
 import { databases } from './databases.ts'
 import { differential } from './differential.ts'
+import { shardKeys } from './keys.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -16,6 +17,7 @@ portability('sqlite')
 sameValues('sqlite')
 sharding('sqlite')
 schemaChanges('sqlite')
+shardKeys('sqlite')
 transactionsAcrossShards('sqlite')
 transactionSettings('sqlite')
 rebalancing('sqlite')

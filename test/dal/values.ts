@@ -3,6 +3,9 @@ import { type Kysely, sql } from 'kysely'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { databases, failure } from './databases.ts'
 
+const LOWER = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'
+const UPPER = LOWER.toUpperCase()
+
 export function sameValues(engine) {
   describe(`values on ${engine}`, () => {
     const made = databases(engine, { timeZone: 'Asia/Shanghai' })
@@ -93,6 +96,75 @@ export function sameValues(engine) {
         ]
         for (const expression of expressions)
           expect(await failure(selected(expression))).toMatchObject({ code: 'DAL_UNSUPPORTED' })
+      })
+
+    it('stores a UUID in lower case, finds it in any case, and leaves text as it is', async () => {
+      await db.schema
+        .createTable('device')
+        .addColumn('id', 'uuid', (column) => column.primaryKey())
+        .addColumn('twin', 'uuid', (column) => column.references('device.id'))
+        .addColumn('label', 'varchar(36)')
+        .execute()
+      const insert = db.insertInto('device').values({ id: UPPER, label: UPPER })
+      expect(await insert.returningAll().execute()).toEqual([{ id: LOWER, twin: null, label: UPPER }])
+      expect(await failure(insert)).toMatchObject({ code: 'DAL_UNIQUE_VIOLATION' })
+      await db.updateTable('device').set({ twin: UPPER }).where('id', '=', UPPER).execute()
+      const twins = db.selectFrom('device as d').select('twin')
+      for (const query of [
+        twins.where('d.id', '=', UPPER),
+        twins.where('id', 'in', [UPPER]),
+        twins.where('id', '=', sql.lit(UPPER)),
+        twins.where('id', '<=', UPPER),
+        twins.where((eb) => eb.between('id', UPPER, UPPER)),
+        twins.where((eb) => eb(eb.val(UPPER), '=', eb.ref('twin'))),
+        twins.where('id', 'in', db.selectFrom('device').select('id').where('twin', '=', UPPER)),
+        db
+          .with('own', () => db.selectFrom('device').selectAll())
+          .selectFrom('own')
+          .select('twin')
+          .where('own.id', '=', UPPER),
+      ]) {
+        const rows = await query.execute()
+        for await (const row of query.stream()) rows.push(row)
+        expect(rows, query.compile().sql).toEqual([{ twin: LOWER }, { twin: LOWER }])
+      }
+      expect(await twins.where('id', '!=', UPPER).execute()).toEqual([])
+    })
+
+    if (engine !== 'postgres')
+      it('keeps the spelling of a UUID in a column of a release, and finds both spellings', async () => {
+        const type = isMysql ? sql`char(36) character set ascii collate ascii_bin` : sql`uuid`
+        await db.schema
+          .createTable('old')
+          .addColumn('id', type, (column) => column.primaryKey())
+          .execute()
+        await db.schema
+          .createTable('child')
+          .addColumn('id', 'uuid')
+          .addForeignKeyConstraint('parent', ['id'], 'old', ['id'])
+          .execute()
+        await db
+          .insertInto('old')
+          .values([{ id: UPPER }, { id: LOWER }])
+          .execute()
+        expect(
+          await db.selectFrom('old').selectAll().where('id', '=', UPPER).orderBy('id').execute(),
+        ).toEqual([{ id: UPPER }, { id: LOWER }])
+      })
+
+    if (engine === 'postgres')
+      it('sets a new default in UTC only for a column without a zone', async () => {
+        await sql`create table visit (id integer, local timestamp default now(), instant timestamptz)`.execute(
+          db,
+        )
+        for (const name of ['local', 'instant'])
+          await db.schema
+            .alterTable('visit')
+            .alterColumn(name, (column) => column.setDefault(sql`now()`))
+            .execute()
+        const row = await db.insertInto('visit').values({ id: 1 }).returningAll().executeTakeFirstOrThrow()
+        expect(row.local).toEqual(row.instant)
+        expect(Math.abs(row.local - Date.now())).toBeLessThan(3_600_000)
       })
 
     it('fills a column that defaults to the current time in UTC', async () => {

@@ -10,6 +10,13 @@ import { declaredType, inUtc, isNow, isZoneless, withDefault } from './time-defa
 
 const { is, raw, literal } = ast
 
+/**
+ * Mark a `uuid` column whose values are stored in lower case: a comment on MySQL, and the spelling of the type on SQLite. Neither
+ * changes the type, so that foreign keys to columns without the mark stay possible and releases read the column as before.
+ */
+export const MYSQL_UUID_COMMENT = 'lower-case uuid'
+export const SQLITE_UUID_TYPE = 'Uuid'
+
 function withTemplates(Base: typeof K.DefaultQueryCompiler, placeholderPrefix?: string) {
   return class extends Base {
     #options: CompileOptions = {}
@@ -130,9 +137,11 @@ class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
     const precision =
       type === 'timestamptz' ? '(3)' : /^(?:datetime|timestamp(?:tz)?)(\(\d\))/i.exec(type)?.[1]
     const needsPrecision = precision && node.defaultTo && isNow(node.defaultTo.defaultValue)
-    super.visitColumnDefinition(
-      needsPrecision ? withDefault(node, raw([`current_timestamp${precision}`])) : node,
-    )
+    if (needsPrecision) super.visitColumnDefinition(withDefault(node, raw([`current_timestamp${precision}`])))
+    else if (type === 'uuid' && is(node.dataType, 'DataTypeNode') && !node.generated) {
+      const frontModifiers = [...(node.frontModifiers ?? []), raw`comment ${literal(MYSQL_UUID_COMMENT)}`]
+      super.visitColumnDefinition({ ...node, frontModifiers })
+    } else super.visitColumnDefinition(node)
   }
 
   protected override visitOffset(node: K.OffsetNode): void {
@@ -171,6 +180,10 @@ class SqliteCompiler extends withTemplates(SqliteQueryCompiler, '?') {
     const translated = translatedOperation(node, this.parentNode, SQLITE_OPERATORS)
     if (translated) this.visitNode(translated)
     else super.visitBinaryOperation(node)
+  }
+
+  protected override visitDataType(node: K.DataTypeNode): void {
+    super.visitDataType(translatedType(node, { uuid: SQLITE_UUID_TYPE }))
   }
 
   /** SQLite casts to a number if it does not know the type, which turns '2026-01-15' into 2026. */

@@ -70,13 +70,12 @@ export function ordered(table: string, updates: readonly K.ColumnUpdateNode[]): 
 }
 
 /** Replaces `excluded.x` by `values(x)`. */
-function inserted<Tree>(tree: Tree): Tree {
-  if (Array.isArray(tree)) return tree.map(inserted) as Tree
-  const node = tree as Node
-  if (typeof tree !== 'object' || is(node, 'ValueNode') || is(node, 'PrimitiveValueListNode')) return tree
-  if (is(node, 'ReferenceNode') && ast.columnOf(node)?.table === 'excluded')
-    return raw`values(${node.column})` as Tree
-  return Object.fromEntries(Object.entries(node).map(([key, member]) => [key, inserted(member)])) as Tree
+function inserted(tree: Node): Node {
+  return ast.transformed(tree, (node) =>
+    is(node, 'ReferenceNode') && ast.columnOf(node)?.table === 'excluded'
+      ? raw`values(${node.column})`
+      : node,
+  )
 }
 
 function update(column: Node, value: Node): K.ColumnUpdateNode {

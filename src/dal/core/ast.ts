@@ -14,6 +14,7 @@ interface NodeKinds {
   CheckConstraintNode: K.CheckConstraintNode
   ColumnDefinitionNode: K.ColumnDefinitionNode
   ColumnNode: K.ColumnNode
+  ColumnUpdateNode: K.ColumnUpdateNode
   CreateIndexNode: K.CreateIndexNode
   CreateTableNode: K.CreateTableNode
   DataTypeNode: K.DataTypeNode
@@ -83,6 +84,20 @@ export function nodesOf(root: Node, descend: (node: Node) => boolean = () => tru
   }
   visit(root)
   return nodes
+}
+
+/** A copy of a tree in which `replace` has been applied to each node, children first. */
+export function transformed(node: Node, replace: (node: Node) => Node): Node {
+  const children = new Set<unknown>()
+  eachChild(node, (child) => children.add(child))
+  const copyOf = (member: unknown): unknown => {
+    if (Array.isArray(member)) return member.map(copyOf)
+    return children.has(member) ? transformed(member as Node, replace) : member
+  }
+  if (children.size === 0) return replace(node)
+  return replace(
+    Object.fromEntries(Object.entries(node).map(([key, member]) => [key, copyOf(member)])) as unknown as Node,
+  )
 }
 
 export function isWrite(node: Node): boolean {

@@ -25,6 +25,10 @@ export interface ColumnInfo {
   readonly type: string
   /** Digits of a second to which the engine rounds a timestamp; undefined if it does not round. */
   readonly precision?: number | undefined
+  /** MySQL: outside strict mode, the engine cuts a text or clamps an integer that does not fit. */
+  readonly cutsToFit?: boolean
+  /** Set for a `uuid` column that is text to the engine. One that a release created holds the spelling that it was given. */
+  readonly uuid?: 'lower-case' | 'as-given' | undefined
   /** The default is a counter or a function call, and so differs between databases. */
   readonly hasVolatileDefault: boolean
   /** The default as the engine prints it. */

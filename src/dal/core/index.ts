@@ -27,7 +27,7 @@ export {
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
-export { keyColumnOf, storedKey } from './keys.ts'
+export { checkKeyKind, isCapitalUuid, keyColumnOf, storedKey, storedUuid } from './keys.ts'
 export { actualName, Layout, type ShardedTable, specOf, type Table, type TableSpec } from './layout.ts'
 export { type KeyedRow, Merger } from './merge.ts'
 export { hiddenName, type MergePlan } from './merge-plan.ts'

@@ -4,7 +4,7 @@ import type { Shard } from './algorithms.ts'
 import { column, is, type Node, rowNodes, unwrapRaw, value } from './ast.ts'
 import type { ColumnInfo } from './catalog.ts'
 import { dalError } from './errors.ts'
-import { canonicalKey } from './keys.ts'
+import { canonicalKey, fittedKey } from './keys.ts'
 import type { ShardedTable } from './layout.ts'
 
 /** The rows of a batch insert that belong to one shard. */
@@ -59,7 +59,9 @@ export function shardOfValue(given: unknown, table: ShardedTable, key: ColumnInf
   }
   const canonical = canonicalKey(given, key)
   if (canonical === undefined) throw invalid(`a shard key of type ${key.type} must be ${EXPECTED[key.kind]}`)
-  const shard = table.algorithm.shardOf(canonical)
+  const fitted = fittedKey(canonical, key)
+  if (fitted === undefined) throw invalid(`it is out of the range of ${key.type}`)
+  const shard = table.algorithm.shardOf(fitted)
   if (!shard)
     throw invalid('no shard holds this key; correct it, or extend the layout and run fenbu dal rebalance')
   if (key.precision !== undefined && key.precision < 3) {

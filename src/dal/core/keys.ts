@@ -5,6 +5,15 @@ import { parseMs } from './time.ts'
 
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i
 const UTC_TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/
+const INT64_DIGITS = 19
+/** By the prefix of MySQL's integer type. */
+const INTEGER_BITS: Readonly<Record<string, bigint>> = {
+  tiny: 8n,
+  small: 16n,
+  medium: 24n,
+  '': 32n,
+  big: 64n,
+}
 
 /** The key column of a table. Fails if values that the database treats as equal could belong to different shards. */
 export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
@@ -17,7 +26,12 @@ export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
       `${table.name} ${what}; run the migrations through the sharded dialect`,
     )
   }
-  if (table.algorithm.keyKinds.includes(column.kind)) return column
+  checkKeyKind(table, column)
+  return column
+}
+
+export function checkKeyKind(table: ShardedTable, column: Pick<ColumnInfo, 'kind' | 'type'>): void {
+  if (table.algorithm.keyKinds.includes(column.kind)) return
   const advice =
     column.kind === 'folded-text'
       ? 'its collation treats different texts as equal; declare it with a binary collation, such as utf8mb4_bin'
@@ -58,6 +72,29 @@ export function comparedKey(value: unknown, column: ColumnInfo, flavor: Flavor):
 export function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
   if (column.kind !== 'time' && column.kind !== 'instant') return canonicalKey(raw, column)
   return parseMs(String(raw))?.toString()
+}
+
+/** The canonical key that the engine stores for a canonical key. Undefined if it would not store an integer. */
+export function fittedKey(key: string, { kind, type, cutsToFit }: ColumnInfo): string | undefined {
+  if (kind === 'text' && cutsToFit) {
+    const length = Number(/char\((\d+)\)/.exec(type)?.[1] ?? Infinity)
+    return key.length <= length ? key : withoutTrailingSpaces([...key].slice(0, length).join(''))
+  }
+  if (kind !== 'integer' || (!cutsToFit && key.length < INT64_DIGITS)) return key
+  const value = BigInt(key)
+  if (!cutsToFit) return BigInt.asIntN(64, value) === value ? key : undefined
+  const count = 1n << (INTEGER_BITS[type.slice(0, type.indexOf('int'))] ?? 64n)
+  const min = type.includes('unsigned') ? 0n : -count / 2n
+  return String(value < min ? min : value >= min + count ? min + count - 1n : value)
+}
+
+export function isCapitalUuid(value: unknown): value is string {
+  return typeof value === 'string' && value.length === 36 && /[A-F]/.test(value) && UUID.test(value)
+}
+
+/** A value as a column stores it, as far as the spelling of a UUID goes. */
+export function storedUuid(value: unknown, { uuid }: ColumnInfo): unknown {
+  return uuid === 'lower-case' && isCapitalUuid(value) ? value.toLowerCase() : value
 }
 
 export function withoutTrailingSpaces(text: string): string {

@@ -5,7 +5,7 @@ import type { Catalog, Flavor } from './catalog.ts'
 import { Conditions, type Shards } from './conditions.ts'
 import { dalError } from './errors.ts'
 import { shardOfValue, splitInsert } from './insert.ts'
-import { keyColumnOf } from './keys.ts'
+import { keyColumnOf, storedUuid } from './keys.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
 import { type MergePlan, planMerge } from './merge-plan.ts'
 import { hasClause } from './raw-sql.ts'
@@ -55,7 +55,10 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
   const shardsOf = (occurrence: Occurrence): readonly Shard[] => {
     const { table } = occurrence
     let shards: Shards = conditions.shardsOf(occurrence) ?? table.algorithm.shards
-    if (hint.key !== undefined) shards = [shardOfValue(hint.key, table, keyColumnOf(table, context.catalog))]
+    if (hint.key !== undefined) {
+      const key = keyColumnOf(table, context.catalog)
+      shards = [shardOfValue(storedUuid(hint.key, key), table, key)]
+    }
     return hint.source === undefined ? shards : shards.filter(({ source }) => source === hint.source)
   }
   const single = planSingle(analysis, shardsOf, hint)

@@ -1,7 +1,7 @@
 import type { DatabaseIntrospector, DialectAdapter, Kysely } from 'kysely'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import type { Statement } from '../compile/template.ts'
-import type { ColumnInfo, Node } from '../core/index.ts'
+import type { ColumnInfo, ColumnKind, Node } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'
 import type { EngineSyntax, Session } from './session.ts'
 
@@ -43,6 +43,15 @@ export interface ShardingSupport {
   adopt(lent: unknown, label: string, control: Pool): Session
   /** The columns of a table in their order; empty if it does not exist. */
   columnsOf(session: Session, table: string): Promise<ColumnInfo[]>
+  /**
+   * The kind that a column will have; undefined if only creating it would show. `column` is its type with its modifiers, and
+   * `tableOptions` the text after the columns of a new table.
+   */
+  declaredKind(
+    session: Session,
+    column: string,
+    tableOptions: string | undefined,
+  ): Promise<ColumnKind | undefined>
   /** Counts the prepared transactions of `fenbu/transaction`. */
   countInDoubt(session: Session): Promise<number>
 }

@@ -2,7 +2,7 @@ import type { Readable } from 'node:stream'
 import { MysqlAdapter, MysqlIntrospector } from 'kysely'
 import { Semaphore } from '../../base/index.ts'
 import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
-import { compileMysql } from '../compile/compilers.ts'
+import { compileMysql, MYSQL_UUID_COMMENT } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnKind,
@@ -67,7 +67,9 @@ const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
 
-const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
+/** MySQL rounds a time to whole seconds before it stores the date; MariaDB truncates. */
+const COLUMNS = `select column_name, column_type, data_type, collation_name,
+  if(data_type = 'date', if(version() like '%MariaDB%', null, 0), datetime_precision), column_default, extra, column_comment
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
 
 class MysqlSession extends Session {
@@ -213,6 +215,27 @@ function kindOf(type: string, base: string, collation: string | null): ColumnKin
   return 'other'
 }
 
+async function declaredKind(
+  session: Session,
+  column: string,
+  tableOptions: string | undefined,
+): Promise<ColumnKind | undefined> {
+  const base = /^\w*/.exec(column.toLowerCase().replace(/^integer/, 'int'))![0]
+  if (/^(?:bool|dec|numeric|real|double|float|(?:var)?binary|bit$|set$|time$|year)|blob$/.test(base))
+    return 'other'
+  // No character set has a binary collation as its default.
+  const collationIn = (text: string): string | undefined =>
+    /\bcollate[\s=`]+(\w+)/i.exec(text)?.[1] ??
+    (/\bbinary\b/i.test(text) ? '_bin' : /\bchar(?:acter )?set\b/i.exec(text)?.[0])
+  const collation =
+    collationIn(column) ??
+    (tableOptions === undefined
+      ? '_bin'
+      : (collationIn(tableOptions) ?? (await session.scalar('select @@collation_database'))))
+  const kind = kindOf(/^\S*/.exec(column)![0].toLowerCase(), base, String(collation).toLowerCase())
+  return kind === 'other' ? undefined : kind
+}
+
 async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeoutMs }: PoolOptions) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
   const settings = [`time_zone = '+00:00'`]
@@ -263,15 +286,18 @@ export const mysql: Engine = {
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, table))
       return rows.map((row) => {
-        const [name, type, base, collation, precision, fallback, extra] = row.map((each) =>
+        const [name, type, base, collation, precision, fallback, extra, comment] = row.map((each) =>
           each instanceof Uint8Array ? Buffer.from(each).toString() : (each as string | null),
         )
+        const isUuid = type === 'char(36)' && collation === 'ascii_bin'
         const isGenerated = /(?:virtual|stored) generated/i.test(extra!)
         return {
           name: name!,
           type: type!,
           kind: kindOf(type!, base!, collation!),
-          precision: base === 'date' || precision === null ? undefined : Number(precision),
+          precision: precision === null ? undefined : Number(precision),
+          cutsToFit: true,
+          uuid: !isUuid ? undefined : comment === MYSQL_UUID_COMMENT ? 'lower-case' : 'as-given',
           isGenerated,
           hasVolatileDefault:
             /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
@@ -282,6 +308,7 @@ export const mysql: Engine = {
         }
       })
     },
+    declaredKind,
     /** The server lists the branches of all its databases. */
     countInDoubt: async (session) => (await session.query(statementOf('xa recover'))).rows.length,
   },

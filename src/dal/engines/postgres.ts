@@ -64,12 +64,19 @@ const KINDS: Readonly<Record<string, ColumnKind>> = {
 }
 
 /** With a relation as its second argument, `pg_get_expr` would wait for a lock on it. */
-const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesce(b.typname, t.typname), t.typtype, a.atttypmod,
+const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesce(b.typname, t.typname), t.typtype,
+  greatest(a.atttypmod, t.typtypmod),
   coalesce(c.collisdeterministic, true), a.attgenerated <> '',
   a.attidentity <> '', case when a.attgenerated = '' then pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) end
 from pg_attribute a join pg_type t on t.oid = a.atttypid left join pg_type b on b.oid = t.typbasetype
   left join pg_collation c on c.oid = a.attcollation left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
 where a.attrelid = to_regclass($1) and a.attnum > 0 and not a.attisdropped order by a.attnum`
+
+const DECLARED = `select coalesce(b.typname, t.typname), exists (select from pg_collation
+  where (collname = $2 or ($2 is null and oid = t.typcollation)) and not collisdeterministic)
+from pg_type t left join pg_type b on b.oid = t.typbasetype where t.oid = to_regtype($1)`
+const AFTER_TYPE =
+  /\s(?:check|collate|compression|constraint|default|generated|not|null|primary|references|storage|unique)\b.*/is
 
 /** Names the server and the database, so that a replica of something else never counts as caught up. */
 const IDENTITY = `(select system_identifier from pg_control_system()) || '.' || (select oid from pg_database where datname = current_database())`
@@ -279,6 +286,17 @@ export const postgres: Engine = {
           hasVolatileDefault: isIdentity === 't' || isVolatileDefault(fallback ?? ''),
         }),
       )
+    },
+    async declaredKind(session, column) {
+      const [, exact, folded] = /\bcollate\s+(?:\S+\.)?(?:"([^"]+)"|(\w+))/i.exec(column) ?? []
+      const statement = statementOf(
+        DECLARED,
+        column.replace(AFTER_TYPE, ''),
+        exact ?? folded?.toLowerCase() ?? null,
+      )
+      const [base, isFolded] = (await session.query(statement)).rows[0] ?? []
+      if (base === undefined) return undefined
+      return isFolded === 't' ? 'folded-text' : (KINDS[base as string] ?? 'other')
     },
     countInDoubt: async (session) =>
       Number(

@@ -2,9 +2,9 @@ import { SqliteAdapter, SqliteIntrospector } from 'kysely'
 import { Semaphore, sleep } from '../../base/index.ts'
 import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
-import { compileSqlite } from '../compile/compilers.ts'
+import { compileSqlite, SQLITE_UUID_TYPE } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type ColumnKind, dalError, isVolatileDefault, type RawValue } from '../core/index.ts'
+import { type ColumnInfo, type ColumnKind, dalError, isVolatileDefault, type RawValue } from '../core/index.ts'
 import type { Engine, Pool, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
@@ -318,15 +318,20 @@ function bufferOf(value: RawValue): RawValue {
   return value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value
 }
 
-async function kindOf(session: Session, table: string, name: string, type: string): Promise<ColumnKind> {
+function kindOfType(type: string): ColumnKind {
   if (/int/i.test(type)) return 'integer'
   if (/^(?:date|timestamp)/i.test(type)) return 'time'
   if (/^(?:dec|num|real|double|float|bool)/i.test(type)) return 'scalar'
-  if (!/char|text|clob|^uuid$/i.test(type)) return 'other'
+  return /^uuid$/i.test(type) ? 'uuid' : /char|text|clob/i.test(type) ? 'text' : 'other'
+}
+
+async function kindOf(session: Session, table: string, name: string, type: string): Promise<ColumnKind> {
+  const kind = kindOfType(type)
+  if (kind !== 'text' && kind !== 'uuid') return kind
   // A compound SELECT takes the collation of its first arm, and no pragma reports that of a column.
   const column = `select ${quoted('sqlite', name)} as x from ${quoted('sqlite', table)} where 0`
   const distinct = await session.scalar(`select count(*) from (${column} union select 'a' union select 'A')`)
-  return distinct === 1 ? 'folded-text' : /^uuid$/i.test(type) ? 'uuid' : 'text'
+  return distinct === 1 ? 'folded-text' : kind
 }
 
 export const sqlite: Engine = {
@@ -346,7 +351,7 @@ export const sqlite: Engine = {
     async columnsOf(session, table) {
       const sql =
         'select name, type, dflt_value, hidden, pk, max(pk) over () as keys from pragma_table_xinfo(?) order by cid'
-      const columns = []
+      const columns: ColumnInfo[] = []
       for (const [name, declared, fallback, hidden, pk, keys] of (
         await session.query(statementOf(sql, table))
       ).rows) {
@@ -356,6 +361,7 @@ export const sqlite: Engine = {
           name: name as string,
           type,
           kind: await kindOf(session, table, name as string, type),
+          uuid: type === SQLITE_UUID_TYPE ? 'lower-case' : /^uuid$/i.test(type) ? 'as-given' : undefined,
           isGenerated: hidden !== 0,
           hasVolatileDefault: isRowId || isVolatileDefault(String(fallback)),
           default: (fallback as string | null) ?? undefined,
@@ -363,6 +369,14 @@ export const sqlite: Engine = {
         })
       }
       return columns
+    },
+    async declaredKind(_, column) {
+      const kind = kindOfType(
+        column.replace(/\s(?:check|collate|constraint|default|not|null|primary|unique)\b.*/is, ''),
+      )
+      return (kind === 'text' || kind === 'uuid') && /\bcollate\s+"?nocase/i.test(column)
+        ? 'folded-text'
+        : kind
     },
     async countInDoubt(session) {
       const exists = await session.scalar(`select 1 from sqlite_schema where name = 'fenbu_prepared'`)

@@ -1,5 +1,6 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
+import type { TypedColumn } from '../compile/by-column-type.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError, settingOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
@@ -9,6 +10,7 @@ import type { Cluster } from './cluster.ts'
 import { COMPILED, type Query } from './query.ts'
 import type { Freshness } from './replicas.ts'
 import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
+import { typedQuery } from './typed-query.ts'
 
 /** The use that a statement makes of one source. */
 export interface Access {
@@ -22,6 +24,10 @@ export interface Access {
 
 /** Decides where the statements of a dialect run. */
 export interface Router {
+  /** The names of the sharded tables. */
+  readonly sharded?: ReadonlySet<string>
+  /** The columns of a table that the query names; empty if it does not exist. */
+  columnsOf(connection: Connection, query: Query, table: string): Promise<readonly TypedColumn[]>
   open(): Promise<void>
   close(): Promise<void>
   execute(connection: Connection, query: Query): Promise<RawResult>
@@ -56,11 +62,7 @@ export class Connection implements DatabaseConnection, Lender {
 
   async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
     const command = query.query.kind === 'RawNode' ? commands.get(query) : undefined
-    if (!command)
-      return decoded(
-        await (this.#applySetting(query) ?? this.#router.execute(this, query)),
-        this.#cluster.columns,
-      )
+    if (!command) return decoded(await this.#execute(query), this.#cluster.columns)
     await command(this)
     return { rows: [] }
   }
@@ -70,8 +72,8 @@ export class Connection implements DatabaseConnection, Lender {
       throw invalidOption('stream', 'chunkSize', chunkSize, 'a positive integer')
     const isSelect = query.query.kind === 'SelectQueryNode' || /^\s*select\b/i.test(query.sql)
     const results = isSelect
-      ? this.#router.stream(this, query, chunkSize)
-      : [await (this.#applySetting(query) ?? this.#router.execute(this, query))]
+      ? this.#router.stream(this, (await this.#typed(query)) ?? query, chunkSize)
+      : [await this.#execute(query)]
     for await (const result of results)
       if (result.rows.length > 0) yield decoded(result, this.#cluster.columns)
   }
@@ -179,6 +181,18 @@ export class Connection implements DatabaseConnection, Lender {
   async release(): Promise<void> {
     if (this.transaction) await this.end(false)
     for (const session of this.#sticky.splice(0)) session?.release()
+  }
+
+  #execute(query: Query): Promise<RawResult> {
+    return (
+      this.#applySetting(query) ??
+      this.#typed(query)?.then((typed) => this.#router.execute(this, typed)) ??
+      this.#router.execute(this, query)
+    )
+  }
+
+  #typed(query: Query): Promise<Query> | undefined {
+    return typedQuery(query, this.#cluster.engine, this.#router, this)
   }
 
   /** Gives a setting to every source of the transaction. Undefined if the router is to run the statement. */

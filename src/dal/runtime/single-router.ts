@@ -1,5 +1,5 @@
 import { invalidOption } from '../../base/index.ts'
-import { isPlainRead } from '../core/index.ts'
+import { type ColumnInfo, isPlainRead } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Cluster } from './cluster.ts'
 import type { Access, Connection, Router } from './connection.ts'
@@ -16,6 +16,10 @@ export class SingleRouter implements Router {
   async open(): Promise<void> {}
 
   async close(): Promise<void> {}
+
+  columnsOf(connection: Connection, _query: Query, table: string): Promise<ColumnInfo[]> {
+    return connection.use(0, {}, (session) => this.#cluster.engine.sharding!.columnsOf(session, table))
+  }
 
   execute(connection: Connection, query: Query): Promise<RawResult> {
     const { engine } = this.#cluster

@@ -1,6 +1,8 @@
 import type { Statement } from '../compile/template.ts'
 import { actualName, ast, type MergePlan, type Shard } from '../core/index.ts'
+import { Connection } from '../runtime/connection.ts'
 import type { Query } from '../runtime/query.ts'
+import { typedQuery } from '../runtime/typed-query.ts'
 import { renderChange } from './ddl-journal.ts'
 import type { ShardRouter } from './shard-router.ts'
 
@@ -19,7 +21,9 @@ export interface Preview {
   readonly merge: readonly string[]
 }
 
-export async function previewOn(router: ShardRouter, query: Query): Promise<Preview> {
+export async function previewOn(router: ShardRouter, given: Query): Promise<Preview> {
+  const { cluster } = router
+  const query = (await typedQuery(given, cluster.engine, router, new Connection(cluster, router))) ?? given
   const entry = (source: number, tables: readonly string[], { sql, parameters }: Statement) => {
     return { source: router.layout.sources[source]!, tables, sql, parameters }
   }

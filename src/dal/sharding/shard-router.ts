@@ -1,6 +1,7 @@
 import type { InsertQueryNode } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
 import { connect, type Transactions } from '../../transaction/index.ts'
+import type { TypedColumn } from '../compile/by-column-type.ts'
 import { render, type Statement, type Template } from '../compile/template.ts'
 import {
   Analysis,
@@ -30,6 +31,7 @@ import { CatalogCache } from './catalog.ts'
 import { nameConstraintIn, withActualConstraint } from './constraint-names.ts'
 import { DdlJournal } from './ddl-journal.ts'
 import { fanOutStatements, mergeStreams } from './fan-out.ts'
+import { checkKeyDefinition } from './key-definition.ts'
 import { LayoutGuard, mismatch } from './layout-record.ts'
 import { LookupCache } from './lookup-cache.ts'
 import type { ResolvedShardedOptions } from './options.ts'
@@ -267,6 +269,20 @@ export class ShardRouter implements Router {
     return { ...this.#planned(query, analysis), lastId }
   }
 
+  async columnsOf(connection: Connection, query: Query, name: string): Promise<TypedColumn[]> {
+    const table = this.layout.tables.get(name)
+    if (!table)
+      return connection.use(this.#sourceOf(query[COMPILED]?.hint) ?? 0, {}, (session) =>
+        this.cluster.engine.sharding!.columnsOf(session, name),
+      )
+    await this.#catalog.load([table])
+    const key = table.type === 'sharded' ? table.key : undefined
+    return [...(this.#catalog.catalog.get(name)?.values() ?? [])].map((column) => ({
+      ...column,
+      isShardKey: column.name === key,
+    }))
+  }
+
   statementOf({ query }: Planned, { node, suffixOf }: Unit): Statement {
     const template = query[COMPILED]?.template
     if (node !== query.query)
@@ -369,6 +385,7 @@ export class ShardRouter implements Router {
         return await connection.use(source, { writes: 'the schema', isSticky: true }, (session) =>
           session.query(query),
         )
+      await checkKeyDefinition(this.cluster, this.layout, query.query)
       await this.journal.execute(connection, query.query)
       return { columns: [], rows: [] }
     } finally {
