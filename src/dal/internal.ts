@@ -1,2 +1,2 @@
 export { Kysely, sql } from 'kysely'
-export { type RebalanceProgress, rebalance } from './sharding/rebalance.ts'
+export { abortRebalance, type RebalanceProgress, rebalance } from './sharding/rebalance.ts'

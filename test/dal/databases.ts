@@ -13,7 +13,7 @@ import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
  * Makes empty databases of one engine (`sqlite`, `postgres`, `mariadb`, `mysql`) and Kysely instances on them. Call it inside
  * `describe`: it closes and removes them after the tests.
  *
- * `ownMySql` starts a private MariaDB or MySQL. A rebalance needs that: it refuses while `XA RECOVER` lists any branch of the
+ * `ownMySql` starts a private MariaDB or MySQL. A rebalance needs that: it waits while `XA RECOVER` lists any branch of the
  * server, such as one of another test file. `timeZone` becomes the default zone of each PostgreSQL database.
  */
 export function databases(engine, { ownMySql = false, timeZone } = {}) {

@@ -100,7 +100,9 @@ export function rebalancing(engine) {
         .createTable('fenbu_prepared')
         .as(direct.selectNoFrom((eb) => eb.lit(1).as('slot')))
         .execute()
-      expect((await failure(() => rebalance(after))).message).toMatch(/ds1 has 1 prepared transactions/)
+      expect((await failure(() => rebalance(after, { timeoutMs: 0 }))).message).toMatch(
+        /ds1 has 1 prepared transactions/,
+      )
       expect(await contentsOf(db)).toEqual(contents)
     })
 

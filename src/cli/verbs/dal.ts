@@ -2,11 +2,12 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import type { ShardedOptions } from '../../dal/index.ts'
 import type { RebalanceProgress } from '../../dal/internal.ts'
 import { cliError } from '../errors.ts'
+import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage } from '../output.ts'
 import { showStatusLine } from '../progress.ts'
 
@@ -14,10 +15,13 @@ interface Flags {
   readonly config: string
   readonly json?: true
   readonly dryRun?: true
+  readonly abort?: true
+  readonly timeoutMs: number
 }
 
 const BAR_WIDTH = 30
 const BAR_INTERVAL_MS = 100
+const WAIT_INTERVAL_MS = 5_000
 
 const EXAMPLES = `
 The configuration is the argument of sharded(): a JSON file, or a module that exports it as default.
@@ -25,7 +29,8 @@ The configuration is the argument of sharded(): a JSON file, or a module that ex
 Examples:
   fenbu dal explain --config shards.js "db.selectFrom('orders').selectAll().where('user_id', '=', 7)"
   fenbu dal rebalance --config shards.js --dry-run     count the rows that a new source would get
-  fenbu dal rebalance --config shards.js               move them; stop the application first`
+  fenbu dal rebalance --config shards.js               move them; stop the application first
+  fenbu dal rebalance --config shards.js --abort       return to the old layout after an interruption`
 
 export function dalCommand(): Command {
   const subcommand = (name: string, description: string): Command =>
@@ -44,8 +49,19 @@ export function dalCommand(): Command {
     )
     .addCommand(
       subcommand('rebalance', 'Move rows to the shards that the configuration adds. Run it again to resume.')
-        .option('--dry-run', 'only count the rows')
-        .action(rebalanceShards),
+        .option('--dry-run', 'only run the checks and count the rows')
+        .addOption(
+          new Option('--abort', 'undo an interrupted rebalance whose cleanup has not begun').conflicts(
+            'dryRun',
+          ),
+        )
+        .option(
+          '--timeout-ms <ms>',
+          'time limit for each wait for other transactions',
+          wholeNumber(0, 86_400_000),
+          30_000,
+        )
+        .action((flags: Flags) => (flags.abort ? abortMove(flags) : rebalanceShards(flags))),
     )
 }
 
@@ -81,11 +97,13 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
   )
 }
 
-async function rebalanceShards({ config, json, dryRun }: Flags): Promise<void> {
+async function rebalanceShards({ config, json, dryRun, timeoutMs }: Flags): Promise<void> {
   const { rebalance } = await loadDal()
   const result = await rebalance(await readConfig(config), {
     dryRun: dryRun === true,
     onProgress: progressBar(),
+    onWait: waitMessages(),
+    timeoutMs,
   }).finally(() => showStatusLine(''))
   if (json) return printJson(result)
   if (!result.hasChanged) return void print('The databases already have this layout.')
@@ -97,6 +115,27 @@ async function rebalanceShards({ config, json, dryRun }: Flags): Promise<void> {
       ? 'Nothing was changed.'
       : 'Counts and checksums match. Start the application with this configuration.',
   )
+}
+
+async function abortMove({ config, json, timeoutMs }: Flags): Promise<void> {
+  const { abortRebalance } = await loadDal()
+  const result = await abortRebalance(await readConfig(config), { timeoutMs, onWait: waitMessages() })
+  if (json) return printJson(result)
+  print(
+    ...result.skippedSources.map((name) => `${name} is not configured, so it may still hold copies.`),
+    result.hasChanged
+      ? 'The rebalance was undone. Start the application with the old configuration.'
+      : 'No rebalance is in progress.',
+  )
+}
+
+function waitMessages(): (obstacle: string) => void {
+  let shownAtMs = -Infinity
+  return (obstacle) => {
+    if (performance.now() - shownAtMs < WAIT_INTERVAL_MS) return
+    shownAtMs = performance.now()
+    printMessage(`waiting: ${obstacle}`)
+  }
 }
 
 /** A bar on a terminal; elsewhere a line for each tenth of a phase. */

@@ -155,11 +155,12 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   DAL_REBALANCING: {
     outcome: 'not-executed',
     meaning: 'A rebalance is running, or was interrupted.',
-    remedy: 'Wait for it, or run `fenbu dal rebalance` again with the same configuration.',
+    remedy:
+      'Wait for it, or run `fenbu dal rebalance` again: with the same configuration to resume, or with `--abort`.',
   },
   DAL_REBALANCE_FAILED: {
     outcome: 'not-executed',
-    meaning: 'A rebalance could not start, or its copy failed verification. No row was lost.',
+    meaning: 'A rebalance was refused, timed out waiting for a transaction, or failed. No row was lost.',
     remedy: 'Remove the cause that the message names, and run the command again.',
   },
 }

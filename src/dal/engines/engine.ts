@@ -52,8 +52,6 @@ export interface ShardingSupport {
     column: string,
     tableOptions: string | undefined,
   ): Promise<ColumnKind | undefined>
-  /** Counts the prepared transactions of `fenbu/transaction`. */
-  countInDoubt(session: Session): Promise<number>
 }
 
 export interface ReplicationSupport {

@@ -309,7 +309,5 @@ export const mysql: Engine = {
       })
     },
     declaredKind,
-    /** The server lists the branches of all its databases. */
-    countInDoubt: async (session) => (await session.query(statementOf('xa recover'))).rows.length,
   },
 }

@@ -298,10 +298,6 @@ export const postgres: Engine = {
       if (base === undefined) return undefined
       return isFolded === 't' ? 'folded-text' : (KINDS[base as string] ?? 'other')
     },
-    countInDoubt: async (session) =>
-      Number(
-        await session.scalar('select count(*) from pg_prepared_xacts where database = current_database()'),
-      ),
   },
 
   replication: {

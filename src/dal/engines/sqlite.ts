@@ -378,9 +378,5 @@ export const sqlite: Engine = {
         ? 'folded-text'
         : kind
     },
-    async countInDoubt(session) {
-      const exists = await session.scalar(`select 1 from sqlite_schema where name = 'fenbu_prepared'`)
-      return exists ? Number(await session.scalar('select count(*) from fenbu_prepared')) : 0
-    },
   },
 }

@@ -111,7 +111,6 @@ export class Connection implements DatabaseConnection, Lender {
     if (writes !== undefined) transaction?.willWrite([source], writes)
     const replicas =
       freshness && !transaction && !this.#sticky[source] ? this.#cluster.replicas[source] : undefined
-    if (replicas) await this.#cluster.checkLayout(source)
     const replica = replicas && (await replicas.acquire(freshness!))
     const session = replica ?? (await (transaction ? transaction.session(source) : this.borrow(source)))
     if (isSticky && !replica && !(transaction instanceof JoinedTransaction)) this.#sticky[source] = session
@@ -123,6 +122,13 @@ export class Connection implements DatabaseConnection, Lender {
       if (writes !== undefined) this.#cluster.sources[source]!.writes++
       this.giveBack(source, session)
     }
+    // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.
+    const check = this.#cluster.checkLayout(source)
+    if (check)
+      await check.catch((error) => {
+        end()
+        throw error
+      })
     return { session, isReplica: replica !== undefined, end }
   }
 
@@ -169,8 +175,6 @@ export class Connection implements DatabaseConnection, Lender {
   async borrow(source: number): Promise<Session> {
     const sticky = this.#sticky[source]
     if (sticky) return sticky
-    const check = this.#cluster.checkLayout(source)
-    if (check) await check
     return this.#cluster.sources[source]!.pool.acquire()
   }
 

@@ -22,11 +22,16 @@ export interface LayoutRecord {
   readonly state: 'creating' | 'ready' | 'copying' | 'cleaning'
   readonly sources: readonly string[]
   readonly tables: Readonly<Record<string, TableSpec>>
-  /** The layout that a rebalance leads to. */
-  readonly target?: Pick<LayoutRecord, 'sources' | 'tables'> | undefined
+  /**
+   * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. Release cb9c403 does not write that
+   * field, and refuses to continue a rebalance that has it, whose fence it would leave in place.
+   */
+  readonly target?: (Placement & { readonly run?: 'forward' | 'backward' }) | undefined
 }
 
-export function describeLayout(layout: Layout): Pick<LayoutRecord, 'sources' | 'tables'> {
+export type Placement = Pick<LayoutRecord, 'sources' | 'tables'>
+
+export function describeLayout(layout: Layout): Placement {
   const tables = [...layout.tables.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
   return {
     sources: layout.sources,
@@ -69,7 +74,7 @@ export class LayoutGuard {
   /** Tables that the databases have recorded and this configuration lacks. Statements on them are refused. */
   readonly unconfigured: Set<string> = new Set()
   readonly #cluster: Cluster
-  readonly #wanted: Pick<LayoutRecord, 'sources' | 'tables'>
+  readonly #wanted: Placement
   readonly #checkedAtMs: number[] = []
   readonly #checks: (Promise<void> | undefined)[] = []
   #id: string | undefined
@@ -181,7 +186,7 @@ export class LayoutGuard {
     if (record.state === 'copying' || record.state === 'cleaning')
       throw dalError(
         'DAL_REBALANCING',
-        `${name} is being rebalanced (${Object.keys(record.tables).join(', ')}); wait for fenbu dal rebalance, or run it again`,
+        `${name} is being rebalanced (${Object.keys(record.tables).join(', ')}); wait for fenbu dal rebalance, or run it again${record.state === 'copying' ? ', to resume or with --abort' : ''}`,
       )
     if (record.sources.join() !== sources.join())
       throw mismatch(

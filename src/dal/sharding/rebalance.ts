@@ -1,23 +1,29 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
-import { createHash } from 'node:crypto'
-import { sleep } from '../../base/index.ts'
+import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
-import { statementOf } from '../compile/template.ts'
-import { actualName, algorithmOf, ast, type Layout, type Shard, type Table } from '../core/index.ts'
-import { quoted, type Session } from '../engines/session.ts'
+import { actualName, ast, dalError, type Layout } from '../core/index.ts'
+import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
-import { applyChange, type Entry, incomplete, readEntries, stepOf } from './ddl-journal.ts'
+import { applyChange, createSteps, type Entry, incomplete, readEntries, stepOf } from './ddl-journal.ts'
 import {
   describeLayout,
   type LayoutRecord,
   mismatch,
+  type Placement,
   RECHECK_MS,
   readRecord,
   writeRecord,
 } from './layout-record.ts'
+import { failed, rehearse } from './move/engine.ts'
+import { ancestorsOf, checkRelations } from './move/relations.ts'
+import { MoveSources, type Waiting } from './move/sources.ts'
+import { MoveSteps, once, shardsIn } from './move/steps.ts'
+import { forgetMoveSteps, onTables, undoMove } from './move/undo.ts'
 import { resolveShardedOptions, type ShardedOptions } from './options.ts'
-import { run } from './own-tables.ts'
-import { failed, TableMove } from './table-move.ts'
+import { run, tableExists } from './own-tables.ts'
+import { TableMove } from './table-move.ts'
+
+const TIMEOUT_MS = 30_000
 
 export interface RebalanceProgress {
   readonly phase: 'copy' | 'verify' | 'clean'
@@ -37,78 +43,147 @@ export interface RebalanceResult {
   }[]
 }
 
-export interface RebalanceOptions {
-  /** Only count the rows that would move. */
+export interface RebalanceOptions extends Partial<Waiting> {
+  /** Only run the checks, and count the rows that would move. */
   readonly dryRun?: boolean
+  /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
 }
 
+export interface AbortResult {
+  /** False if there was nothing to undo. */
+  readonly hasChanged: boolean
+  /** New sources that the configuration lacks, and that may still hold copies. */
+  readonly skippedSources: readonly string[]
+}
+
+/** The recorded state when a command starts. */
+interface Start {
+  readonly sources: MoveSources
+  readonly layout: Layout
+  /** By source. The first is changed first and becomes ready last. */
+  readonly records: readonly [LayoutRecord, ...(LayoutRecord | undefined)[]]
+  readonly entries: readonly Entry[]
+}
+
 /** Changes the recorded layout to the configured one. After a crash, the same call resumes. */
-export async function rebalance(
+export function rebalance(
   options: ShardedOptions,
-  { dryRun = false, onProgress = () => {} }: RebalanceOptions = {},
+  { dryRun = false, onProgress = () => {}, ...waiting }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
+  return withLock(options, waiting, (start) => new Rebalance(start, onProgress).run(dryRun))
+}
+
+/** Returns to the old layout, unless the cleanup has begun. It takes the new configuration, or the old one if a new source is lost. */
+export function abortRebalance(
+  options: ShardedOptions,
+  waiting: Partial<Waiting> = {},
+): Promise<AbortResult> {
+  return withLock(options, waiting, async ({ sources, records, entries }) => {
+    if (records[0].state === 'cleaning')
+      throw failed(
+        'the rebalance has begun to delete the moved rows, so it cannot be aborted; finish it with the new configuration',
+      )
+    await undoMove(sources, entries)
+    return {
+      hasChanged: records.some((record) => record?.state === 'copying'),
+      skippedSources: records[0].target?.sources.slice(records.length) ?? [],
+    }
+  })
+}
+
+async function withLock<Result>(
+  options: ShardedOptions,
+  { timeoutMs = TIMEOUT_MS, onWait = () => {} }: Partial<Waiting>,
+  action: (start: Start) => Promise<Result>,
+): Promise<Result> {
   // The lock, a reader and a writer may all be in one source.
   const resolved = resolveShardedOptions({ ...options, poolSize: 3 })
   const cluster = new Cluster(resolved)
+  const sources = new MoveSources(cluster, { timeoutMs, onWait })
   try {
     return await cluster.sources[0]!.pool.use(async (session) => {
       // Closing the pool releases it.
       await session.setMigrationLock!(true)
-      const record = await readRecord(session)
-      if (!record || record.state === 'creating')
-        throw failed(
-          `${session.label} has no recorded layout; start the application once with the old configuration`,
-        )
-      return new Rebalance(cluster, resolved.layout, record, await readEntries(session), onProgress).run(
-        dryRun,
-      )
+      const records = await readRecords(sources)
+      return action({ sources, layout: resolved.layout, records, entries: await sources.use(0, readEntries) })
     })
+  } catch (error) {
+    // A driver's error has a code, and a callback's error passes unchanged.
+    if (isFenbuError(error) || !(error as { readonly code?: unknown } | null)?.code) throw error
+    throw failed(shownError(error), error)
   } finally {
     await cluster.close()
   }
 }
 
+/** Fails unless each URL leads to its own source, or to a new one. */
+async function readRecords(sources: MoveSources): Promise<Start['records']> {
+  const { names } = sources
+  const [old, ...others] = await Promise.all(names.map((_, source) => sources.use(source, readRecord)))
+  if (!old || old.state === 'creating')
+    throw failed(`${names[0]} has no recorded layout; start the application once with the old configuration`)
+  if (old.sources.some((name, at) => names[at] !== name))
+    throw failed(
+      `the recorded sources are ${old.sources.join(', ')}; keep them in that order, and add new ones at the end`,
+    )
+  for (const [source, record] of [old, ...others].entries()) {
+    const [name, isNew] = [names[source], source >= old.sources.length]
+    if (record ? record.id !== old.id || record.source !== name : !isNew)
+      throw mismatch(
+        `${name} ${record ? `has the layout of ${record.source}, or of another set of shards` : 'has no recorded layout'}; correct its URL`,
+      )
+    // Its rows may be the only ones.
+    if (
+      record &&
+      old.state !== 'cleaning' &&
+      (record.state === 'cleaning' || (isNew && record.state === 'ready'))
+    )
+      throw mismatch(
+        `${name} has a later layout than ${names[0]}; restore all sources from backups of the same time`,
+      )
+  }
+  return [old, ...others]
+}
+
 class Rebalance {
-  readonly #cluster: Cluster
-  /** The record of the first source, which is changed first and becomes ready last. */
+  readonly #sources: MoveSources
+  readonly #layout: Layout
   readonly #old: LayoutRecord
-  readonly #target: Pick<LayoutRecord, 'sources' | 'tables'>
+  readonly #target: Placement
   readonly #entries: readonly Entry[]
-  /** Parents before the tables that refer to them. */
-  readonly #moves: readonly TableMove[]
   readonly #onProgress: (progress: RebalanceProgress) => void
+  /** The sources to which an earlier run has written. */
+  readonly #started: Set<number>
+  /** Parents before the tables that refer to them. */
+  #moves: readonly TableMove[] = []
+  #parents = new Map<TableMove, Set<TableMove>>()
+  /** The caller's callback has thrown. */
+  #isStopped = false
 
   constructor(
-    cluster: Cluster,
-    layout: Layout,
-    old: LayoutRecord,
-    entries: readonly Entry[],
+    { sources, layout, records, entries }: Start,
     onProgress: (progress: RebalanceProgress) => void,
   ) {
-    this.#cluster = cluster
+    const [old] = records
+    this.#sources = sources
+    this.#layout = layout
     this.#old = old
     this.#entries = entries
     this.#onProgress = onProgress
+    this.#started = new Set(
+      records.flatMap((record, source) => (record?.state === 'copying' ? [source] : [])),
+    )
     // A table that is new in the configuration is recorded when the application starts.
     const tables = Object.entries(describeLayout(layout).tables).filter(([name]) =>
       Object.hasOwn(old.tables, name),
     )
     this.#target = { sources: layout.sources, tables: Object.fromEntries(tables) }
     checkChange(old, this.#target)
-    const runId = createHash('sha256')
-      .update(JSON.stringify([old.sources, old.tables, this.#target]))
-      .digest('hex')
-      .slice(0, 12)
-    this.#moves = parentsFirst(Object.keys(old.tables), entries).map((name) => {
-      const table = layout.tables.get(name)!
-      return new TableMove(cluster, table, oldShardsOf(table, old), layout.shardsOf(table), runId)
-    })
   }
 
   async run(isDryRun: boolean): Promise<RebalanceResult> {
-    const { state, sources, tables } = this.#old
-    await this.#checkSources()
+    const { state, sources, tables, target } = this.#old
     const isSame =
       sources.length === this.#target.sources.length &&
       Object.keys(tables).every(
@@ -117,122 +192,213 @@ class Rebalance {
     if (state === 'ready' && isSame) return { hasChanged: false, tables: [] }
     const unfinished = this.#entries.find((entry) => entry.state === 'started')
     if (unfinished) throw incomplete(unfinished, '')
-    await this.#checkNothingInDoubt()
-    const report = []
-    for (const move of this.#moves) {
-      const newShards = move.added.map(
-        (shard) => `${this.#target.sources[shard.source]}.${actualName(move.table.name, shard)}`,
+    for (const source of this.#sources.names.keys())
+      await this.#sources.use(source, (session) =>
+        this.#sources.engine.checkPrivileges(session, this.#fencedIn(source)),
       )
-      report.push({ name: move.table.name, rows: await move.survey(state === 'cleaning'), newShards })
+    const isResumed = state === 'cleaning' || target?.run === 'forward'
+    if (!isDryRun && !isResumed) {
+      // Copies that were made without a fence, or were partly discarded, cannot be trusted.
+      await undoMove(this.#sources, this.#entries)
+      this.#started.clear()
     }
-    const result = { hasChanged: true, tables: report }
-    if (isDryRun) return result
-    const total = report.reduce((sum, { rows }) => sum + rows, 0)
-    if (state !== 'cleaning') await this.#copy(total)
-    await this.#record({ ...this.#old, state: 'cleaning', target: this.#target })
+    if (isDryRun || !isResumed) {
+      await this.#sources.drainPrepared([...sources.keys()])
+      await this.#plan(state === 'cleaning')
+    }
+    if (isDryRun) return this.#result()
+    if (state === 'cleaning') {
+      // Release cb9c403 had no fence.
+      await this.#fence()
+      await this.#plan(true)
+    } else await this.#copy().catch((error) => this.#giveUp(error))
+    await this.#clean()
+    return this.#result()
+  }
+
+  /** Counts the rows and runs every check. It leaves the databases unchanged. */
+  async #plan(isCleaning: boolean): Promise<void> {
+    const steps = new MoveSteps(this.#old, this.#target)
+    const moves = Object.keys(this.#old.tables).map(
+      (name) =>
+        new TableMove(
+          this.#sources,
+          steps,
+          this.#layout,
+          this.#layout.tables.get(name)!,
+          shardsIn(this.#old, name),
+        ),
+    )
+    for (const move of moves) await move.survey(isCleaning)
+    if (!isCleaning) for (const move of moves) await move.planTables((source) => this.#started.has(source))
+    this.#parents = await checkRelations(this.#sources, moves)
+    // A table has more ancestors than its parent, unless they are in a cycle.
+    const depths = new Map(moves.map((move) => [move, ancestorsOf(move, this.#parents).add(move).size]))
+    this.#moves = moves.toSorted((a, b) => depths.get(a)! - depths.get(b)!)
+    for (const source of this.#sources.names.keys()) if (!isCleaning) await this.#rehearse(source)
+  }
+
+  async #rehearse(source: number): Promise<void> {
+    const tables = this.#moves.flatMap((move) => {
+      const table = move.newTables.find(({ shard }) => shard.source === source)
+      return table ? [[actualName(move.table.name, table.shard), table] as const] : []
+    })
+    if (tables.length === 0) return
+    await this.#sources.write(source, (session) =>
+      rehearse(session, async () => {
+        // MySQL would commit it, and has no types.
+        if (this.#sources.flavor !== 'mysql') await this.#createTypes(source, session)
+        for (const [name, table] of tables)
+          if (!(await tableExists(session, name))) await table.rehearse(session)
+      }),
+    )
+  }
+
+  /** Gives a new source the schemas and types. */
+  async #createTypes(source: number, session: Session): Promise<void> {
+    if (source < this.#old.sources.length) return
+    for (const { seq, change } of this.#entries)
+      if (change.table === undefined) await applyChange(session, seq, change, { source, suffix: '' })
+    await this.#sources.use(0, async (first) => this.#sources.engine.copyTypes?.(first, session))
+  }
+
+  /** Afterwards, no transaction that has seen the old layout is open, and the old tables refuse writes. */
+  async #fence(): Promise<void> {
+    const old = [...this.#old.sources.keys()]
+    // Lets the open transactions finish undisturbed. A process reads the record again before it uses a source after this time.
+    await sleep(nodeTimers, RECHECK_MS)
+    await this.#sources.drain(old)
+    for (const source of old) {
+      await this.#sources.write(source, createSteps)
+      for (const table of this.#fencedIn(source))
+        await this.#sources.write(source, async (session) => {
+          if (await tableExists(session, table)) await this.#sources.engine.fence(session, table)
+        })
+    }
+    await this.#sources.drain(old)
+  }
+
+  /** The actual tables of the old layout, except those of unsharded tables. */
+  #fencedIn(source: number): string[] {
+    return Object.entries(this.#old.tables).flatMap(([name, { type }]) =>
+      shardsIn(this.#old, name).flatMap((shard) =>
+        type !== 'unsharded' && shard.source === source ? [actualName(name, shard)] : [],
+      ),
+    )
+  }
+
+  async #copy(): Promise<void> {
+    await this.#record('copying')
+    await this.#fence()
+    await this.#plan(false)
+    for (const source of this.#sources.names.keys())
+      await this.#sources.write(source, (session) => this.#createTypes(source, session))
+    const tables = this.#moves.flatMap((move) => move.newTables)
+    for (const table of tables) await table.create()
+    const copied = this.#progress('copy', this.#moves)
+    for (const move of this.#moves) await move.copy(copied)
+    for (const table of tables) await table.finish('complete')
+    for (const table of tables) await table.finish('foreignKeys')
+    const verified = this.#progress('verify', this.#moves)
+    for (const move of this.#moves) await move.verify(verified)
+  }
+
+  /** Returns to the old layout, unless the same command can continue from here. */
+  async #giveUp(error: unknown): Promise<never> {
+    if (this.#isStopped) throw error
+    const choice = 'run the command again to resume, or with --abort to return to the old layout'
+    if (isFenbuError(error, 'DAL_UNAVAILABLE') || isFenbuError(error, 'DAL_CONNECTION_LOST'))
+      throw dalError(error.code, `${error.message}. The rebalance is interrupted; ${choice}`, {
+        cause: error,
+      })
+    const outcome = await undoMove(this.#sources, this.#entries).then(
+      () => 'The old layout is in use again, and its rows are unchanged',
+      (second) => `Returning to the old layout also failed (${shownError(second)}); ${choice}`,
+    )
+    throw failed(`${isFenbuError(error) ? error.message : shownError(error)}. ${outcome}`, error)
+  }
+
+  async #clean(): Promise<void> {
+    await this.#record('cleaning')
     const step = this.#progress(
       'clean',
-      report.reduce((sum, { rows }, at) => sum + (this.#moves[at]!.table.type === 'sharded' ? rows : 0), 0),
+      this.#moves.filter(({ table }) => table.type === 'sharded'),
     )
-    for (const move of this.#moves.toReversed()) await move.clean(step)
-    for (const move of this.#moves.toReversed())
-      for (const shard of move.removed) await this.#drop(move.table.name, shard)
-    await this.#record({ ...this.#old, ...this.#target, state: 'ready', target: undefined })
-    return result
-  }
-
-  async #copy(total: number): Promise<void> {
-    await this.#record({ ...this.#old, state: 'copying', target: this.#target })
-    // After this time, a process that was left running reads the record before its next statement, and is refused.
-    await sleep(nodeTimers, RECHECK_MS)
-    await this.#checkNothingInDoubt()
-    const newSources = this.#target.sources
-      .map((_, source) => ({ source, suffix: '' }))
-      .slice(this.#old.sources.length)
-    for (const { seq, change } of this.#entries) {
-      const shards =
-        change.table === undefined
-          ? newSources
-          : (this.#moves.find(({ table }) => table.name === change.table)?.added ?? [])
-      for (const shard of shards)
-        await this.#use(shard.source, (session) => applyChange(session, seq, change, shard))
+    for (const [at, move] of [...this.#moves.entries()].reverse()) {
+      const referrers = this.#moves
+        .slice(0, at)
+        .filter((other) => ancestorsOf(other, this.#parents).has(move))
+      await move.clean(referrers, step)
     }
-    const copied = this.#progress('copy', total)
-    for (const move of this.#moves) await move.copy(copied)
-    const step = this.#progress('verify', total)
-    for (const move of this.#moves) {
-      const problem = await move.verify(step)
-      if (problem === undefined) continue
-      for (const each of this.#moves.toReversed()) await each.discardCopies()
-      throw failed(
-        `${problem}; the old shards are unchanged and the copies were deleted. Stop every writer and run it again`,
-      )
-    }
+    for (const source of this.#sources.names.keys())
+      await this.#sources.write(source, (session) => this.#finish(source, session))
+    await this.#record('ready')
   }
 
-  async #checkSources(): Promise<void> {
-    for (const [source, name] of this.#target.sources.entries()) {
-      const record = await this.#use(source, readRecord)
-      if (record ? record.id === this.#old.id && record.source === name : source >= this.#old.sources.length)
-        continue
-      throw mismatch(
-        `${name} ${record ? `has the layout of ${record.source}, or of another set of shards` : 'has no recorded layout'}; correct its URL`,
-      )
-    }
-  }
-
-  async #checkNothingInDoubt(): Promise<void> {
-    for (const [source, name] of this.#target.sources.entries()) {
-      const count = await this.#use(source, (session) => this.#cluster.engine.sharding!.countInDoubt(session))
-      if (count > 0)
-        throw failed(
-          `${name} has ${count} prepared transactions; stop the application and finish them with fenbu tx resolve`,
-        )
-    }
-  }
-
-  async #record(record: LayoutRecord): Promise<void> {
-    const sources = [...this.#target.sources.entries()]
-    for (const [source, name] of record.state === 'ready' ? sources.reverse() : sources)
-      await this.#use(source, async (session) =>
-        writeRecord(session, await readRecord(session), { ...record, source: name }),
-      )
-  }
-
-  /** Drops an emptied table, and forgets its schema changes in case a later layout brings it back. */
-  async #drop(table: string, shard: Shard): Promise<void> {
-    await this.#use(shard.source, async (session) => {
-      await session.query(
-        statementOf(`drop table if exists ${quoted(session.engine.name, actualName(table, shard))}`),
-      )
-      for (const { seq, change } of this.#entries)
-        if (change.table === table)
+  /** Drops the emptied tables, makes the journal of schema changes match the new layout, and removes the fence. */
+  async #finish(source: number, session: Session): Promise<void> {
+    await createSteps(session)
+    const dropped = []
+    for (const { table, added, removed } of this.#moves) {
+      const changes = this.#entries.filter(({ change }) => change.table === table.name)
+      for (const shard of added.filter((each) => each.source === source))
+        for (const { seq } of changes) await once(session, stepOf(seq, shard), async () => {})
+      for (const shard of removed.filter((each) => each.source === source)) {
+        dropped.push(actualName(table.name, shard))
+        for (const { seq } of changes)
           await run(session, ast.raw`delete from fenbu_step where step = ${ast.value(stepOf(seq, shard))}`)
-    })
-  }
-
-  #progress(phase: RebalanceProgress['phase'], total: number): (rows: number) => void {
-    let done = 0
-    this.#onProgress({ phase, done, total })
-    return (rows) => {
-      done += rows
-      this.#onProgress({ phase, done, total })
+      }
     }
+    await onTables(session, 'drop', dropped)
+    await forgetMoveSteps(session)
+    await this.#sources.engine.unfence(session)
   }
 
-  #use<Result>(source: number, action: (session: Session) => Promise<Result>): Promise<Result> {
-    return this.#cluster.sources[source]!.pool.use(action)
+  async #record(state: 'copying' | 'cleaning' | 'ready'): Promise<void> {
+    const record: LayoutRecord =
+      state === 'ready'
+        ? { ...this.#old, ...this.#target, state, target: undefined }
+        : { ...this.#old, state, target: { ...this.#target, run: 'forward' } }
+    const sources = [...this.#target.sources.entries()]
+    for (const [source, name] of state === 'ready' ? sources.reverse() : sources)
+      await this.#sources.write(source, async (session) => {
+        const current = await readRecord(session)
+        // Possible only if this process has lost the connection that held the migration lock.
+        const isAborted = current?.state === 'ready' || current?.target?.run === 'backward'
+        if (source === 0 && state === 'cleaning' && isAborted)
+          throw failed('another process has aborted the rebalance; run the command again')
+        await writeRecord(session, current, { ...record, source: name })
+      })
+  }
+
+  #result(): RebalanceResult {
+    const tables = this.#moves.map(({ table: { name }, rows, added }) => ({
+      name,
+      rows,
+      newShards: added.map((shard) => this.#sources.labelOf(name, shard)),
+    }))
+    return { hasChanged: true, tables }
+  }
+
+  #progress(phase: RebalanceProgress['phase'], moves: readonly TableMove[]): (rows: number) => void {
+    const total = moves.reduce((sum, { rows }) => sum + rows, 0)
+    let done = 0
+    const step = (rows: number): void => {
+      done += rows
+      this.#isStopped = true
+      this.#onProgress({ phase, done, total })
+      this.#isStopped = false
+    }
+    step(0)
+    return step
   }
 }
 
-function checkChange(old: LayoutRecord, target: Pick<LayoutRecord, 'sources' | 'tables'>): void {
-  if (old.target && JSON.stringify(old.target) !== JSON.stringify(target))
+function checkChange(old: LayoutRecord, target: Placement): void {
+  const interrupted = old.target && JSON.stringify({ ...old.target, run: undefined })
+  if (interrupted && interrupted !== JSON.stringify(target))
     throw failed(
-      `an interrupted rebalance leads to ${JSON.stringify(old.target)}; finish it with that configuration first`,
-    )
-  if (old.sources.some((name, at) => target.sources[at] !== name))
-    throw failed(
-      `the recorded sources are ${old.sources.join(', ')}; keep them in that order, and add new ones at the end`,
+      `an interrupted rebalance leads to ${interrupted}; finish it with that configuration${old.state === 'copying' ? ', or run the command with --abort' : ' first'}`,
     )
   for (const [name, spec] of Object.entries(old.tables)) {
     const withoutAlgorithm = (each: object | undefined): string =>
@@ -242,24 +408,4 @@ function checkChange(old: LayoutRecord, target: Pick<LayoutRecord, 'sources' | '
         `${name} is recorded as ${withoutAlgorithm(spec)}, which a rebalance cannot change; configure it like that`,
       )
   }
-}
-
-function oldShardsOf(table: Table, { sources, tables }: LayoutRecord): readonly Shard[] {
-  const spec = tables[table.name]!
-  if (spec.type === 'sharded') return algorithmOf(spec.algorithm, sources.length).shards
-  return sources.flatMap((_, source) =>
-    spec.type === 'broadcast' || spec.source === source ? [{ source, suffix: '' }] : [],
-  )
-}
-
-function parentsFirst(tables: readonly string[], entries: readonly Entry[]): string[] {
-  const [sorted, seen] = [[] as string[], new Set<string>()]
-  const visit = (table: string): void => {
-    if (seen.has(table) || !tables.includes(table)) return
-    seen.add(table)
-    for (const { change } of entries) if (change.table === table) change.references.forEach(visit)
-    sorted.push(table)
-  }
-  tables.forEach(visit)
-  return sorted
 }

@@ -3,22 +3,21 @@ import { shown } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import {
   actualName,
-  ast,
   type ColumnInfo,
-  dalError,
   keyColumnOf,
+  type Layout,
   type RawRow,
   type RawValue,
   type Shard,
   storedKey,
   type Table,
 } from '../core/index.ts'
-import { quoted, type Session } from '../engines/session.ts'
-import type { Cluster } from '../runtime/cluster.ts'
-import { createSteps, markDone, stateOfStep } from './ddl-journal.ts'
-import { run, runUnindexed } from './own-tables.ts'
-
-const { raw, value } = ast
+import type { Session } from '../engines/session.ts'
+import { stateOfStep } from './ddl-journal.ts'
+import { failed } from './move/engine.ts'
+import { type Model, NewTable } from './move/new-table.ts'
+import type { MoveSources } from './move/sources.ts'
+import { isSameShard, type MoveSteps, once, without } from './move/steps.ts'
 
 const BATCH_ROWS = 200
 /** Below SQLite's limit of 32,766. */
@@ -41,125 +40,187 @@ interface Transfer {
  */
 export class TableMove {
   readonly table: Table
+  readonly old: readonly Shard[]
   /** The shards that only the new layout has. */
   readonly added: readonly Shard[]
   /** The shards that only the old layout has. */
   readonly removed: readonly Shard[]
-  readonly #cluster: Cluster
-  readonly #old: readonly Shard[]
-  readonly #stepPrefix: string
+  /** The added shards that the rebalance creates. */
+  readonly newTables: NewTable[] = []
+  /** The added shards that the user has created. */
+  readonly prepared: Shard[] = []
+  readonly #sources: MoveSources
+  readonly #steps: MoveSteps
+  readonly #layout: Layout
   readonly #transfers: Transfer[] = []
-  /** Without generated columns; empty if the table does not exist. */
+  /** Empty if the table does not exist. */
   #columns: readonly ColumnInfo[] = []
   #key: ColumnInfo | undefined
 
-  constructor(cluster: Cluster, table: Table, old: readonly Shard[], next: readonly Shard[], runId: string) {
-    this.#cluster = cluster
+  constructor(sources: MoveSources, steps: MoveSteps, layout: Layout, table: Table, old: readonly Shard[]) {
+    this.#sources = sources
+    this.#steps = steps
+    this.#layout = layout
     this.table = table
-    this.#old = old
-    this.added = next.filter((shard) => !old.some((each) => isSameShard(each, shard)))
-    this.removed = old.filter((shard) => !next.some((each) => isSameShard(each, shard)))
-    this.#stepPrefix = `move/${runId}/${table.name}`
+    this.old = old
+    this.added = without(layout.shardsOf(table), old)
+    this.removed = without(old, layout.shardsOf(table))
+  }
+
+  /** The number of rows that are copied. */
+  get rows(): number {
+    return this.#transfers.reduce((sum, { rows }) => sum + rows, 0)
+  }
+
+  /** True if the cleanup deletes rows from this old shard. */
+  loses(shard: Shard): boolean {
+    return this.#key !== undefined && this.#transfers.some(({ from }) => from === shard)
   }
 
   /** Counts the rows that must move, and fails if one has no place. A cleanup may have dropped tables already. */
-  async survey(isCleaning: boolean): Promise<number> {
+  async survey(isCleaning: boolean): Promise<void> {
     const { table } = this
-    this.#columns = await this.#columnsOf((isCleaning && this.added[0]) || this.#old[0]!)
-    if (this.#columns.length === 0 || table.type === 'unsharded') return 0
-    if (table.type === 'broadcast') {
-      const from = this.#old[0]!
-      const rows = Number(
-        await this.#use(from, (session) => session.scalar(`select count(*) from ${this.#nameOf(from)}`)),
-      )
-      this.#transfers.push(...this.added.map((to) => ({ from, to, rows })))
-    } else {
-      this.#key = keyColumnOf(
-        table,
-        new Map([[table.name, new Map(this.#columns.map((column) => [column.name, column]))]]),
-      )
-      for (const from of this.#old) {
-        if (isCleaning && (await this.#columnsOf(from)).length === 0) continue
-        await this.#eachMovedKey(from, async (moved) => {
-          for (const { to, rows } of moved) this.#transferOf(from, to).rows += rows
-        })
-      }
+    if (table.type === 'unsharded') return
+    const present = []
+    for (const shard of table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
+      const columns = await this.#columnsOf(shard)
+      if (shard === this.old[0] || isCleaning) this.#columns = columns.length > 0 ? columns : this.#columns
+      else if (this.added.length > 0) this.#checkColumns(shard, columns)
+      if (columns.length > 0) present.push(shard)
     }
-    return this.#transfers.reduce((sum, { rows }) => sum + rows, 0)
+    if (this.#columns.length === 0) return
+    if (table.type === 'broadcast') {
+      const from = this.old[0]!
+      const rows = Number(await this.#scalar(from, `select count(*) from ${this.#nameOf(from)}`))
+      this.#transfers.push(...this.added.map((to) => ({ from, to, rows })))
+      return
+    }
+    this.#key = keyColumnOf(
+      table,
+      new Map([[table.name, new Map(this.#columns.map((column) => [column.name, column]))]]),
+    )
+    for (const from of present)
+      await this.#eachMovedKey(from, async (moved) => {
+        for (const { to, rows } of moved) this.#transferOf(from, to).rows += rows
+      })
+  }
+
+  /** Decides which tables to create, and fails if one cannot take its rows. `hasCopies`: an earlier run has written to that source. */
+  async planTables(hasCopies: (source: number) => boolean): Promise<void> {
+    const { name } = this.table
+    const models = new Map<Shard, Model>()
+    for (const shard of this.#columns.length > 0 ? this.added : []) {
+      const like = this.old.find(({ suffix }) => suffix === shard.suffix) ?? this.old.at(-1)!
+      const model = models.get(like) ?? (await this.#modelOf(like))
+      models.set(like, model)
+      const columns = await this.#columnsOf(shard)
+      const step = this.#steps.nameOf(name, 'create', shard)
+      if (columns.length === 0 || (await this.#use(shard, (session) => stateOfStep(session, step)))) {
+        const { obstacle } = model.definition
+        if (obstacle)
+          throw failed(
+            `${this.#labelOf(like)} ${obstacle}, which a rebalance does not reproduce; create ${this.#labelOf(shard)} like it, without rows`,
+          )
+        this.newTables.push(new NewTable(this.#sources, this.#steps, model, shard))
+        continue
+      }
+      if (!hasCopies(shard.source)) await this.#checkEmpty(shard)
+      this.#checkColumns(shard, columns)
+      this.prepared.push(shard)
+    }
+    const [model] = models.values()
+    for (const from of this.#origins())
+      for (const { condition, reason } of model!.definition.refusedRows)
+        if (await this.#scalar(from, `select 1 from ${this.#nameOf(from)} where ${condition} limit 1`))
+          throw failed(
+            `a row of ${this.#labelOf(from)} cannot be copied exactly, because it ${reason}; change that first`,
+          )
   }
 
   /** Each transfer is one transaction in its target, which also records that it is done. */
   async copy(step: Step): Promise<void> {
-    for (const to of this.added) await this.#checkColumns(to)
-    for (const { from, to, rows } of this.#transfers)
-      await this.#use(to, async (session) => {
-        await createSteps(session)
-        const name = `${this.#stepPrefix}/${from.source}.${from.suffix}/${to.suffix}`
-        if (await stateOfStep(session, name)) return step(rows)
-        await session.atomically(async () => {
-          await markDone(session, name)
-          await this.#scan(from, this.#selectAll(from), async (chunk) => {
+    for (const { from, to, rows } of this.#transfers) {
+      const hasRun = await this.#sources.write(to.source, (session) =>
+        once(session, this.#steps.nameOf(this.table.name, from, to), () =>
+          this.#scan(from, this.#selectAll(from), async (chunk) => {
             const moved = chunk.filter((row) => this.#destinations(from, row).includes(to))
             await this.#insert(session, to, moved)
             step(moved.length)
-          })
-        })
-      })
+          }),
+        ),
+      )
+      if (!hasRun) step(rows)
+    }
   }
 
-  /** Compares the count and checksum of each new shard with those of the rows that belong there. Returns the first difference. */
-  async verify(step: Step): Promise<string | undefined> {
-    if (this.#columns.length === 0 || this.added.length === 0) return undefined
+  /** Compares the count and checksum of each new shard with those of the rows that belong there. */
+  async verify(step: Step): Promise<void> {
+    if (this.#columns.length === 0 || this.added.length === 0) return
     const expected = new Map(this.added.map((shard) => [shard, new Checksum()]))
-    for (const from of this.table.type === 'sharded' ? this.#old : this.#old.slice(0, 1))
+    for (const from of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1))
       await this.#scan(from, this.#selectAll(from), async (chunk) => {
         for (const row of chunk) for (const to of this.#destinations(from, row)) expected.get(to)!.add(row)
       })
     for (const [shard, checksum] of expected) {
+      this.#checkColumns(shard, await this.#columnsOf(shard))
       const actual = new Checksum()
       await this.#scan(shard, this.#selectAll(shard), async (chunk) => {
         for (const row of chunk) actual.add(row)
         step(chunk.length)
       })
       if (String(actual) !== String(checksum))
-        return `${this.#labelOf(shard)} has ${actual}, but should have ${checksum}`
+        throw failed(
+          `${this.#labelOf(shard)} has ${actual}, but should have ${checksum}; run the command again`,
+        )
     }
-    return undefined
   }
 
-  async discardCopies(): Promise<void> {
-    for (const shard of this.#columns.length > 0 ? this.added : [])
-      await this.#use(shard, (session) =>
-        session.atomically(async () => {
-          await runUnindexed(session, raw`delete from ${ast.identifier(actualName(this.table.name, shard))}`)
-          const prefix = `${this.#stepPrefix}/`
-          await runUnindexed(
-            session,
-            raw`delete from fenbu_step where substr(step, 1, ${ast.literal([...prefix].length)}) = ${value(prefix)}`,
-          )
-        }),
+  /** Deletes the moved rows from the old shards. `referrers` refer to this table and are not cleaned yet. */
+  async clean(referrers: readonly TableMove[], step: Step): Promise<void> {
+    const column = this.#key
+    if (!column) return
+    for (const from of this.#origins()) {
+      let left = this.#transfers.reduce((sum, each) => sum + (each.from === from ? each.rows : 0), 0)
+      const others = referrers.flatMap((other) =>
+        other.#key ? [{ table: actualName(other.table.name, from), key: other.#key.name }] : [],
       )
+      await this.#eachMovedKey(from, async (moved) => {
+        const table = actualName(this.table.name, from)
+        const keys = moved.map(({ key }) => key)
+        await this.#sources.write(from.source, (session) =>
+          this.#sources.engine.deleteKeys(session, { table, column, keys, referrers: others }),
+        )
+        const count = moved.reduce((sum, { rows }) => sum + rows, 0)
+        left -= count
+        step(count)
+      })
+      // These were deleted together with the rows to which they refer.
+      if (left > 0) step(left)
+    }
   }
 
-  /** Deletes the moved rows from the old shards. */
-  async clean(step: Step): Promise<void> {
-    if (!this.#key) return
-    const { name, kind } = this.#key
-    for (const from of new Set(this.#transfers.map((transfer) => transfer.from)))
-      await this.#eachMovedKey(from, async (moved) => {
-        // MySQL would compare a 64-bit integer with text as a double.
-        const keys = moved.map(({ key }) => value(kind === 'integer' ? BigInt(key as string) : key))
-        const statement = raw`delete from ${ast.identifier(actualName(this.table.name, from))} where ${ast.identifier(name)} in (${ast.joined(keys, ', ')})`
-        await this.#use(from, (session) => runUnindexed(session, statement))
-        step(moved.reduce((sum, { rows }) => sum + rows, 0))
-      })
+  #origins(): Set<Shard> {
+    return new Set(this.#transfers.map(({ from }) => from))
+  }
+
+  async #modelOf(shard: Shard): Promise<Model> {
+    const { table } = this
+    const definition = await this.#use(shard, (session) =>
+      this.#sources.engine.definitionOf(session, actualName(table.name, shard)),
+    )
+    const bound = [...this.#layout.tables.values()].flatMap((other) =>
+      other.type === 'sharded' && table.type === 'sharded' && other.algorithm === table.algorithm
+        ? [other.name]
+        : [],
+    )
+    return { table: table.name, shard, definition, bound, columns: this.#columns.map(({ name }) => name) }
   }
 
   async #eachMovedKey(
     from: Shard,
     visit: (moved: readonly { key: RawValue; to: Shard; rows: number }[]) => Promise<void>,
   ): Promise<void> {
-    const key = this.#quoted(this.#key!.name)
+    const key = this.#sources.engine.selectedKey(this.#key!)
     await this.#scan(
       from,
       `select ${key}, count(*) from ${this.#nameOf(from)} group by ${key}`,
@@ -173,13 +234,12 @@ export class TableMove {
   }
 
   #destinations(from: Shard, row: RawRow): readonly Shard[] {
-    return this.#key
-      ? this.#destinationsOfKey(from, row[this.#columns.indexOf(this.#key)] ?? null)
-      : this.added
+    return this.#key ? this.#destinationsOfKey(from, row.at(-1) ?? null) : this.added
   }
 
   /** Empty if the key stays in its shard. */
-  #destinationsOfKey(from: Shard, stored: RawValue): readonly Shard[] {
+  #destinationsOfKey(from: Shard, selected: RawValue): readonly Shard[] {
+    const stored = this.#sources.engine.keyOf(selected)
     const key = stored === null ? undefined : storedKey(stored, this.#key!)
     const to =
       key !== undefined && this.table.type === 'sharded' ? this.table.algorithm.shardOf(key) : undefined
@@ -197,50 +257,57 @@ export class TableMove {
   }
 
   async #insert(session: Session, to: Shard, rows: readonly RawRow[]): Promise<void> {
-    const override = session.engine.name === 'postgres' ? ' overriding system value' : ''
-    const head = `insert into ${this.#nameOf(to)} (${this.#columns.map(({ name }) => this.#quoted(name)).join(', ')})${override} values `
+    const columns = this.#columns.filter(({ isGenerated }) => !isGenerated)
     for (let at = 0; at < rows.length; ) {
-      const tuples: ast.Node[] = []
+      const batch: RawValue[][] = []
       for (
         let bytes = 0;
-        at < rows.length &&
-        bytes < BATCH_BYTES_MAX &&
-        tuples.length * this.#columns.length < BATCH_VALUES_MAX;
+        at < rows.length && bytes < BATCH_BYTES_MAX && batch.length * columns.length < BATCH_VALUES_MAX;
         at++
       ) {
-        bytes += rows[at]!.reduce<number>((sum, each) => sum + ((each as string | null)?.length ?? 8), 0)
-        const tuple = { kind: 'PrimitiveValueListNode', values: rows[at] } as const
-        tuples.push(tuple)
+        const values = rows[at]!.filter((_, index) => this.#columns[index]?.isGenerated === false)
+        bytes += values.reduce<number>((sum, each) => sum + ((each as string | null)?.length ?? 8), 0)
+        batch.push(values)
       }
-      await run(session, raw([head, ''], ast.joined(tuples, ', ')))
+      await this.#sources.engine.insert(session, actualName(this.table.name, to), columns, batch)
     }
   }
 
-  async #checkColumns(shard: Shard): Promise<void> {
-    const describe = (columns: readonly ColumnInfo[]): string =>
-      columns.map(({ name, type }) => `${name} ${type}`).join(', ')
-    const [wanted, found] = [describe(this.#columns), describe(await this.#columnsOf(shard))]
+  async #checkEmpty(shard: Shard): Promise<void> {
+    if (await this.#scalar(shard, `select 1 from ${this.#nameOf(shard)} limit 1`))
+      throw failed(`${this.#labelOf(shard)} is a new shard, but exists and has rows; drop or rename it`)
+  }
+
+  /** The order does not matter, because rows are read and written by column name. */
+  #checkColumns(shard: Shard, columns: readonly ColumnInfo[]): void {
+    const describe = (list: readonly ColumnInfo[]): string =>
+      list
+        .map(({ name, type, isGenerated }) => `${name} ${type}${isGenerated ? ' generated' : ''}`)
+        .sort()
+        .join(', ')
+    const [wanted, found] = [describe(this.#columns), describe(columns)]
     if (wanted !== found)
       throw failed(
-        `${this.#labelOf(shard)} has the columns (${found}) instead of (${wanted}); repeat there the schema changes that were made without the schema builder`,
+        `${this.#labelOf(shard)} has the columns (${found}), but ${this.#labelOf(this.old[0]!)} has (${wanted}); give them the same columns`,
       )
   }
 
+  /** Leaves out the hidden key that MySQL can give a table without one, because each shard counts it from 1. */
   async #columnsOf(shard: Shard): Promise<ColumnInfo[]> {
-    const columns = await this.#use(shard, (session) =>
-      this.#cluster.engine.sharding!.columnsOf(session, actualName(this.table.name, shard)),
+    const hasHiddenKey = this.#sources.flavor === 'mysql' && this.table.type === 'sharded'
+    return (await this.#sources.columnsOf(this.table.name, shard)).filter(
+      ({ name, hasVolatileDefault }) => !(hasHiddenKey && name === 'my_row_id' && hasVolatileDefault),
     )
-    return columns.filter(({ isGenerated }) => !isGenerated)
   }
 
-  /** MySQL prints a FLOAT with six digits, and a DOUBLE exactly. */
+  /** All columns, then the key. */
   #selectAll(shard: Shard): string {
-    const isFloat = (type: string): boolean =>
-      this.#cluster.engine.name === 'mysql' && type.startsWith('float')
-    const columns = this.#columns.map(
-      ({ name, type }) => `${this.#quoted(name)}${isFloat(type) ? ' + 0e0' : ''}`,
-    )
-    return `select ${columns.join(', ')} from ${this.#nameOf(shard)}`
+    const { engine } = this.#sources
+    const list = [
+      ...this.#columns.map(engine.selected),
+      ...(this.#key ? [engine.selectedKey(this.#key)] : []),
+    ]
+    return `select ${list.map((each, at) => `${each} as fenbu_${at}`).join(', ')} from ${this.#nameOf(shard)}`
   }
 
   #scan(shard: Shard, sql: string, visit: (rows: readonly RawRow[]) => Promise<void>): Promise<void> {
@@ -249,20 +316,20 @@ export class TableMove {
     })
   }
 
+  #scalar(shard: Shard, sql: string): Promise<RawValue | undefined> {
+    return this.#use(shard, (session) => session.scalar(sql))
+  }
+
   #use<Result>({ source }: Shard, action: (session: Session) => Promise<Result>): Promise<Result> {
-    return this.#cluster.sources[source]!.pool.use(action)
+    return this.#sources.use(source, action)
   }
 
   #nameOf(shard: Shard): string {
-    return this.#quoted(actualName(this.table.name, shard))
+    return this.#sources.nameOf(this.table.name, shard)
   }
 
   #labelOf(shard: Shard): string {
-    return `${this.#cluster.sources[shard.source]!.name}.${actualName(this.table.name, shard)}`
-  }
-
-  #quoted(name: string): string {
-    return quoted(this.#cluster.engine.name, name)
+    return this.#sources.labelOf(this.table.name, shard)
   }
 }
 
@@ -273,8 +340,8 @@ class Checksum {
 
   add(row: RawRow): void {
     const texts = row.map((each) =>
-      each === null
-        ? null
+      each === null || Object.is(each, -0)
+        ? each
         : `${typeof each} ${each instanceof Uint8Array ? Buffer.from(each).toString('hex') : each}`,
     )
     this.#rows++
@@ -287,12 +354,4 @@ class Checksum {
   toString(): string {
     return `${this.#rows} rows with the checksum ${this.#sum.toString(16)}`
   }
-}
-
-function isSameShard(a: Shard, b: Shard): boolean {
-  return a.source === b.source && a.suffix === b.suffix
-}
-
-export function failed(message: string): Error {
-  return dalError('DAL_REBALANCE_FAILED', message)
 }

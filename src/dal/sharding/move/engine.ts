@@ -1,0 +1,130 @@
+import { statementOf } from '../../compile/template.ts'
+import { type ColumnInfo, dalError, type RawValue } from '../../core/index.ts'
+import type { Session } from '../../engines/session.ts'
+
+/** The prefix of the names of the fence's triggers. */
+export const FENCE = 'fenbu_fence'
+/** The error text of those triggers. */
+export const FENCED = 'fenbu: this table is being rebalanced; wait for fenbu dal rebalance, or run it again'
+/** A table that exists only while privileges are checked. */
+export const PROBE = 'fenbu_probe'
+/** Longest wait of one attempt for a lock. PostgreSQL cancels an autovacuum that holds the lock after one second. */
+export const LOCK_ATTEMPT_SECONDS = 2
+
+/** Everything in which a rebalance differs between engines. Its sessions serve no application. */
+export interface MoveEngine {
+  /** Runs `action` with settings under which values are read and written exactly, and lock waits are limited. */
+  withSettings<Result>(session: Session, action: () => Promise<Result>): Promise<Result>
+  /** The open transactions of other sessions in this database: a description of each, by an id that lasts as long as it. */
+  openTransactions(session: Session): Promise<Map<string, string>>
+  /** The ids of the prepared transactions that may belong to this database. */
+  preparedTransactions(session: Session): Promise<string[]>
+  /** Fails unless the session can list transactions, create tables, and fence `tables`. Leaves nothing behind. */
+  checkPrivileges(session: Session, tables: readonly string[]): Promise<void>
+  /** Makes the table refuse writes, also after this process has ended. Does nothing if it refuses them already. */
+  fence(session: Session, table: string): Promise<void>
+  /** Removes all fences of the source. Takes no lock if there are none. */
+  unfence(session: Session): Promise<void>
+  /** Deletes fenced rows atomically, in spite of the foreign keys among them and from the same keys in `referrers`. */
+  deleteKeys(session: Session, rows: KeyRows): Promise<void>
+  foreignKeys(session: Session): Promise<ForeignKey[]>
+  /** The application's triggers and rules that are enabled. */
+  triggers(session: Session): Promise<Trigger[]>
+  /** Descriptions of the views and other objects that need the table. */
+  dependentsOf(session: Session, table: string): Promise<string[]>
+  definitionOf(session: Session, table: string): Promise<Definition>
+  /** Gives a new source the enum types of the first. */
+  copyTypes?(first: Session, session: Session): Promise<void>
+  /** An expression whose result holds the column's value exactly. */
+  selected(column: ColumnInfo): string
+  /** The same for a shard key, for `keyOf` and `deleteKeys`. */
+  selectedKey(column: ColumnInfo): string
+  /** The key as the application would read it. */
+  keyOf(selected: RawValue): RawValue
+  /** Inserts rows of selected values. */
+  insert(session: Session, table: string, columns: readonly ColumnInfo[], rows: Rows): Promise<void>
+  /** Matches the literals and comments of a definition, and as group 1 its quoted and unquoted identifiers. */
+  readonly tokens: RegExp
+}
+
+export type Rows = readonly (readonly RawValue[])[]
+
+export interface KeyRows {
+  readonly table: string
+  readonly column: ColumnInfo
+  readonly keys: readonly RawValue[]
+  /** Tables in a cycle of foreign keys with `table`. An engine that cannot suspend these deletes their rows as well. */
+  readonly referrers: readonly { readonly table: string; readonly key: string }[]
+}
+
+export interface ForeignKey {
+  readonly table: string
+  readonly columns: readonly string[]
+  readonly parent: string
+  readonly targets: readonly string[]
+}
+
+export interface Trigger {
+  readonly table: string
+  readonly name: string
+  readonly event: 'insert' | 'delete' | 'update'
+}
+
+/** The statements that make a table like an existing one, in the order of these fields. */
+export interface Definition {
+  /** Run before the rows are copied. */
+  readonly create: readonly string[]
+  /** Indexes, constraints, triggers and counters: run after the copy, which they would disturb. */
+  readonly complete: readonly string[]
+  /** Run when all tables are complete. */
+  readonly foreignKeys: readonly string[]
+  /** For an engine that cannot roll DDL back: statements that try the definition and leave nothing behind. */
+  readonly rehearsal?: readonly string[]
+  /** The names of its indexes, constraints and triggers. */
+  readonly names: readonly string[]
+  /** A property that the statements would not reproduce. */
+  readonly obstacle?: string | undefined
+  /** Conditions for rows that the new table would not take unchanged. */
+  readonly refusedRows: readonly { readonly condition: string; readonly reason: string }[]
+}
+
+/** The rows of a catalog query. MySQL sends some of their texts as bytes. */
+export async function textRows(session: Session, sql: string, ...parameters: unknown[]): Promise<string[][]> {
+  const { rows } = await session.query(statementOf(sql, ...parameters))
+  return rows.map((row) => row.map((each) => (each === null ? '' : String(each))))
+}
+
+export async function runAll(session: Session, statements: readonly string[]): Promise<void> {
+  for (const sql of statements) await session.query(statementOf(sql))
+}
+
+/** Runs `action` in a transaction that is rolled back. */
+export async function rehearse(session: Session, action: () => Promise<void>): Promise<void> {
+  const end = new Error('end of the rehearsal')
+  await session
+    .atomically(() => action().then(() => Promise.reject(end)))
+    .catch((error) => {
+      if (error !== end) throw error
+    })
+}
+
+/** Joins rows of table, constraint, column, parent and parent column. */
+export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
+  const keys = new Map<string, { table: string; columns: string[]; parent: string; targets: string[] }>()
+  for (const [table, name, column, parent, target] of rows) {
+    const id = JSON.stringify([table, name])
+    if (!keys.has(id)) keys.set(id, { table: table!, columns: [], parent: parent!, targets: [] })
+    keys.get(id)!.columns.push(column!)
+    keys.get(id)!.targets.push(target!)
+  }
+  return [...keys.values()]
+}
+
+/** Converts rows of table, name and event. */
+export function triggersOf(rows: readonly string[][]): Trigger[] {
+  return rows.map(([table, name, event]) => ({ table, name, event: event!.toLowerCase() }) as Trigger)
+}
+
+export function failed(message: string, cause?: unknown): Error {
+  return dalError('DAL_REBALANCE_FAILED', message, cause === undefined ? {} : { cause })
+}

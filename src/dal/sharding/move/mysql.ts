@@ -1,0 +1,227 @@
+import { createHash, randomUUID } from 'node:crypto'
+import { shownError, sleep } from '../../../base/index.ts'
+import { nodeTimers } from '../../../engines/index.ts'
+import type { RawValue } from '../../core/index.ts'
+import { quoted, type Session } from '../../engines/session.ts'
+import {
+  type Definition,
+  FENCE,
+  FENCED,
+  failed,
+  foreignKeysOf,
+  LOCK_ATTEMPT_SECONDS,
+  type MoveEngine,
+  PROBE,
+  runAll,
+  textRows,
+  triggersOf,
+} from './engine.ts'
+
+/** Not strict, so that values which an earlier mode let in, such as zero dates, are accepted. The checksums catch any change. */
+const SQL_MODE = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION'
+/** MariaDB runs `M!` comments and skips those for MySQL 5.7 and later. */
+const SET = `set sql_mode = '${SQL_MODE}', autocommit = 1, foreign_key_checks = 0, sql_safe_updates = 0, sql_quote_show_create = 1,
+  sql_select_limit = 18446744073709551615, max_join_size = 18446744073709551615, net_write_timeout = 3600, wait_timeout = 31536000,
+  lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}, innodb_lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}, @fenbu_rebalance = 1
+  /*M! , max_statement_time = 0, check_constraint_checks = 0 */ /*!50708 , max_execution_time = 0 */`
+
+/** InnoDB refreshes `innodb_trx` only if no session has read it for 100 ms. */
+const REFRESH_MS = 110
+const REFRESH_ATTEMPTS_MAX = 100
+/** A longer value is sent in pieces, because its hexadecimal form could exceed `max_allowed_packet`. */
+const LITERAL_BYTES_MAX = 256 << 10
+
+const OPEN = `concat(p.id, '/', t.trx_started), concat('connection ', p.id, ' of ', p.user, '@', p.host, ', open since ', t.trx_started),
+  p.id = connection_id(), t.trx_query
+from information_schema.innodb_trx t join information_schema.processlist p on p.id = t.trx_mysql_thread_id where p.db = database()`
+
+const FOREIGN_KEYS = `select if(table_schema = database(), table_name, concat(table_schema, '.', table_name)), constraint_name, column_name,
+  if(referenced_table_schema = database(), referenced_table_name, concat(referenced_table_schema, '.', referenced_table_name)),
+  referenced_column_name
+from information_schema.key_column_usage
+where referenced_table_name is not null and database() in (table_schema, referenced_table_schema)`
+
+const TRIGGERS = `select event_object_table, trigger_name, event_manipulation, action_timing from information_schema.triggers
+where trigger_schema = database() order by action_order`
+
+const NAMES = `select constraint_name from information_schema.table_constraints
+where table_schema = database() and table_name = ? and constraint_name <> 'PRIMARY'
+union select index_name from information_schema.statistics where table_schema = database() and table_name = ? and index_name <> 'PRIMARY'`
+
+const quote = (name: string): string => quoted('mysql', name)
+const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE)
+
+export const mysqlMoves: MoveEngine = {
+  definitionOf,
+  tokens: /'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|(?:-- |#)[^\n]*|\/\*[^!M].*?\*\/|(`(?:[^`]|``)*`|[\w$]+)/gs,
+  selectedKey: ({ name }) => quote(name),
+  keyOf: (selected) => selected,
+
+  /** MySQL prints a FLOAT with six digits, and a DOUBLE exactly. Not all text survives a conversion to UTF-8 and back. */
+  selected({ name, type }) {
+    if (type.startsWith('float')) return `${quote(name)} * 1e0`
+    return /^\w*(?:char|text)\b/.test(type) ? `cast(${quote(name)} as binary)` : quote(name)
+  },
+
+  async withSettings(session, action) {
+    await runAll(session, [SET])
+    return action()
+  },
+
+  /** The list is current if it shows this very query, in a transaction that was started for that purpose. */
+  async openTransactions(session) {
+    for (let attempt = 0; attempt < REFRESH_ATTEMPTS_MAX; attempt++) {
+      const nonce = randomUUID()
+      await runAll(session, ['start transaction with consistent snapshot'])
+      const rows = await textRows(session, `select '${nonce}', ${OPEN}`).finally(() =>
+        runAll(session, ['rollback']),
+      )
+      if (rows.some(([, , , isOwn, query]) => isOwn === '1' && query!.includes(nonce)))
+        return new Map(
+          rows.flatMap(([, id, description, isOwn]) => (isOwn === '1' ? [] : [[id!, description!]])),
+        )
+      await sleep(nodeTimers, REFRESH_MS * (1 + Math.random()))
+    }
+    throw failed(
+      `${session.label} does not refresh information_schema.innodb_trx, because another session keeps reading it; stop that session`,
+    )
+  },
+
+  /** The server lists the branches of all its databases. */
+  preparedTransactions: async (session) =>
+    (await textRows(session, 'xa recover')).map(
+      ([, length, , xid]) => `'${xid!.slice(0, Number(length))}','${xid!.slice(Number(length))}'`,
+    ),
+
+  async checkPrivileges(session) {
+    const check = (purpose: string, advice: string, action: () => Promise<unknown>): Promise<unknown> =>
+      action().catch((cause) => {
+        if (session.isLost) throw cause
+        throw failed(`the user of ${session.label} cannot ${purpose}: ${shownError(cause)}; ${advice}`, cause)
+      })
+    // MySQL checks the privilege only if the table is read.
+    await check('list transactions', 'grant it PROCESS', () =>
+      session.scalar('select count(*) from information_schema.innodb_trx'),
+    )
+    await check('list prepared transactions', 'grant it XA_RECOVER_ADMIN', () => session.scalar('xa recover'))
+    const drop = `drop table if exists ${PROBE}`
+    await check('change tables', 'grant it all privileges on the database', () =>
+      runAll(session, [drop, `create table ${PROBE} (id integer primary key)`, `delete from ${PROBE}`]),
+    )
+    await check(
+      'create the triggers that refuse writes during the move',
+      'grant it TRIGGER and, with a binary log, set log_bin_trust_function_creators = 1 or grant it SUPER',
+      () => this.fence(session, PROBE),
+    ).finally(() => runAll(session, [drop]))
+  },
+
+  async fence(session, table) {
+    const hash = createHash('sha256').update(table).digest('hex').slice(0, 16)
+    for (const event of ['insert', 'update', 'delete']) {
+      const name = `${FENCE}_${event}_${hash}`
+      const sql = `select 1 from information_schema.triggers where trigger_schema = database() and event_object_table = ? and trigger_name = ?`
+      if (await session.scalar(sql, table, name)) continue
+      await runAll(session, [
+        `create trigger ${name} before ${event} on ${quote(table)} for each row
+        if @fenbu_rebalance is null then signal sqlstate '45000' set message_text = '${FENCED}'; end if`,
+      ])
+    }
+  },
+
+  async unfence(session) {
+    const fences = (await textRows(session, TRIGGERS)).filter(isFence)
+    await runAll(
+      session,
+      fences.map(([, name]) => `drop trigger ${quote(name!)}`),
+    )
+  },
+
+  async deleteKeys(session, { table, column, keys }) {
+    // MySQL would compare a 64-bit integer with text as a double.
+    const list = keys.map((key) => (column.kind === 'integer' ? BigInt(key as string) : literalOf(key)))
+    await runAll(session, [`delete from ${quote(table)} where ${quote(column.name)} in (${list.join(', ')})`])
+  },
+
+  foreignKeys: async (session) => foreignKeysOf(await textRows(session, FOREIGN_KEYS)),
+  triggers: async (session) => triggersOf((await textRows(session, TRIGGERS)).filter((row) => !isFence(row))),
+
+  async dependentsOf(session, table) {
+    const sql = `select concat('view ', table_name) from information_schema.views
+      where table_schema = database() and instr(view_definition, ?) > 0`
+    return (await textRows(session, sql, `.${quote(table)}`)).flat()
+  },
+
+  async insert(session, table, columns, rows) {
+    const [tuples, variables] = [[] as string[], [] as string[]]
+    for (const row of rows) {
+      const values = []
+      for (const [at, value] of row.entries()) {
+        if (value === null || (value as string).length <= LITERAL_BYTES_MAX) values.push(literalOf(value))
+        else {
+          const variable = `@fenbu_${variables.length}`
+          variables.push(variable)
+          await assign(session, variable, Buffer.from(value as string))
+          values.push(columns[at]!.type === 'json' ? `convert(${variable} using utf8mb4)` : variable)
+        }
+      }
+      tuples.push(`(${values.join(', ')})`)
+    }
+    await runAll(session, [
+      `insert into ${quote(table)} (${columns.map(({ name }) => quote(name)).join(', ')}) values ${tuples.join(', ')}`,
+      ...variables.map((variable) => `set ${variable} = null`),
+    ])
+  },
+}
+
+function literalOf(value: RawValue): string {
+  if (value === null) return 'null'
+  if (typeof value === 'string') return `'${value.replace(/['\\]/g, '\\$&')}'`
+  return `_binary x'${(value as Buffer).toString('hex')}'`
+}
+
+async function assign(session: Session, variable: string, bytes: Buffer): Promise<void> {
+  for (let at = 0; at < bytes.length; at += LITERAL_BYTES_MAX) {
+    const piece = literalOf(bytes.subarray(at, at + LITERAL_BYTES_MAX))
+    await runAll(session, [`set ${variable} = ${at === 0 ? piece : `concat(${variable}, ${piece})`}`])
+  }
+}
+
+async function definitionOf(session: Session, table: string): Promise<Definition> {
+  const create = (await textRows(session, `show create table ${quote(table)}`))[0]![1]!
+  const triggers = (await textRows(session, TRIGGERS)).filter((row) => row[0] === table && !isFence(row))
+  const complete = []
+  for (const [, name, event, timing] of triggers) {
+    const [, mode, original] = (await textRows(session, `show create trigger ${quote(name!)}`))[0]!
+    const body = original!.replace(/^.*?\bfor\s+each\s+row\b\s*(?:(?:follows|precedes)\s+\S+)?/is, '')
+    complete.push(
+      `drop trigger if exists ${quote(name!)}`,
+      `set sql_mode = '${mode}'`,
+      `create trigger ${quote(name!)} ${timing} ${event} on ${quote(table)} for each row ${body}`,
+      `set sql_mode = '${SQL_MODE}'`,
+    )
+  }
+  const probe = create
+    .replace(quote(table), PROBE)
+    .replace(/,\n {2}CONSTRAINT `(?:[^`]|``)*` FOREIGN KEY .*?(?=,?\n)/g, '')
+  const sql = `select column_name from information_schema.columns where table_schema = database() and table_name = ? and data_type = 'json'`
+  return {
+    create: [create],
+    complete,
+    foreignKeys: [],
+    rehearsal: [`drop table if exists ${PROBE}`, probe, `drop table ${PROBE}`],
+    names: [...(await textRows(session, NAMES, table, table)).flat(), ...triggers.map(([, name]) => name!)],
+    obstacle: /^CREATE TABLE/.test(create) ? undefined : 'is no plain table',
+    refusedRows: [
+      ...(/^\) .*\bWITH SYSTEM VERSIONING/m.test(create)
+        ? [{ condition: 'true', reason: 'has a history' }]
+        : []),
+      ...(await textRows(session, sql, table)).map(([name]) => {
+        const [column, parsed] = [quote(name!), `cast(cast(${quote(name!)} as char) as json)`]
+        return {
+          condition: `${column} <> ${parsed} or cast(${column} as char) <> cast(${parsed} as char) collate utf8mb4_bin`,
+          reason: `has a decimal, time or binary value in the JSON of ${name}, which JSON text cannot express`,
+        }
+      }),
+    ],
+  }
+}

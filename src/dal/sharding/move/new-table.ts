@@ -1,0 +1,103 @@
+import { isFenbuError, shownError } from '../../../base/index.ts'
+import { actualName, type Shard } from '../../core/index.ts'
+import { quoted, type Session } from '../../engines/session.ts'
+import { tableExists } from '../own-tables.ts'
+import { type Definition, failed, runAll } from './engine.ts'
+import type { MoveSources } from './sources.ts'
+import { type MoveSteps, once } from './steps.ts'
+
+/** PostgreSQL truncates longer names. */
+const NAME_LENGTH_MAX = 63
+
+/** An existing actual table, as the model for new ones. */
+export interface Model {
+  readonly table: string
+  readonly shard: Shard
+  readonly definition: Definition
+  readonly columns: readonly string[]
+  /** The logical tables whose actual tables have the same suffixes, including this one. */
+  readonly bound: readonly string[]
+}
+
+/**
+ * An actual table that a rebalance creates. It gets the current definition of an old one, because the history of schema
+ * changes lacks raw SQL, and refers to columns and tables that may be gone.
+ */
+export class NewTable {
+  readonly shard: Shard
+  readonly #sources: MoveSources
+  readonly #steps: MoveSteps
+  readonly #model: Model
+
+  constructor(sources: MoveSources, steps: MoveSteps, model: Model, shard: Shard) {
+    this.shard = shard
+    this.#sources = sources
+    this.#steps = steps
+    this.#model = model
+  }
+
+  /** Tries the definition, in a transaction that the caller rolls back. Foreign keys would lock tables that are in use. */
+  async rehearse(session: Session): Promise<void> {
+    const { create, complete, rehearsal = [...create, ...complete] } = this.#model.definition
+    await this.#run(session, rehearsal)
+  }
+
+  /** The step comes first, because MySQL commits DDL by itself, and an abort drops only tables that have it. */
+  create(): Promise<void> {
+    const { table, definition } = this.#model
+    return this.#sources.write(this.shard.source, async (session) => {
+      await once(session, this.#steps.nameOf(table, 'create', this.shard), async () => {})
+      if (!(await tableExists(session, actualName(table, this.shard))))
+        await this.#run(session, definition.create)
+    })
+  }
+
+  async finish(stage: 'complete' | 'foreignKeys'): Promise<void> {
+    const { table, definition } = this.#model
+    if (definition[stage].length === 0) return
+    await this.#sources.write(this.shard.source, (session) =>
+      once(session, this.#steps.nameOf(table, stage, this.shard), () =>
+        this.#run(session, definition[stage]),
+      ),
+    )
+  }
+
+  async #run(session: Session, statements: readonly string[]): Promise<void> {
+    const { table, shard } = this.#model
+    try {
+      await runAll(
+        session,
+        statements.map((sql) => this.#renamed(sql)),
+      )
+    } catch (cause) {
+      if (session.isLost || isFenbuError(cause, 'DAL_TIMEOUT') || isFenbuError(cause, 'DAL_DEADLOCK'))
+        throw cause
+      const [own, model] = [this.shard, shard].map((each) => this.#sources.labelOf(table, each))
+      throw failed(
+        `${own} cannot be defined like ${model}: ${shownError(cause)}; create in ${session.label} what the definition needs, or ${own} itself without rows`,
+        cause,
+      )
+    }
+  }
+
+  /** Gives tables, indexes, constraints and triggers the suffix of this shard. */
+  #renamed(sql: string): string {
+    const { table, shard, definition, columns, bound } = this.#model
+    if (shard.suffix === this.shard.suffix) return sql
+    const [from, to] = [`_${shard.suffix}`, `_${this.shard.suffix}`]
+    return sql.replace(this.#sources.engine.tokens, (token, identifier: string | undefined) => {
+      if (identifier === undefined) return token
+      const name = /^["`[]/.test(token)
+        ? token.slice(1, -1).replaceAll(token[0]!.repeat(2), token[0]!)
+        : token
+      const isTable = bound.some((each) => each + from === name)
+      if (!isTable && (!definition.names.includes(name) || columns.includes(name))) return token
+      const renamed =
+        name.startsWith(`${table}${from}_`) && !name.endsWith(from)
+          ? table + to + name.slice(table.length + from.length)
+          : (name.endsWith(from) ? name.slice(0, -from.length) : name.slice(0, NAME_LENGTH_MAX - to.length)) +
+            to
+      return quoted(this.#sources.flavor, renamed)
+    })
+  }
+}

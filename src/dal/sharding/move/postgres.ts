@@ -1,0 +1,150 @@
+import { quoted } from '../../engines/session.ts'
+import {
+  FENCE,
+  FENCED,
+  failed,
+  foreignKeysOf,
+  LOCK_ATTEMPT_SECONDS,
+  type MoveEngine,
+  PROBE,
+  rehearse,
+  runAll,
+  textRows,
+  triggersOf,
+} from './engine.ts'
+import { copyEnums, definitionOf } from './postgres-definition.ts'
+
+const SETTINGS = {
+  datestyle: 'ISO, YMD',
+  intervalstyle: 'postgres',
+  timezone: 'UTC',
+  extra_float_digits: '3',
+  bytea_output: 'hex',
+  lc_monetary: 'C',
+  xmloption: 'content',
+  array_nulls: 'on',
+  standard_conforming_strings: 'on',
+  // A policy that would hide rows then causes an error.
+  row_security: 'off',
+  statement_timeout: '0',
+  idle_in_transaction_session_timeout: '0',
+  lock_timeout: `${LOCK_ATTEMPT_SECONDS}s`,
+  'fenbu.rebalance': 'on',
+}
+/** Local settings, which also work behind a pooler. */
+const SET = Object.entries(SETTINGS)
+  .map(([name, value]) => `set local ${name} = '${value}'`)
+  .join('; ')
+
+/**
+ * Every transaction locks its virtual id, and every role sees these locks. Left out: autovacuum, which has no role, and
+ * sessions that hold or await the migration lock, as this process does.
+ */
+const OPEN = `select l.virtualxid, format('pid %s of %s%s%s', a.pid, a.usename, ' (' || nullif(a.application_name, '') || ')',
+  ', ' || a.state || ' since ' || date_trunc('second', a.xact_start))
+from pg_locks l join pg_stat_activity a on a.pid = l.pid
+where l.locktype = 'virtualxid' and l.mode = 'ExclusiveLock' and a.datname = current_database() and a.usesysid is not null
+  and l.pid <> pg_backend_pid() and l.pid not in (select pid from pg_locks where locktype = 'advisory' and pid is not null
+    and objid in (select hashtext('fenbu_dal.' || nspname)::oid from pg_namespace))`
+
+/** The name of a table as the source's statements write it. A partition counts as its table. */
+const nameOf = (oid: string): string => `(select case when pg_table_is_visible(r.oid) then r.relname::text
+  else r.oid::regclass::text end from pg_class r where r.oid = coalesce(pg_partition_root(${oid}), ${oid}))`
+
+const FOREIGN_KEYS = `select ${nameOf('conrelid')}, c.oid, a.attname, ${nameOf('confrelid')}, b.attname
+from pg_constraint c, unnest(conkey, confkey) k (child, parent), pg_attribute a, pg_attribute b
+where contype = 'f' and conparentid = 0 and (a.attrelid, a.attnum, b.attrelid, b.attnum) = (conrelid, k.child, confrelid, k.parent)`
+
+const TRIGGERS = `select ${nameOf('tgrelid')}, tgname, event
+from pg_trigger join (values (4, 'insert'), (8, 'delete')) e (bit, event) on tgtype & bit > 0
+where not tgisinternal and tgenabled in ('O', 'A') and tgname <> '${FENCE}'
+union all select ${nameOf('ev_class')}, rulename, event
+from pg_rewrite join (values ('3', 'insert'), ('4', 'delete')) e (type, event) on ev_type::text = type where ev_enabled in ('O', 'A')`
+
+/** Objects that depend on the table or its row type and would not be dropped with it, foreign keys aside. */
+const DEPENDENTS = `select distinct pg_describe_object(d.classid, d.objid, d.objsubid)
+from pg_class c join pg_depend d on (d.refclassid, d.refobjid) in (('pg_class'::regclass, c.oid), ('pg_type'::regclass, c.reltype))
+where c.oid = to_regclass($1) and d.deptype = 'n' and d.classid <> 'pg_constraint'::regclass and not exists (select from pg_depend o
+  where (o.classid, o.objid, o.refobjid) = (d.classid, d.objid, c.oid) and o.deptype in ('a', 'i'))`
+
+const FENCE_FUNCTION = `create or replace function ${FENCE}() returns trigger language plpgsql as $$ begin
+  if current_setting('fenbu.rebalance', true) = 'on' then return null; end if;
+  raise exception '${FENCED}';
+end $$`
+
+const quote = (name: string): string => quoted('postgres', name)
+
+export const postgresMoves: MoveEngine = {
+  definitionOf,
+  copyTypes: copyEnums,
+  tokens: /'[^']*'|("(?:[^"]|"")*"|[\w$]+)/g,
+  selected: ({ name }) => quote(name),
+  selectedKey: ({ name }) => quote(name),
+  keyOf: (selected) => selected,
+
+  async withSettings(session, action) {
+    await session.begin({ isolationLevel: 'read committed' })
+    try {
+      await runAll(session, [SET])
+      const result = await action()
+      await session.commit()
+      return result
+    } finally {
+      await session.rollback()
+    }
+  },
+
+  openTransactions: async (session) => new Map((await textRows(session, OPEN)) as [string, string][]),
+
+  preparedTransactions: async (session) =>
+    (await textRows(session, 'select gid from pg_prepared_xacts where database = current_database()')).flat(),
+
+  async checkPrivileges(session, tables) {
+    const sql = `select relname, relowner::regrole from pg_class
+      where oid in (select to_regclass(unnest($1::text[]))) and not pg_has_role(relowner, 'usage')`
+    const [foreign] = await textRows(session, sql, tables.map(quote))
+    if (foreign)
+      throw failed(`${session.label}.${foreign[0]} can be fenced only by its owner; connect as ${foreign[1]}`)
+    await rehearse(session, async () => {
+      await runAll(session, [`create table ${PROBE} ()`])
+      await this.fence(session, PROBE)
+    })
+  },
+
+  async fence(session, table) {
+    const sql = `select 1 from pg_trigger where tgrelid = to_regclass($1) and tgname = '${FENCE}'`
+    if (await session.scalar(sql, quote(table))) return
+    await runAll(session, [
+      FENCE_FUNCTION,
+      `create trigger ${FENCE} before insert or update or delete or truncate on ${quote(table)} execute function ${FENCE}()`,
+    ])
+  },
+
+  unfence: (session) => runAll(session, [`drop function if exists ${FENCE}() cascade`]),
+
+  /** PostgreSQL checks foreign keys at the end of a statement. */
+  async deleteKeys(session, { table, column, keys, referrers }) {
+    const rows = `from ${quote(table)} where ${quote(column.name)} in (${keys.map((_, at) => `$${at + 1}`).join(', ')})`
+    const others = referrers.map(
+      (other, at) =>
+        `fenbu_${at} as (delete from ${quote(other.table)} where ${quote(other.key)} in (select ${quote(column.name)} ${rows}))`,
+    )
+    await session.query({
+      sql: `${others.length > 0 ? `with ${others.join(', ')} ` : ''}delete ${rows}`,
+      parameters: keys,
+    })
+  },
+
+  foreignKeys: async (session) => foreignKeysOf(await textRows(session, FOREIGN_KEYS)),
+  triggers: async (session) => triggersOf(await textRows(session, TRIGGERS)),
+  dependentsOf: async (session, table) => (await textRows(session, DEPENDENTS, quote(table))).flat(),
+
+  async insert(session, table, columns, rows) {
+    const tuples = rows.map((row, n) => `(${row.map((_, at) => `$${n * row.length + at + 1}`).join(', ')})`)
+    const names = columns.map(({ name }) => quote(name)).join(', ')
+    await session.query({
+      sql: `insert into ${quote(table)} (${names}) overriding system value values ${tuples.join(', ')}`,
+      parameters: rows.flat(),
+    })
+  },
+}

@@ -1,0 +1,3 @@
+import { rebalanceSafety } from './rebalance-safety.ts'
+
+rebalanceSafety('sqlite')
