@@ -4,7 +4,13 @@ import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '.
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
 import { compileSqlite, SQLITE_UUID_TYPE } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type ColumnInfo, type ColumnKind, dalError, isVolatileDefault, type RawValue } from '../core/index.ts'
+import {
+  type ColumnInfo,
+  type ColumnKind,
+  dalError,
+  isVolatileDefault,
+  type RawValue,
+} from '../core/index.ts'
 import type { Engine, Pool, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
