@@ -50,10 +50,13 @@ export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,
   isMysqlNowait,
+  isPgDuplicateObject,
   isPgQueryTimeout,
   isSocketError,
   isSqlRefusal,
+  isUnionMismatch,
   mayBeStaleStatement,
+  needsPgAutocommit,
   type SqlErrorKind,
   sqlErrorFromCode,
 } from './sql-errors.ts'

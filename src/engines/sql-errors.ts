@@ -84,6 +84,21 @@ export function mayBeStaleStatement(error: unknown): boolean {
   return /^(?:0A|22|26|42)/.test(String(Object(error).code))
 }
 
+/** True if PostgreSQL found that a table, a type or a schema exists already. */
+export function isPgDuplicateObject(error: unknown): boolean {
+  return ['42P07', '42710', '42P06'].includes(Object(error).code)
+}
+
+/** True if PostgreSQL cannot run the statement in a transaction: `active_sql_transaction` or `invalid_transaction_termination`. */
+export function needsPgAutocommit(error: unknown): boolean {
+  return ['25001', '2D000'].includes(Object(error).code)
+}
+
+/** True if the parts of a UNION have different columns. MySQL's ER_WRONG_NUMBER_OF_COLUMNS_IN_SELECT does not name the UNION. */
+export function isUnionMismatch(error: unknown): boolean {
+  return Object(error).errno === 1222 || /\bUNION\b/.test(Object(error).message)
+}
+
 /** True for an error of the operating system that a MySQL driver passes on. These have negative numbers. */
 export function isSocketError(error: unknown): boolean {
   return Number(Object(error).errno) < 0

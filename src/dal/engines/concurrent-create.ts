@@ -1,14 +1,12 @@
+import { isPgDuplicateObject } from '../../engines/index.ts'
 import type { Statement } from '../compile/template.ts'
 import type { Node } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'
 import type { Session } from './session.ts'
 
-/** A duplicate in the catalog: of a key, a table, a type or a schema. */
-const DUPLICATE = ['DAL_UNIQUE_VIOLATION', '42P07', '42710', '42P06']
-
 /**
- * On PostgreSQL, `create … if not exists` fails if another session commits the same object meanwhile. The second attempt finds
- * it. Undefined for other statements.
+ * On PostgreSQL, `create … if not exists` fails if another session commits the same object meanwhile, often with a duplicate key
+ * in the catalog. The second attempt finds it. Undefined for other statements.
  */
 export function createUnlessExists(
   session: Session,
@@ -18,6 +16,6 @@ export function createUnlessExists(
   if (!('ifNotExists' in node && node.ifNotExists) || session.engine.name !== 'postgres') return undefined
   const create = (): Promise<RawResult> => session.query(compile(node))
   return (session.isInTransaction ? session.atomically(create) : create()).catch((error) =>
-    DUPLICATE.includes(error.code) ? create() : Promise.reject(error),
+    error.code === 'DAL_UNIQUE_VIOLATION' || isPgDuplicateObject(error) ? create() : Promise.reject(error),
   )
 }

@@ -1,10 +1,10 @@
+import { needsPgAutocommit } from '../../engines/index.ts'
+
 const BEGINS = /^\s*(?:begin|start\s+transaction)\b/i
 const ENDS =
   /(?:^|;)\s*(?:commit|end|abort|rollback|prepare\s+transaction)\b(?![^;]*\b(?:to|and\s+chain)\b)[^;]*;?\s*$/i
 /** Statements that wait for no lock, or whose meaning a transaction would change. */
 const RUNS_ALONE = /^\s*(?:set|reset|show|savepoint|release|commit|end|abort|rollback|lock|declare)\b/i
-/** `active_sql_transaction` and `invalid_transaction_termination`: the statement cannot run in a transaction. */
-const NEEDS_AUTOCOMMIT = ['25001', '2D000']
 
 type Send<Result> = (sql: string, values: readonly unknown[]) => Promise<Result>
 
@@ -36,7 +36,7 @@ export class LocalLockTimeout {
       result = await send(sql, values)
     } catch (error) {
       await send('rollback', []).catch(() => Promise.reject(error))
-      if (NEEDS_AUTOCOMMIT.includes((error as { readonly code: string }).code)) return send(sql, values)
+      if (needsPgAutocommit(error)) return send(sql, values)
       throw error
     }
     await send('commit', [])

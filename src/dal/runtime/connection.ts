@@ -1,6 +1,5 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
-import type { TypedColumn } from '../compile/by-column-type.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError, settingOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
@@ -10,7 +9,7 @@ import type { Cluster } from './cluster.ts'
 import { COMPILED, type Query } from './query.ts'
 import type { Freshness } from './replicas.ts'
 import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
-import { typedQuery } from './typed-query.ts'
+import { type ColumnTypes, typedQuery } from './typed-query.ts'
 
 /** The use that a statement makes of one source. */
 export interface Access {
@@ -23,11 +22,7 @@ export interface Access {
 }
 
 /** Decides where the statements of a dialect run. */
-export interface Router {
-  /** The names of the sharded tables. */
-  readonly sharded?: ReadonlySet<string>
-  /** The columns of a table that the query names; empty if it does not exist. */
-  columnsOf(connection: Connection, query: Query, table: string): Promise<readonly TypedColumn[]>
+export interface Router extends ColumnTypes<Connection> {
   open(): Promise<void>
   close(): Promise<void>
   execute(connection: Connection, query: Query): Promise<RawResult>

@@ -1,14 +1,21 @@
 import type { RootOperationNode } from 'kysely'
 import { needsColumnTypes, type TypedColumn, tablesOf, withColumnTypes } from '../compile/by-column-type.ts'
 import type { Engine } from '../engines/engine.ts'
-import type { Connection, Router } from './connection.ts'
 import { COMPILED, type Query } from './query.ts'
 
+/** What a router knows about the tables of a query. */
+export interface ColumnTypes<Connection> {
+  /** The names of the sharded tables. */
+  readonly sharded?: ReadonlySet<string>
+  /** The columns of a table that the query names; empty if it does not exist. */
+  columnsOf(connection: Connection, query: Query, table: string): Promise<readonly TypedColumn[]>
+}
+
 /** The query compiled again with the translations that need the types of its columns; undefined if it needs none. */
-export function typedQuery(
+export function typedQuery<Connection>(
   query: Query,
   engine: Engine,
-  router: Router,
+  router: ColumnTypes<Connection>,
   connection: Connection,
 ): Promise<Query> | undefined {
   return needsColumnTypes(engine.name, query.query, query)
@@ -16,10 +23,10 @@ export function typedQuery(
     : undefined
 }
 
-async function recompiled(
+async function recompiled<Connection>(
   query: Query,
   engine: Engine,
-  router: Router,
+  router: ColumnTypes<Connection>,
   connection: Connection,
 ): Promise<Query> {
   const original = engine.compile(query.query)

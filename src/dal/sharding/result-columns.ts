@@ -1,5 +1,6 @@
 // While a schema change has reached only some shards, their results have different columns.
 import { isFenbuError, shownError } from '../../base/index.ts'
+import { isUnionMismatch } from '../../engines/index.ts'
 import { actualName, dalError, type Layout, type RawRow, type Shard } from '../core/index.ts'
 import type { RawResult, ResultColumn } from '../engines/raw-result.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -51,9 +52,7 @@ function isSameColumn(a: ResultColumn, b: ResultColumn): boolean {
 
 /** Gives its code to the error of a database whose actual tables do not fit into one UNION ALL. */
 export function unionError(error: unknown, tables: string): unknown {
-  const { message, errno } = Object(error)
-  // MySQL's ER_WRONG_NUMBER_OF_COLUMNS_IN_SELECT does not have the word.
-  const isMismatch = !isFenbuError(error) && (errno === 1222 || /\bUNION\b/.test(message))
+  const isMismatch = !isFenbuError(error) && isUnionMismatch(error)
   return isMismatch ? schemaChanging(tables, `have different columns (${shownError(error)})`, error) : error
 }
 
