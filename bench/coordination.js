@@ -43,8 +43,6 @@ const COUNTS = [1, 3]
 const ETCD_OPERATIONS = ['get', 'set']
 /** Faults of the leader of three servers. */
 const FAULTS = { 'kill -9': 'SIGKILL', frozen: 'SIGSTOP' }
-/** Target ratios: fenbu's operations per second divided by ZooKeeper's. */
-const GOALS = { get1: 3, set1: 1.5, create1: 1.3, get3: 2, set3: 1.2 }
 
 /** As the ratios are named: `get1` with one server each under full load, `getAlone1` with one request at a time. */
 const nameOf = (operation, load, count) => `${operation}${load === 'alone' ? 'Alone' : ''}${count}`
@@ -198,12 +196,13 @@ function rowName(key) {
 }
 
 export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }) {
-  const rows = Object.keys(perSecond.fenbu).map((key) => [
+  // These two reads behave like `get`, so only --json has them.
+  const shown = Object.keys(perSecond.fenbu).filter((key) => !/^(exists|children)/.test(key))
+  const rows = shown.map((key) => [
     rowName(key),
     perSecond.fenbu[key],
     perSecond.zookeeper?.[key] ?? '',
     ratios[key] ?? '',
-    GOALS[key] === undefined ? '' : `at least ${GOALS[key]}`,
     p99Ratios[key] ?? '',
     etcdRatios[key] ?? '',
   ])
@@ -218,15 +217,7 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
     openedMs,
     kibPerSession,
   ])
-  const head = [
-    '',
-    'fenbu, per second',
-    'ZooKeeper',
-    'fenbu ÷ ZooKeeper',
-    'goal',
-    'p99 ÷ ZooKeeper',
-    'fenbu ÷ etcd',
-  ]
+  const head = ['', 'fenbu, per second', 'ZooKeeper', 'fenbu ÷ ZooKeeper', 'p99 ÷ ZooKeeper', 'fenbu ÷ etcd']
   return `${table(head, rows)}
 
 The load is ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, spread over the servers. Rows marked "one at a time" use one

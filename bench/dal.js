@@ -172,7 +172,7 @@ export function report({ cases, ratios, stream }) {
     each.latencyUs,
     each.nodeUs,
   ])
-  return `Two PostgreSQL databases on one server, with two actual tables each. Medians of alternating rounds.
+  return `Two PostgreSQL databases on one server, with two actual tables each.
 
 ${table(['query', 'per second', 'latency, µs', 'CPU in Node, µs'], rows)}
 

@@ -65,6 +65,6 @@ export function report({ versions, cases }) {
   return (
     `${table(head, rows)}\n\nMethod: each stack's client calls its own echo server in another process, over one connection on ` +
     `loopback, with ${IN_FLIGHT} calls in flight. Both send the same two fields. Triple sends them as a Hessian 2 object, with ` +
-    'a deadline and the default governance. The ratio is the median over alternating rounds; the target is at least 1.'
+    'a deadline and the default governance.'
   )
 }

@@ -22,7 +22,6 @@ const KINDS = {
   uuid: ['fenbu, uuidV7', 'uuid, v7'],
   bson: ['fenbu, objectId', 'bson, ObjectId'],
 }
-const GOALS = { sapphire: 'at least 1.5' }
 
 /** Ids per second. */
 function rate(make, forMs) {
@@ -103,15 +102,14 @@ export async function run({ log, quick }) {
 }
 
 export function report({ ratios, perSecond, duplicates, versions }) {
-  const kinds = Object.entries(KINDS).map(([name, [ours, theirs]]) => [
-    `${ours} ÷ ${theirs}`,
-    ratios[name],
-    GOALS[name] ?? '',
+  const kindOf = (name) => Object.keys(KINDS).find((kind) => KINDS[kind][1] === name)
+  const rows = Object.entries(perSecond).map(([name, rate]) => [
+    name,
+    rate,
+    ratios[kindOf(name)] ?? '',
+    duplicates[name],
   ])
-  const rows = Object.entries(perSecond).map(([name, rate]) => [name, rate, duplicates[name]])
-  return `${table(['ids per second', 'measured', 'goal'], kinds)}
-
-${table(['', 'ids per second', `duplicates among ${duplicates.of} consecutive ids`], rows)}
+  return `${table(['', 'ids per second', 'fenbu ÷ this', `duplicates among ${duplicates.of} consecutive ids`], rows)}
 
 One process, one id for each call, in bursts of a tenth of a second. A snowflake has 4096 numbers for a millisecond: beyond that, fenbu runs
 ahead of the clock by at most a second and then waits, while the other library reuses the millisecond.

@@ -15,7 +15,7 @@ const PARTS = ['throughput', 'failover', 'delayed']
 const FLOW = { bytes: 1024, acknowledges: 50, isDurable: true }
 /** The member to which the clients connect, counted from the leader. */
 const CASES = {
-  'clients at the leader': { key: 'quorum1k', offset: 0, goal: 3 },
+  'clients at the leader': { key: 'quorum1k', offset: 0 },
   'clients at a follower': { key: 'quorum1kAtFollower', offset: 1 },
 }
 const DELAY_MS = 3_600_000
@@ -158,7 +158,6 @@ export function report({ flows, failover, delayed }) {
     rate(fenbu),
     rate(rabbitmq),
     ratio ?? '',
-    CASES[name].goal ?? '',
   ])
   const kills = (one) => (one === undefined ? '' : `${one.medianMs} (${one.allMs.length})`)
   const more = [
@@ -174,7 +173,7 @@ export function report({ flows, failover, delayed }) {
     ],
     ['the same for the second half of them', delayed?.inSecondHalf ?? '', ''],
   ]
-  return `${table(['replicated, confirmed messages of 1 KiB', 'fenbu, per second', 'RabbitMQ, per second', 'fenbu ÷ RabbitMQ', 'goal'], rows)}
+  return `${table(['replicated, confirmed messages of 1 KiB', 'fenbu, per second', 'RabbitMQ, per second', 'fenbu ÷ RabbitMQ'], rows)}
 
 ${table(['', 'fenbu', 'RabbitMQ'], more)}
 

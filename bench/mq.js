@@ -16,15 +16,15 @@ const PER_WRITE = 50
 const WINDOW = { transient: 20_000, durable: 2_000 }
 const PACE = { perSecond: 5_000, everyMs: 2 }
 
-/** `key` names the ratio, `goal`: our deliveries per second divided by RabbitMQ's. */
+/** `key` names the ratio: fenbu's deliveries per second divided by RabbitMQ's. */
 const CASES = {
-  'transient, 16 B': { key: 'transient16', bytes: 16, goal: 8 },
-  'transient, 16 B, acknowledged by fifty': { key: 'acks16', bytes: 16, acknowledges: 50, goal: 8 },
-  'transient, 16 B, each acknowledged': { key: 'ackEach16', bytes: 16, acknowledges: 'each', goal: 4 },
-  'transient, 1 KiB': { key: 'transient1k', bytes: 1024, goal: 4 },
-  'transient, 16 B, to ten queues': { key: 'fanout', bytes: 16, queues: 10, goal: 4 },
-  'durable, confirmed, 16 B': { key: 'durable16', bytes: 16, acknowledges: 50, isDurable: true, goal: 5 },
-  'durable, confirmed, 1 KiB': { key: 'durable1k', bytes: 1024, acknowledges: 50, isDurable: true, goal: 4 },
+  'transient, 16 B': { key: 'transient16', bytes: 16 },
+  'transient, 16 B, acknowledged by fifty': { key: 'acks16', bytes: 16, acknowledges: 50 },
+  'transient, 16 B, each acknowledged': { key: 'ackEach16', bytes: 16, acknowledges: 'each' },
+  'transient, 1 KiB': { key: 'transient1k', bytes: 1024 },
+  'transient, 16 B, to ten queues': { key: 'fanout', bytes: 16, queues: 10 },
+  'durable, confirmed, 16 B': { key: 'durable16', bytes: 16, acknowledges: 50, isDurable: true },
+  'durable, confirmed, 1 KiB': { key: 'durable1k', bytes: 1024, acknowledges: 50, isDurable: true },
 }
 const FANOUT = 'amq.fanout'
 
@@ -255,7 +255,6 @@ function brokerReport({ flows, latency, idle, backlog, readyMs }) {
     `${fenbu.perSecond} (${fenbu.cpuUs} µs)`,
     other(rabbitmq, ({ perSecond, cpuUs: us }) => `${perSecond} (${us} µs)`),
     ratio ?? '',
-    `at least ${CASES[name].goal}`,
   ])
   const figures = [
     [
@@ -277,7 +276,7 @@ function brokerReport({ flows, latency, idle, backlog, readyMs }) {
     ['started and listening, ms', (ms) => `${ms}`, readyMs],
   ]
   const more = figures.map(([name, show, of]) => [name, show(of.fenbu), other(of.rabbitmq, show)])
-  return `${table(['messages of one publisher as they reach one consumer', 'fenbu, per second', 'RabbitMQ, per second', 'fenbu ÷ RabbitMQ', 'goal'], rows)}
+  return `${table(['messages of one publisher as they reach one consumer', 'fenbu, per second', 'RabbitMQ, per second', 'fenbu ÷ RabbitMQ'], rows)}
 
 ${table(['', 'fenbu', 'RabbitMQ'], more)}
 

@@ -147,7 +147,6 @@ export function report({ cases }) {
   return `${table(head, rows)}
 
 A transaction runs one or three inserts on PostgreSQL with default settings; with an event it also calls \`outbox.publish\`. The relay runs in
-the application's process, and a round ends when a fenbu broker on the same machine has fsynced its last event. The ratio is the
-median over alternating rounds. The goal is 0.7. The event costs one more round trip, and the relay and the broker share the
-two cores with PostgreSQL; in a profile of the application, socket writes dominate.`
+the application's process, and a round ends when a fenbu broker on the same machine has fsynced its last event.
+The event costs one more round trip, and the relay and the broker share the two cores with PostgreSQL.`
 }

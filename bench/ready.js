@@ -55,7 +55,7 @@ export function report({ ratios, readyMs }) {
   ]
   return `${table(['started', 'ms until its port is open', 'ms of an empty thread or process', 'ratio'], rows)}
 
-A server of the package as it is published, with an empty data folder; medians. The goal is 200 ms, the floor 500 ms.`
+A server of the package as it is published, with an empty data folder.`
 }
 
 async function inThread(dist) {

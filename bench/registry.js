@@ -99,11 +99,11 @@ export function report({ instances: [few, many], perProcess, engines }) {
   )
   const head = [
     'engine',
-    `change among ${many} instances, median ms (goal: below 1000)`,
+    `change among ${many} instances, median ms`,
     'maximum ms',
     `idle bytes/s, ${few} instances`,
     `idle bytes/s, ${many} instances`,
-    'growth per instance (goal: about 1)',
+    'growth per instance',
   ]
   return `${table(head, rows)}
 

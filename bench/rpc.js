@@ -3,7 +3,7 @@
 // warmed up, then rounds are interleaved. Ratios are medians of the ratios within a round.
 import { peers } from './harness/peers.js'
 import { median, rounded } from './harness/statistics.js'
-import { CASES, GOALS, STACKS } from './rpc/cases.js'
+import { CASES, STACKS } from './rpc/cases.js'
 import { Pair } from './rpc/pair.js'
 
 export { report } from './rpc/report.js'
@@ -32,7 +32,7 @@ export async function run({ log, quick, only = Object.keys(STACKS) }) {
       cases[name] = await compare(pairs, one, quick ? QUICK : FULL, log)
       log(`${one.label}: ${summary(cases[name])}`)
     }
-    return { bench: 'rpc', ratios: ratios(cases), goals: GOALS, cases, versions }
+    return { bench: 'rpc', ratios: ratios(cases), cases, versions }
   } finally {
     for (const pair of pairs) pair.stop()
   }
@@ -86,10 +86,11 @@ function bytesOf({ requestBytes, replyBytes }) {
   return replyBytes === 0 ? {} : { requestBytes, replyBytes }
 }
 
+/** fenbu divided by each other stack, for a small object. `tls` is TLS divided by plain TCP; `latency` is the p50 against raw frames. */
 function ratios({ small64, small1 }) {
   const of = (name) => small64[name]?.fenbuRatio.callsPerSecond
   return Object.fromEntries(
-    Object.keys(GOALS)
+    ['raw', 'grpc-js', 'moleculer', 'nestjs', 'http', 'tls', 'latency']
       .map((name) => {
         if (name === 'tls') return [name, small64.tls && rounded(1 / of('tls'))]
         return [name, name === 'latency' ? small1.raw?.fenbuRatio.p50Us : of(name)]

@@ -106,7 +106,7 @@ export function report({ versions, perSecond, ratios, bytesPerSession, memory })
       `Method: express ${versions.express} with express-session ${versions['express-session']} (\`resave: false\`, a cookie ` +
         `with \`maxAge\`), one process for each store, on the same Redis. ${USERS} logged-in users each send one request at a ` +
         'time, and every answer is checked. Both stores have their default options: connect-redis renews the TTL on each ' +
-        'read, and fenbu at most once a minute. The ratio is the median over alternating rounds.',
+        'read, and fenbu at most once a minute.',
     )
   }
   if (memory)

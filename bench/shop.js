@@ -1,4 +1,4 @@
-// The example shop end to end, against the same shop written by hand and against the latest release.
+// The example shop end to end, against the same shop written by hand.
 import { join, resolve } from 'node:path'
 import { peers } from './harness/peers.js'
 import { rounded } from './harness/statistics.js'
@@ -7,7 +7,7 @@ import { measureMemory } from './shop/memory.js'
 import { startPostgres } from './transaction/postgres.js'
 
 export { report, sections } from './shop/report.js'
-export const help = `--only LIST      the shops, of fenbu, baseline and release; the last two run in the first mode only
+export const help = `--only LIST      the shops, of fenbu and baseline; the baseline runs in the first mode only
 --mode LIST      of saga, xa, tcc and message
 --database LIST  of sqlite and postgres
 --clients LIST   numbers of clients (default: 1,16,64, and the overload cases)
@@ -28,12 +28,12 @@ export const options = {
 
 const MODES = ['saga', 'xa', 'tcc', 'message']
 const DATABASES = ['sqlite', 'postgres']
-const SIDES = ['fenbu', 'baseline', 'release']
+const SIDES = ['fenbu', 'baseline']
 const CLIENTS = [1, 16, 64]
 /** The gateway admits 256 orders at a time. */
 const OVERLOAD_CLIENTS = [256, 768]
-/** The cases of the other shops that the targets need. */
-const COMPARED_CLIENTS = { baseline: [16], release: [1, 16] }
+/** The case in which the shops are compared. */
+const COMPARED_CLIENTS = 16
 /** The first mode decides the ratios, so it gets more time. */
 const EFFORT = {
   first: { warmUpSeconds: 30, rounds: 5, seconds: 1.5 },
@@ -75,7 +75,7 @@ export async function run({ log, quick, only, flags }) {
   if (flags.memory) return { bench: 'shop', memory: results }
   const cases = results.filter(({ isOverload }) => !isOverload)
   const overload = results.filter(({ isOverload }) => isOverload)
-  return { bench: 'shop', ...ratiosOf(cases, plan), cases, overload, versions }
+  return { bench: 'shop', ratios: ratiosOf(cases, plan), cases, overload, versions }
 }
 
 /** Measures the cases of one database and mode. */
@@ -94,7 +94,7 @@ async function measure(shops, plan, log) {
   })
   const cases = (clients ?? CLIENTS).flatMap((count) =>
     shops
-      .filter(({ side }) => clients || (COMPARED_CLIENTS[side]?.includes(count) ?? true))
+      .filter(({ side }) => clients || side === 'fenbu' || count === COMPARED_CLIENTS)
       .map((shop) => caseOf(shop, count)),
   )
   for (const shop of shops) await shop.round({ ...WARM_UP, forMs: warmUpSeconds * 1000 })
@@ -150,23 +150,19 @@ async function idleFigures(shop, seconds) {
 }
 
 function ratiosOf(cases, { databases, modes: [mode] }) {
-  const ratio = (database, other, clients, what) => {
-    const [ours, theirs] = ['fenbu', other].map((side) =>
+  const ratio = (database) => {
+    const [ours, theirs] = SIDES.map((side) =>
       cases.find(
         (one) =>
-          one.database === database && one.mode === mode && one.side === side && one.clients === clients,
+          one.database === database &&
+          one.mode === mode &&
+          one.side === side &&
+          one.clients === COMPARED_CLIENTS,
       ),
     )
-    return ours && theirs && rounded(ours[what] / theirs[what])
+    return ours && theirs && rounded(ours.ordersPerSecond / theirs.ordersPerSecond)
   }
-  const each = (of) => Object.fromEntries(databases.map((database) => [database, of(database)]))
-  return {
-    ratios: each((database) => ratio(database, 'baseline', 16, 'ordersPerSecond')),
-    release: each((database) => ({
-      throughput: ratio(database, 'release', 16, 'ordersPerSecond'),
-      latency: ratio(database, 'release', 1, 'p50Ms'),
-    })),
-  }
+  return Object.fromEntries(databases.map((database) => [database, ratio(database)]))
 }
 
 function planOf(quick, only, flags) {

@@ -22,7 +22,6 @@ const WRITES = {
   large: { count: 1, data: new Uint8Array(512 * 1024), nodes: 1 },
 }
 const PAUSE_MS = 10
-const GOAL_MS = 10
 const POLL_MS = 100
 const CALL_MS = 120_000
 const ROUNDS = { full: 3, quick: 1 }
@@ -97,9 +96,10 @@ export function report({ nodes, phases, elections }) {
   return `${table(head, rows)}
 
 Three servers hold ${nodes} znodes. A client sends ${WRITES.small.count} writes of 1 KiB to random znodes, waits ${PAUSE_MS} ms after their replies, and repeats.
-Elections during the run: ${elections}. Each cell gives the longest event-loop delay of each round, in ms; the goal is ${GOAL_MS}. The first figures count
+Elections during the run: ${elections}. Each cell gives the longest event-loop delay of each round, in ms. The first figures count
 only the thread's own CPU time, including garbage collection. Those in brackets are wall-clock time, which includes waiting for a core
-of the shared machine, as the idle process shows. A server on its own machine would lie between the two. The follower that installs snapshot phase measured from the first chunk until it has caught up.`
+of the shared machine, as the idle process shows. A server on its own machine would lie between the two.
+The follower that installs a snapshot is measured from the first chunk until it has caught up.`
 }
 
 const pathOf = (number) => `/${number % FOLDERS}/node-${number}`

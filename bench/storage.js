@@ -48,16 +48,11 @@ export async function run({ log, quick }) {
 }
 
 export function report({ ratios, fdatasyncP50Us }) {
-  const rows = IN_FLIGHT.map((inFlight) => [
-    inFlight,
-    ratios[`inflight${inFlight}`],
-    inFlight === 512 ? 'at least 150' : '',
-  ])
-  return `${table(['records in flight', 'fenbu ÷ one fdatasync for each', 'goal'], rows)}
+  const rows = IN_FLIGHT.map((inFlight) => [inFlight, ratios[`inflight${inFlight}`]])
+  return `${table(['records in flight', 'fenbu ÷ one fdatasync for each'], rows)}
 
 Durable records of ${RECORD.length} bytes per second: the write-ahead log of fenbu, against a write into a zero-filled file and an
-fdatasync for each record, in one thread with nothing between them. An fdatasync took ${fdatasyncP50Us} µs (p50); the goal
-is for disks where it takes 200 µs or more.`
+fdatasync for each record, in one thread with nothing between them. An fdatasync took ${fdatasyncP50Us} µs (p50).`
 }
 
 function openZeroFilled(path) {

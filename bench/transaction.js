@@ -155,10 +155,9 @@ export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
   ]
   return `${table(head, rows)}
 
-Each transaction updates two databases of one PostgreSQL with fsync on. The goal is 0.95 of hand-written two-phase commit, which fsyncs its
+Each transaction updates two databases of one PostgreSQL with fsync on. The hand-written two-phase commit fsyncs its
 decisions to a file but has no recovery. Both prepare both databases; fenbu also writes a commit marker in each. Each variant has its own
-process, and they alternate in short rounds,
-after at least ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, because fenbu has more code to be compiled.
+process, and they alternate in short rounds, after at least ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, because fenbu has more code to be compiled.
 
 pg ${versions.pg}`
 }

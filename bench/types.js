@@ -49,7 +49,7 @@ export function report({ ratios, counts }) {
   const rows = NAMES.map((name) => [name, counts[name].types, counts[name].instantiations])
   return `A service of ${METHODS} methods with its implementation and ${METHODS} calls, compiled by one thread of \`tsc\`. The fastest of ${ROUNDS} rounds each:
 through \`provide()\` and \`service()\` it takes **${ratios.interface}** times what it takes when the implementation is called
-directly (goal: 1.05); \`defineService()\` takes **${ratios.schemas}** times what the same schemas take with an interface that is
+directly; \`defineService()\` takes **${ratios.schemas}** times what the same schemas take with an interface that is
 written by hand. The counts below are the compiler's own and the same in every run.
 
 ${table(['program', 'types', 'instantiations'], rows)}`

@@ -1,20 +1,15 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 
-const INTRODUCTION = `# Benchmarks
+const INTRODUCTION = '# Benchmarks\n\n'
 
-Each section is written by its benchmark: \`npm run bench -- NAME --write docs/reference/benchmarks.md\`. Compare the ratios: both
-sides ran on the same machine in alternating rounds, and each figure is the median of its rounds. Absolute figures apply only to
-that machine.
-
-`
-
-/** Replaces what the page says of one bench, and leaves the rest. */
+/** Replaces the section of one benchmark. It names the machine only if the page's introduction names another one. */
 export function writeSection(path, name, title, { date, machine }, report) {
   const page = existsSync(path) ? readFileSync(path, 'utf8') : INTRODUCTION
   const head = `## ${title}\n`
-  const where = `${date}, ${machine.description}, load average ${machine.loadBefore[0]} when it began`
-  const section = `${head}\n\`npm run bench -- ${name}\`: ${where}.\n\n${report}\n`
   const [introduction, ...others] = page.split(/^(?=## )/m)
+  const hardware = introduction.includes(machine.description) ? '' : `${machine.description}, `
+  const where = `${date}, ${hardware}load average ${machine.loadBefore[0]}`
+  const section = `${head}\n\`npm run bench -- ${name}\`: ${where}.\n\n${report}\n`
   const sections = [...others.filter((other) => !other.startsWith(head)), section]
   sections.sort((a, b) => a.localeCompare(b, 'en'))
   writeFileSync(path, introduction + sections.map((one) => `${one.trimEnd()}\n`).join('\n'))

@@ -95,16 +95,16 @@ export function report({ versions, many, one, ratios }) {
     return [clients[stack], SERVERS[server], cell(many[name]), cell(one[name])]
   })
   const compared = [
-    ["amqplib, both on fenbu's broker", 'amqplibOnFenbu', 'at least 2'],
-    ['amqplib, both on RabbitMQ', 'amqplibOnRabbitMq', 'at least 1'],
-    ["BullMQ on Redis, with fenbu on fenbu's broker", 'bullmq', ''],
+    ["amqplib, both on fenbu's broker", 'amqplibOnFenbu'],
+    ['amqplib, both on RabbitMQ', 'amqplibOnRabbitMq'],
+    ["BullMQ on Redis, with fenbu on fenbu's broker", 'bullmq'],
   ]
     .filter(([, key]) => ratios.many[key] !== undefined)
-    .map(([name, key, goal]) => [name, ratios.many[key], goal, ratios.one[key]])
+    .map(([name, key]) => [name, ratios.many[key], ratios.one[key]])
   const loaded = `${LOADS.many.inFlight} in flight`
   return `${table(['client', 'server', `messages per second, ${loaded}`, 'one at a time'], rows)}
 
-${table(["fenbu's client ÷", loaded, 'goal', 'one at a time'], compared)}
+${table(["fenbu's client ÷", loaded, 'one at a time'], compared)}
 
 ${METHOD}`
 }

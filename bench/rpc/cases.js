@@ -1,4 +1,4 @@
-// What is compared: the stacks, the calls, and the goals.
+// What is compared: the stacks and the calls.
 
 /** In the order of the table; `packages`: what is installed for it. */
 export const STACKS = {
@@ -20,15 +20,4 @@ export const CASES = {
   text64: { label: 'text of 1 KiB, 64 in flight', text: 'x'.repeat(1024), inFlight: 64 },
   small1: { label: 'small object, 1 in flight', text: SMALL, inFlight: 1 },
   text1: { label: 'text of 1 KiB, 1 in flight', text: 'x'.repeat(1024), inFlight: 1 },
-}
-
-/** Ours divided by the other, small object and 64 in flight; `tls`: over TLS divided by plain. */
-export const GOALS = {
-  raw: { atLeast: 0.35 },
-  'grpc-js': { atLeast: 25 },
-  moleculer: { atLeast: 2.5 },
-  nestjs: { atLeast: 2.5 },
-  http: {},
-  tls: { atLeast: 0.8 },
-  latency: { atMost: 1.1 },
 }

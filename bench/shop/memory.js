@@ -39,7 +39,7 @@ function growth(values) {
 
 export function reportMemory(passes) {
   const tables = passes.map(({ database, mode, points, processes, growing }) => {
-    const shown = [0, WARM_UP_POINTS - 1, POINTS / 2, POINTS - 1]
+    const shown = [WARM_UP_POINTS - 1, POINTS - 1]
     const rows = Object.entries(processes)
       .sort(([a], [b]) => a.localeCompare(b, 'en'))
       .map(([name, { heapMiB, rssMiB }]) => [name, ...shown.map((at) => `${heapMiB[at]}, ${rssMiB[at]}`)])

@@ -2,7 +2,7 @@ import { table } from '../harness/page.js'
 import { reportMemory } from './memory.js'
 
 const DATABASES = { sqlite: 'SQLite', postgres: 'PostgreSQL' }
-const SIDES = { fenbu: 'fenbu', baseline: 'by hand', release: 'release' }
+const SIDES = { fenbu: 'fenbu', baseline: 'by hand' }
 const cell = (value) => value ?? '-'
 
 export function sections(result) {
@@ -12,7 +12,7 @@ export function sections(result) {
 
 export function report(result) {
   if (result.memory) return reportMemory(result.memory)
-  const tables = [targets(result), throughput(result), overload(result), costs(result)]
+  const tables = [comparison(result), throughput(result), overload(result), costs(result)]
   return [...tables.filter(({ rows }) => rows.length > 0).map(section), METHOD].join('\n\n')
 }
 
@@ -20,27 +20,21 @@ function section({ caption, head, rows }) {
   return `${caption}\n\n${table(head, rows)}`
 }
 
-function targets({ ratios, release }) {
-  const row = (name, target, of) => [
-    name,
-    target,
-    ...Object.keys(DATABASES).map((database) => cell(of(database))),
-  ]
+function comparison({ ratios }) {
+  const cells = Object.keys(DATABASES).map((database) => cell(ratios[database]))
   return {
-    caption:
-      'The example shop in its default mode, `saga`, against the same shop written by hand and against release 0733f47:',
-    head: ['ratio', 'target', ...Object.values(DATABASES)],
-    rows: [
-      row('orders/s with 16 clients, to the shop by hand', '0.5', (database) => ratios[database]),
-      row('orders/s with 16 clients, to the release', '5', (database) => release[database]?.throughput),
-      row('latency with 1 client, to the release', 'at most 0.5', (database) => release[database]?.latency),
-    ].filter((cells) => cells.slice(2).some((ratio) => ratio !== '-')),
+    caption: 'The example shop in its default mode, `saga`, against the same shop written by hand:',
+    head: ['ratio', ...Object.values(DATABASES)],
+    rows: cells.some((ratio) => ratio !== '-')
+      ? [['orders/s with 16 clients, to the shop by hand', ...cells]]
+      : [],
   }
 }
 
 function throughput({ cases }) {
   return {
-    caption: 'Every case. CPU time, statements and fsyncs are per order, over all processes:',
+    caption:
+      'CPU time, statements and fsyncs are per order, over all processes; `--json` has them for each process:',
     head: [
       'database',
       'shop',
@@ -100,22 +94,14 @@ function costs({ cases }) {
   const clients = cases.some((one) => one.clients === 16) ? 16 : cases[0]?.clients
   const columns = cases.filter((one) => one.clients === clients && one.mode === cases[0].mode)
   const row = (name, of) => [name, ...columns.map((one) => cell(of(one)))]
-  const rolesIn = (what) =>
-    [...new Set(columns.flatMap((one) => Object.keys(one[what] ?? {})))]
-      .filter((role) => role !== 'total' && columns.some((one) => one[what]?.[role] > 0))
-      .sort()
-      .concat('total')
   const rows = [
-    ...rolesIn('cpuMsPerOrder').map((role) => row(`CPU ms: ${role}`, (one) => one.cpuMsPerOrder[role])),
-    ...rolesIn('fsyncsPerOrder').map((role) => row(`fsyncs: ${role}`, (one) => one.fsyncsPerOrder?.[role])),
-    row('statements', (one) => one.statementsPerOrder),
-    row('wake-ups', (one) => one.wakeUpsPerOrder.total),
+    row('wake-ups per order', (one) => one.wakeUpsPerOrder.total),
     row('without orders: CPU ms per second', (one) => one.idle?.cpuMsPerSecond.total),
     row('without orders: wake-ups per second', (one) => one.idle?.wakeUpsPerSecond.total),
   ]
   return {
-    caption: `The cost of one order with ${clients} clients. \`order\` and \`stock\` are two processes each, and \`server\` is the broker and registry:`,
-    head: ['per order', ...columns.map((one) => `${DATABASES[one.database]}, ${SIDES[one.side]}`)],
+    caption: `Wake-ups with ${clients} clients, and the cost of an idle shop:`,
+    head: ['', ...columns.map((one) => `${DATABASES[one.database]}, ${SIDES[one.side]}`)],
     rows: columns.length > 0 ? rows : [],
   }
 }
@@ -133,5 +119,5 @@ The shop by hand (\`bench/shop/baseline\`) has the same gateway, providers, ship
 has no registry, and does not deduplicate messages.
 
 On PostgreSQL the shop is limited by the CPU time of its round trips: the saga log, the barriers, the outbox and the branch timeouts
-nearly double them, and the server shares the cores. Five times the release would be more than the shop by hand achieves there. In
+nearly double them, and the server shares the cores. In
 mode \`xa\` on SQLite, a prepared branch blocks its file until the decision is on disk, so orders commit one at a time.`

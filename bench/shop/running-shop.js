@@ -6,12 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { buildRelease, CURRENT } from '../../test/release/released-build.js'
 import { postgresOf, sqliteOf } from './databases.js'
 import { placeOrders } from './load.js'
 import { countFsyncs, sampleUsage, usageBetween } from './usage.js'
 
+const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const STOCK = 1_000_000_000
 const POLL_MS = 10
 const STALL_MS_MAX = 30_000
@@ -21,7 +22,7 @@ const LAST_WRITES = [
   ['stock', 'shop_taken'],
 ]
 
-/** The processes of one shop: this version (`fenbu`), the `release`, or the hand-written `baseline`. */
+/** The processes of one shop: the example (`fenbu`) or the hand-written `baseline`. */
 export class RunningShop {
   #folder = mkdtempSync(join(tmpdir(), 'fenbu-bench-shop-'))
   #probes = []
@@ -30,7 +31,6 @@ export class RunningShop {
     this.#probes.push({ socket, lines: createInterface({ input: socket })[Symbol.asyncIterator]() })
   })
   #processes = []
-  #root
   #run
   #runFolder
   #database
@@ -44,7 +44,6 @@ export class RunningShop {
 
   /** Starts it on PostgreSQL if `postgres` is a server, and on SQLite otherwise. */
   async open({ mode, postgres, statements, log }) {
-    this.#root = this.side === 'release' ? await buildRelease('0733f47') : CURRENT
     this.#run = `${this.side}_${mode}`
     this.#runFolder = join(this.#folder, '.fenbu', 'shop', this.#run)
     this.#database = postgres ? await postgresOf(postgres, this.#run) : sqliteOf(this.#runFolder)
@@ -52,7 +51,7 @@ export class RunningShop {
     await once(this.#probeServer.listen(socket), 'listening')
     const program = this.side === 'baseline' ? 'bench/shop/baseline/main.js' : 'examples/shop/dist/main.js'
     const flags = ['--run', this.#run, '--mode', mode, '--stock', STOCK, '--port', 0, ...this.#database.flags]
-    this.#supervisor = spawn(process.execPath, [join(this.#root, program), ...flags], {
+    this.#supervisor = spawn(process.execPath, [join(ROOT, program), ...flags], {
       cwd: this.#folder,
       stdio: ['ignore', 'pipe', 'inherit'],
       env: {
@@ -116,7 +115,7 @@ export class RunningShop {
   /** Closes the shop and runs its audit against the responses of all rounds. Throws if the audit fails. */
   async audit() {
     await this.#stop()
-    const audit = [join(this.#root, 'examples/shop/dist/audit.js'), '--run', this.#run, '--json']
+    const audit = [join(ROOT, 'examples/shop/dist/audit.js'), '--run', this.#run, '--json']
     const { stdout } = await promisify(execFile)(process.execPath, audit, { cwd: this.#folder })
     return JSON.parse(stdout)
   }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -61,5 +61,9 @@ it('replaces its own section of a page and leaves the others', () => {
     /^# Benchmarks\n[^#]*## First\n[^#]*two\n\n## Second\n[^#]*three\n\n### part\n\nfour\n$/,
   )
   expect(page).not.toContain('one\n')
-  expect(page).toContain('`npm run bench -- b`: 2026-01-03, a machine, load average 0.5 when it began.')
+  expect(page).toContain('`npm run bench -- b`: 2026-01-03, a machine, load average 0.5.')
+
+  writeFileSync(path, '# Benchmarks\n\nMeasured on a machine.\n\n')
+  writeSection(path, 'a', 'First', run('2026-01-04'), 'five')
+  expect(readFileSync(path, 'utf8')).toContain('`npm run bench -- a`: 2026-01-04, load average 0.5.')
 })

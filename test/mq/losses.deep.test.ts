@@ -57,7 +57,7 @@ it.each([
   RESTART_MS_MAX * 2,
 )
 
-/** Checks the warning below the table of `whenFull` in docs/guide/mq.md. */
+/** Checks the warning below the table of `whenFull` in docs/guide/mq-backlogs.md. */
 it.each([
   ['fenbu', [1, 2, 3, 4]],
   ['RabbitMQ', [3, 4]],
