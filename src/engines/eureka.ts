@@ -3,7 +3,7 @@ import { formatAddress, type TlsOptions } from '../host/index.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { engineUrl, invalidEngineUrl } from './engine-url.ts'
 import { parseHosts } from './hosts.ts'
-import { HttpClient, type HttpRequest } from './http-client.ts'
+import { HttpClient } from './http-client.ts'
 import { HttpServers } from './http-servers.ts'
 
 const PORT_DEFAULT = 8761
@@ -11,7 +11,10 @@ const PATH_DEFAULT = '/eureka'
 const PARTS = /^eureka:\/\/(?:([^/?#@]*)@)?([^/?#@]+)(\/[^?#]*?)??\/?$/
 const CONNECTIONS_MAX = 8
 
-export interface EurekaRequest extends Pick<HttpRequest, 'method' | 'path'> {
+// Not derived from HttpRequest, whose module would make the public declarations need @types/node.
+export interface EurekaRequest {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
+  readonly path: string
   readonly body?: object
   /** The error statuses that are an answer, such as 404 for an object that may be missing. */
   readonly expected?: readonly number[]
