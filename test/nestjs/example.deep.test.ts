@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { codeBlocks } from '../docs/markdown.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { attempt, packCopy, run } from '../packaging/empty-project.ts'
 
@@ -15,7 +16,7 @@ let tarball = ''
 beforeAll(() => {
   tarball = packCopy(folder)
   cpSync('examples/nestjs', project, { recursive: true })
-  run('npm', [...INSTALL, tarball], project)
+  run('npm', [...INSTALL, tarball, '@nestjs/config@4'], project)
   // The variable names a file, so that Prisma downloads no schema engine.
   run(
     'env',
@@ -32,6 +33,24 @@ function expectJestToPass(databaseUrl) {
   expect(stderr).not.toContain('did not exit')
   expect(status).toBe(0)
 }
+
+it('compiles with the fragments of the guide', () => {
+  const fragments = codeBlocks('docs/guide/nestjs.md')
+    .map(({ code }) => code)
+    .filter((code) => !code.startsWith('import '))
+  expect(fragments).toHaveLength(2)
+  const program = `
+    import { ConfigModule, ConfigService } from '@nestjs/config'
+    import { Test } from '@nestjs/testing'
+    import { FenbuModule, serviceToken } from 'fenbu/nestjs'
+    import { startServer } from 'fenbu/testing'
+    import { OrdersModule } from './orders/orders.module'
+    export async function fragments() {
+      ${fragments.join('\n')}
+    }`
+  writeFileSync(join(project, 'src/guide.ts'), program)
+  expect(attempt('npx', ['tsc', '--noEmit'], project)).toMatchObject({ status: 0, stdout: '' })
+})
 
 it('passes its Jest test on PGlite', () => expectJestToPass(''))
 

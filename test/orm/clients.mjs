@@ -46,9 +46,11 @@ function mysqlPool(uri) {
   return load('mysql2').createPool({ uri, supportBigNumbers: true, bigNumberStrings: true })
 }
 
+const ITEM_MODEL = 'model Item {\n itemId Int @id @map("item_id")\n @@map("item")\n}'
+
 /** Generates the Prisma client of a provider once. The variable names a file, so that no schema engine is downloaded. */
-export function generatePrisma(dialect) {
-  const target = join(MODULES, '.prisma', `item-${dialect}`)
+export function generatePrisma(dialect, name = 'item', model = ITEM_MODEL) {
+  const target = join(MODULES, '.prisma', `${name}-${dialect}`)
   if (existsSync(target)) return join(target, 'client')
   mkdirSync(join(MODULES, '.prisma'), { recursive: true })
   const folder = mkdtempSync(`${target}-`)
@@ -56,7 +58,7 @@ export function generatePrisma(dialect) {
     join(folder, 'schema.prisma'),
     `generator client {\n provider = "prisma-client-js"\n output = "./client"\n}
 datasource db {\n provider = "${dialect.replace('postgres', 'postgresql')}"\n}
-model Item {\n itemId Int @id @map("item_id")\n @@map("item")\n}\n`,
+${model}\n`,
   )
   const env = { ...process.env, CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath }
   execFileSync(process.execPath, [join(MODULES, 'prisma/build/index.js'), 'generate'], { cwd: folder, env })

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { codeBlocks } from '../docs/markdown.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { generatePrisma } from './clients.mjs'
 
@@ -72,11 +73,10 @@ declare const pg: Pool, mysql: MysqlPool
 is<number | null>()((await (await tx.use(pg)).query('')).rowCount, true)
 `
 
-it('tx.use, the outbox and the inbox have the transaction type of each ORM', async () => {
-  await thirdPartyPackage('sequelize')
+function expectToCompile(source: string) {
   const folder = mkdtempSync('test/interop/node_modules/.types-')
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  writeFileSync(join(folder, 'program.mts'), program(generatePrisma('postgres')))
+  writeFileSync(join(folder, 'program.mts'), source)
   const compilerOptions = {
     target: 'es2023',
     module: 'nodenext',
@@ -88,4 +88,27 @@ it('tx.use, the outbox and the inbox have the transaction type of each ORM', asy
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['program.mts'] }))
   const { stdout, status } = spawnSync('node_modules/.bin/tsc', ['-p', folder], { encoding: 'utf8' })
   expect([stdout, status]).toEqual(['', 0])
+}
+
+it('tx.use, the outbox and the inbox have the transaction type of each ORM', async () => {
+  await thirdPartyPackage('sequelize')
+  expectToCompile(program(generatePrisma('postgres')))
+})
+
+it("the guide's transaction over Prisma and Drizzle compiles", async () => {
+  await thirdPartyPackage('sequelize')
+  const { code } = codeBlocks('docs/guide/transaction/orm.md').find((block) =>
+    block.code.includes('tx.use('),
+  )!
+  const prismaPath = generatePrisma('postgres', 'order', 'model Order {\n sku String @id\n}')
+  expectToCompile(`
+import { connect } from '${resolve('dist/transaction/index.js')}'
+import type { PrismaClient } from '${prismaPath}/index.js'
+import { eq, sql } from 'drizzle-orm'
+import type { NodePgDatabase } from 'drizzle-orm/node-postgres'
+import { integer, pgTable, text } from 'drizzle-orm/pg-core'
+
+declare const prisma: PrismaClient, drizzleDb: NodePgDatabase
+const sku = pgTable('sku', { id: text(), pieces: integer() })
+${code}`)
 })
