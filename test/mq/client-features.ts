@@ -197,6 +197,22 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
         })
       expect(await count(`${queue.name}.delay.16777216s`)).toBe(1)
     })
+
+    it.each([
+      ['queue.delete', 'queue'],
+      ['exchange.delete', 'exchange'],
+    ] as const)(
+      'arrives after %s of a lower level, which the sender declares again',
+      async (method, field) => {
+        const mq = open()
+        const queue = mq.queue<string>(fresh())
+        await queue.send('before', { delayMs: 2_000 })
+        expect(await take(queue, 1)).toEqual(['before'])
+        await (await open().channel()).call(method, { [field]: `${queue.name}.delay.1s` } as never)
+        await queue.send('after', { delayMs: 3_000 })
+        expect(await take(queue, 1)).toEqual(['after'])
+      },
+    )
   })
 
   describe.each([false, true])(`${name}: a bounded queue (replicated: %s)`, (replicated) => {

@@ -289,6 +289,16 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     hangs: true,
   },
   {
+    id: 'mq client does not verify the lower delay queues',
+    file: 'src/mq/client/publisher.ts',
+    find: 'if (downstream) link',
+    replace: 'if (false as boolean) link',
+    why: 'After the deletion of a delay queue, confirmed messages are lost until the sender reconnects.',
+    tests: ['test/mq/client-behaviour.long.test.ts'],
+    title: 'queue.delete of a lower level',
+    hangs: true,
+  },
+  {
     id: 'mq client rounds a delay down',
     file: 'src/mq/client/delay-ladder.ts',
     find: 'Math.ceil(delayMs / 1_000)',

@@ -12,6 +12,8 @@ export interface Destination extends Declaration {
   readonly routingKey: string
   /** True if a message that reaches no queue is an error. */
   readonly mandatory: boolean
+  /** What the message needs after its confirm. The broker does not tell the sender if one of these has been deleted. */
+  readonly downstream?: Declaration
 }
 
 /** A queue or topic as its senders see it. */

@@ -177,6 +177,8 @@ export class Publisher implements ConnectionListener {
       else if (link.topology.isDeclared(message.destination)) {
         this.#next++
         this.#write(this.#channel, message)
+        const { downstream } = message.destination
+        if (downstream) link.topology.verify(downstream, this.#world.clock.monotonicMs())
       } else {
         this.#declare(link, message.destination)
         return

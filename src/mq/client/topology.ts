@@ -53,6 +53,9 @@ export function waitingQueueArguments(
   return routingKey === undefined ? args : args.set('x-dead-letter-routing-key', routingKey)
 }
 
+/** Shorter than the 2 s for which a delayed message waits before it needs a second queue. */
+const VERIFY_INTERVAL_MS = 1_000
+
 /**
  * Declares queues, exchanges and bindings once per connection. It uses its own channel, so that a refused declaration
  * does not close a publisher's or consumer's.
@@ -61,6 +64,8 @@ export class Topology {
   readonly #link: TopologyLink
   readonly #declared = new Map<string, Promise<void>>()
   readonly #completed = new Set<string>()
+  /** When each declaration may be verified next; infinite while it is being verified. */
+  readonly #verifyAtMs = new Map<string, number>()
   #channel: Channel | undefined
   /** Declarations run one at a time, because a refusal would fail all that are pending on the channel. */
   #last: Promise<unknown> = Promise.resolve()
@@ -89,15 +94,45 @@ export class Topology {
     this.#declared.delete(keyOf(declaration))
   }
 
+  /**
+   * Declares again in the background if one of the queues or exchanges has been deleted. It asks the broker at most once in
+   * `VERIFY_INTERVAL_MS`, and passively, because RabbitMQ writes even an existing binding to its metadata store.
+   */
+  verify(declaration: Declaration, nowMs: number): void {
+    const key = keyOf(declaration)
+    const atMs = this.#verifyAtMs.get(key)
+    const end = (): void => void this.#verifyAtMs.set(key, nowMs + VERIFY_INTERVAL_MS)
+    // The first call follows a declaration.
+    if (atMs === undefined) end()
+    if (atMs === undefined || nowMs < atMs) return
+    this.#verifyAtMs.set(key, Number.POSITIVE_INFINITY)
+    const passive = declaration.steps
+      .filter(({ name }) => name.endsWith('.declare'))
+      .map(({ name, fields }) => ({ name, fields: { ...fields, passive: true } }) as Step)
+    this.#last = this.#last
+      .then(() => this.#call({ steps: passive }))
+      .catch(() => this.#call(declaration))
+      // The next message to each destination declares it, and fails with the broker's refusal.
+      .catch(() => {
+        this.#completed.clear()
+        this.#declared.clear()
+      })
+      .then(end)
+  }
+
   async #run(declaration: Declaration): Promise<void> {
+    await this.#call(declaration)
+    declaration.onDeclared?.(this.#link)
+    this.#completed.add(keyOf(declaration))
+  }
+
+  async #call(declaration: Declaration): Promise<void> {
     for (const { name, fields } of declaration.steps) {
       if (!this.#channel?.isOpen) this.#channel = await this.#link.channel({})
       await this.#channel.call(name, fields as GivenFields<typeof name>).catch((error: FenbuError) => {
         throw name === 'queue.declare' ? (declaration.explain?.(error, fields.queue!) ?? error) : error
       })
     }
-    declaration.onDeclared?.(this.#link)
-    this.#completed.add(keyOf(declaration))
   }
 }
 
