@@ -15,10 +15,10 @@ const programs = blocks.filter(({ language }) => language === 'ts' || language =
 const samples = ['docs/guide/application.md', 'docs/operating/deploying.md']
   .flatMap((page) => codeBlocks(page))
   .filter(({ language }) => language === 'typescript')
-/** A translated program does what the first one does. */
+/** A translated program is not run again: it has the same code as the original. */
 const isRepeated = (i: number): boolean =>
   programs.findIndex(({ code }) => withoutComments(code) === withoutComments(programs[i]!.code)) < i
-/** What a page says that a program prints: the text right behind it. */
+/** The expected output of a program: the `text` block that directly follows it. */
 const outputOf = (program: CodeBlock): string | undefined => {
   const next = blocks[blocks.indexOf(program) + 1]
   const isBehind =
@@ -50,13 +50,13 @@ describe('every program in the documentation', () => {
     expect(compiled.stdout, 'the blocks compile').toBe('')
   })
 
-  // Those of README.md run in test/packaging, from the package as others install it.
+  // The programs of README.md run in test/packaging, against the installed package.
   const run = programs
     .map((block, i) => ({ title: name(block), i }))
     .filter(({ i }) => !isRepeated(i) && programs[i]!.page !== 'README.md')
-  // However busy the machine is: the programs have a time limit of their own.
-  it('runs to its end', { timeout: 150_000 }, () => {
-    // What they write lies in the folder that goes with them.
+  // This timeout allows for a busy machine; the programs have their own time limit.
+  it('exits without an error and prints the documented output', { timeout: 150_000 }, () => {
+    // The programs write their files into `folder`, which is removed afterwards.
     const outcomes = runPrograms(
       run.map(({ i }) => `block-${i}.mjs`),
       folder,

@@ -13,7 +13,7 @@ const examples = readdirSync('examples')
   .filter((folder) => !existsSync(`${folder}/pom.xml`))
 
 it.each(['.', 'bench', 'test/interop', 'scripts/docs', ...examples])(
-  'docs/internals/dependencies.md says why each package is there that %s needs',
+  'docs/internals/dependencies.md lists each package that %s needs',
   (folder) => {
     const page = readFileSync('docs/internals/dependencies.md', 'utf8')
     const manifest = JSON.parse(readFileSync(`${folder}/package.json`, 'utf8')) as Manifest

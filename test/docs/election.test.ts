@@ -5,7 +5,7 @@ import { connect } from '../../src/coordination/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { codeBlocks } from './markdown.ts'
 
-it('the election of the guide makes no leader of one whose node went while it waited', async () => {
+it('the election in the guide fails for a waiting candidate whose node is deleted', async () => {
   const { code } = codeBlocks('docs/guide/coordination.md').find((block) => block.code.includes(' lead('))!
   mkdirSync('.fenbu', { recursive: true })
   const folder = mkdtempSync('.fenbu/election-')
@@ -22,7 +22,7 @@ it('the election of the guide makes no leader of one whose node went while it wa
   const second = lead(tree, '/leader').catch((error: unknown) => error)
   const places = async () => (await tree.children('/leader')).children.toSorted().toReversed()
   await expect.poll(places).toHaveLength(2)
-  // Its own node first, as at the end of its session.
+  // Delete the waiting candidate's node first, as the expiry of its session would.
   for (const name of await places()) await tree.delete(`/leader/${name}`)
   expect(await second).toBeInstanceOf(Error)
 })

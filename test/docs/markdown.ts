@@ -36,7 +36,7 @@ export function codeBlocks(page: string): readonly CodeBlock[] {
   return blocks
 }
 
-/** Where the links of a page lead that name no other site. */
+/** The targets of a page's relative links. */
 export function linkedFiles(page: string): readonly string[] {
   return [...readFileSync(page, 'utf8').matchAll(/\]\(([^)#]+)(#[^)]*)?\)/g)]
     .map((match) => match[1] ?? '')

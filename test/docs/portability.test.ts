@@ -7,7 +7,7 @@ import { connect } from '../../src/lock/index.ts'
 
 const page = readFileSync('docs/reference/engines.md', 'utf8')
 
-/** The cells of the table under a heading, its head first. */
+/** The cells of the table under a heading, starting with the header row. */
 function table(heading: string): string[][] {
   const section = page.split('\n## ').find((text) => text.startsWith(heading))!
   return [...section.matchAll(/^\| (.*) \|$/gm)].map(([, row]) => row!.replaceAll('`', '').split(' | '))
@@ -37,7 +37,7 @@ describe('docs/reference/engines.md', () => {
     expect(taken.sort()).toEqual(offered.map((url) => `${url.split(':')[0]}:`).sort())
   })
 
-  it('names the errors with which Redis refuses', async () => {
+  it('names the errors for the features that Redis does not support', async () => {
     const redis = { ping: async () => 'PONG', duplicate: () => ({ ...redis }), on() {}, disconnect() {} }
     const locks = connect({ redis: redis as unknown as RedisClient })
     onTestFinished(() => locks.close())

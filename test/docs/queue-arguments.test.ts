@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { QUEUE_ARGUMENTS } from '../../src/mq/core/queue/queue-arguments.ts'
 
-it('every argument of a queue has its line in docs/reference/compatibility.md', () => {
+it('every queue argument is listed in docs/reference/compatibility.md', () => {
   const page = readFileSync('docs/reference/compatibility.md', 'utf8')
   const missing = QUEUE_ARGUMENTS.filter(({ name }) => !page.includes(`\`${name}\``))
   expect(missing.map(({ name }) => name)).toEqual([])

@@ -2,17 +2,17 @@ import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** What became of one program. */
+/** The output of one program. */
 export interface Outcome {
   readonly stdout: string
-  /** Warnings, and the error that it ended with. */
+  /** Warnings, and the error if the program failed. */
   readonly stderr: string
 }
 
-/** Between what two programs print; no documentation shows it. */
+/** Separates the output of two programs. No documented output contains it. */
 const MARK = '\u0000'
 
-/** Says in both streams where the next program begins. */
+/** Marks the start of the next program on stdout and stderr. */
 const RUNNER = `
 for (const program of process.argv.slice(1)) {
   try {
@@ -26,8 +26,8 @@ for (const program of process.argv.slice(1)) {
 }`
 
 /**
- * Runs programs one after the other in a process that loads what they import once; each begins when the one before it
- * has come to its end. Throws if one leaves something behind that keeps the process alive.
+ * Runs programs sequentially in one process, so that their imports are loaded once. Throws if a program leaves a handle
+ * open that keeps the process alive.
  */
 export function runPrograms(files: readonly string[], cwd: string): readonly Outcome[] {
   const programs = files.map((file) => pathToFileURL(resolve(cwd, file)).href)

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 
 const SHOWN = /(npm run transactions -- (\w+)\n```\n\n```text\n)[^`]*/g
 
-it('the guide to transactions shows what its commands print; -u pastes it', async () => {
+it('the transaction guide shows the output of its commands (-u updates it)', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, ['scripts/transactions.js'])
   const printed = new Map([...stdout.matchAll(/^# (\w+)\n([^#]+)/gm)].map(([, name, text]) => [name, text]))
   for (const folder of ['docs/guide/transaction', 'docs/zh-CN/guide/transaction']) {

@@ -22,7 +22,7 @@ describe.each(twins)('%s and %s', (english, chinese) => {
     expect(outline(chinese)).toEqual(outline(english))
   })
 
-  it('show the same code, comments aside', () => {
+  it('show the same code, apart from comments', () => {
     expect(code(chinese)).toEqual(code(english))
   })
 
