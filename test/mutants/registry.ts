@@ -61,7 +61,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     replace: 'this.#context.report(ended, error)',
     why: 'The status would name a problem that is over, and each attempt to register would leave something in memory.',
     tests: ['test/registry/embedded.long.test.ts'],
-    title: 'withdrawn unheard',
+    title: 'clears the problem of a registration',
     hangs: true,
   },
   {
@@ -71,7 +71,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     replace: 'const WATCHED_UNSEEN_MAX = 1_000_000',
     why: 'A client with write access could block the discovery of a service with bogus znodes.',
     tests: ['test/registry/service-subscription.test.ts'],
-    title: 'more bogus ones',
+    title: 'more invalid records',
     hangs: true,
   },
   {

@@ -54,7 +54,7 @@ const SECURED = {
 }
 
 it.concurrent.for(Object.keys(SECURED))(
-  '%s with TLS accepts the right credentials, and names itself at connect for wrong or missing ones',
+  '%s with TLS accepts the right credentials, and connect names the registry when they are wrong or missing',
   async (name, { expect, onTestFinished }) => {
     const urlOf = await SECURED[name](onTestFinished)
     const options = { tls, timeoutMs: 60_000 }

@@ -11,7 +11,7 @@ import { exampleInstance } from './example-instance.ts'
 const OWNER = { registry: 'fenbu://localhost:7430 fenbu', app: 'shop' }
 const SERVICES_MAX = 256
 
-it('keeps no empty list, whatever names were asked for, and starts on none', async () => {
+it('stores no empty list, however many unknown services are watched', async () => {
   const folder = await temporaryFolder()
   const cache = await open(folder)
   for (let at = 0; at < 100; at++) cache.put(`asked-${at}`, [])
@@ -37,7 +37,7 @@ it('drops a service that has no providers any more', async () => {
   expect((await open(folder)).filled).toBe(false)
 })
 
-it('holds a bounded number of services, those that changed last', async () => {
+it('keeps a bounded number of services, the most recently changed', async () => {
   const folder = await temporaryFolder()
   const first = await open(folder)
   first.put('old', [instance('old')])
@@ -54,13 +54,13 @@ it('holds a bounded number of services, those that changed last', async () => {
   expect(services).not.toEqual(expect.arrayContaining(['service-1']))
 })
 
-describe('a cache file that was damaged from outside', () => {
+describe('a cache file that another program has damaged', () => {
   it.skipIf(process.platform === 'win32').each([
     ['a pipe without a writer', (path: string) => void execFileSync('mkfifo', [path])],
-    ['a device without an end', (path: string) => symlink('/dev/zero', path)],
+    ['an endless device', (path: string) => symlink('/dev/zero', path)],
     ['a folder', (path: string) => mkdir(path)],
     ['larger than any cache', (path: string) => writeFile(path, '').then(() => truncate(path, 2 ** 33))],
-  ])('is ignored, and said to be so, where it is %s', async (_title, put) => {
+  ])('is ignored with a warning if it is %s', async (_title, put) => {
     const folder = await temporaryFolder()
     await put((await open(folder)).path)
     expect(await errorsWith(folder)).toMatchObject({
@@ -69,7 +69,7 @@ describe('a cache file that was damaged from outside', () => {
     })
   })
 
-  it('is ignored, or read, whichever byte of it is another', async () => {
+  it('is either ignored or read after a change of any one byte', async () => {
     const folder = await temporaryFolder()
     const cache = await open(folder)
     cache.put('order', [instance('order')])

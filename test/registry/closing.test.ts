@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/client/index.ts'
 import { openRegistry, type Registry } from '../../src/registry/index.ts'
 
-/** Nothing listens there, and no call of the client ends by itself: only what ends at once ends in this test. */
+/** The server is unreachable and calls time out after an hour, so the tests pass only if closing ends them at once. */
 async function neverReached(): Promise<Registry> {
   const url = 'zookeeper://127.0.0.1:1'
   const coordination = connect(url, { callTimeoutMs: 3_600_000 })
@@ -11,7 +11,7 @@ async function neverReached(): Promise<Registry> {
 }
 
 describe('a registry that was never reached', () => {
-  it('closes at once, whatever waits for it', async () => {
+  it('closes at once while a watch and a registration are pending', async () => {
     const registry = await neverReached()
     registry.watch('order')
     const registered = registry.register({ service: 'order', host: '127.0.0.1', port: 7001 })
@@ -20,7 +20,7 @@ describe('a registry that was never reached', () => {
     expect(await ended).toMatchObject([{ reason: { code: 'REGISTRY_DEREGISTERED' } }])
   })
 
-  it('lets a service go at once', async () => {
+  it('rejects ready() at once when its watch is closed', async () => {
     const registry = await neverReached()
     const watch = registry.watch('order')
     const ready = watch.ready({ timeoutMs: 3_600_000 })
@@ -29,7 +29,7 @@ describe('a registry that was never reached', () => {
     await registry.close()
   })
 
-  it('says of what was asked meanwhile that it was closed', async () => {
+  it('fails a pending request with REGISTRY_CLOSED', async () => {
     const registry = await openRegistry('zookeeper://127.0.0.1:1')
     const listed = registry.services({ timeoutMs: 3_600_000 })
     await Promise.all([registry.close(), expect(listed).rejects.toMatchObject({ code: 'REGISTRY_CLOSED' })])

@@ -27,7 +27,7 @@ export interface RegistryEngine {
   has?(service: string, id: string): Promise<boolean>
 }
 
-/** Short times, so that outages fit into a test; but no regular check that would hide a missed event. */
+/** Short timeouts, so that outages fit into a test, and no periodic check, which would hide a missed event. */
 const FAST: RegistryOptions = {
   sessionTimeoutMs: 1_000,
   coalesceMs: 20,
@@ -67,7 +67,7 @@ export function describeRegistry(
       for (const one of opened.splice(0)) await one.close()
     })
 
-    /** A registry of its own for one side of a story; `shaky` ones go through the proxy. */
+    /** Opens a separate registry client. With `shakyUrl()` it connects through the fault proxy. */
     async function open(options: RegistryOptions = {}, url = engine.url): Promise<Registry> {
       // A short session could expire on a busy machine, and renewals of a short lease would hide a missed event.
       const lease = url === engine.url ? { sessionTimeoutMs: 600_000 } : {}
@@ -126,7 +126,7 @@ export function describeRegistry(
       expect(await until(watch, ports)).toEqual([7001])
     })
 
-    it('shows a changed weight, then draining, then the end', async () => {
+    it('shows a changed weight, then draining, then the removal', async () => {
       const [provider, consumer, name] = [await open(), await open(), service()]
       const registration = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
       const watch = consumer.watch(name)
@@ -147,7 +147,7 @@ export function describeRegistry(
     })
 
     if (withSlowTests)
-      it('brings a burst of changes together in few lists', async () => {
+      it('coalesces a burst of changes into few lists', async () => {
         const [provider, consumer, name] = [await open(), await open({ coalesceMs: 200 }), service()]
         const watch = consumer.watch(name)
         await watch.ready()
@@ -171,13 +171,13 @@ export function describeRegistry(
       expect((await second.ready()).source).toBe('live')
     })
 
-    it('keeps applications with different roots apart', async () => {
+    it('isolates applications with different roots', async () => {
       const [one, other, name] = [await open({ root: 'one' }), await open({ root: 'other' }), service()]
       await one.register({ service: name, host: '127.0.0.1', port: 7001 })
       expect((await other.watch(name).ready()).instances).toEqual([])
     })
 
-    it('counts and leaves out nodes that are no registrations, and takes them once they are', async () => {
+    it('counts and ignores invalid records, and lists them once they are valid', async () => {
       const [provider, consumer, { plant }, name] = [await open(), await open(), records(), service()]
       const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
       const record = (change: object): Uint8Array => bytes({ format: 1, ...instance, id: 'late', ...change })
@@ -213,7 +213,7 @@ export function describeRegistry(
     })
 
     if (hasSessions)
-      it('takes its node back from another session, which would take the node with it when it ends', async () => {
+      it('re-creates its node if another session owns it, so that it outlives that session', async () => {
         const [provider, client, name] = [await open({ verifyMs: 50 }), rawClient(), service()]
         const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
         const path = `${folderOf(name)}/${instance.id}`
@@ -231,7 +231,7 @@ export function describeRegistry(
         expect((await (await open()).watch(name).ready()).instances).toEqual([instance])
       })
 
-    it('comes back under the same id after its session expired', async () => {
+    it('registers again under the same id after its session expired', async () => {
       const [provider, name] = [await open({}, shakyUrl()), service()]
       const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
       const watch = (await open()).watch(name)
@@ -247,7 +247,7 @@ export function describeRegistry(
     })
 
     if (withSlowTests)
-      it('drops the instances of a process that fell silent, when its session ends', async () => {
+      it('drops the instances of an unresponsive process when its session expires', async () => {
         const [provider, name] = [await open({}, shakyUrl()), service()]
         await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
         const watch = (await open()).watch(name)
@@ -257,7 +257,7 @@ export function describeRegistry(
       })
 
     if (withSlowTests)
-      it('keeps the last list while the registry is dead, and goes on when it is back', async () => {
+      it('keeps the last list while the registry is down, and resumes when it is back', async () => {
         const options = { sessionTimeoutMs: 1_000, confirmGraceMs: 60_000, changeTimeoutMs: 60_000 }
         const [provider, consumer, name] = [await open(options), await open(options), service()]
         const registration = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
@@ -278,7 +278,7 @@ export function describeRegistry(
       })
 
     if (withSlowTests)
-      it('doubts an empty list after a disturbance, and believes it when a second reading agrees', async () => {
+      it('withholds an empty list after a disconnect, and accepts it when a second read agrees', async () => {
         const [provider, consumer, name] = [await open(), await open({}, shakyUrl()), service()]
         const gone = [7001, 7002, 7003].map((port) =>
           provider.register({ service: name, host: '127.0.0.1', port }),
@@ -303,7 +303,7 @@ export function describeRegistry(
       })
 
     if (withSlowTests)
-      it('doubts a loss of all providers behind a partition that this consumer is not behind', async () => {
+      it('keeps the last list when a partition cuts off all providers but not the consumer', async () => {
         const [provider, consumer, name] = [
           await open({}, shakyUrl()),
           await open({ confirmGraceMs: 60_000 }),
@@ -331,7 +331,7 @@ export function describeRegistry(
       })
 
     if (withSlowTests)
-      it('lets the last instance of a service go at once when it is deregistered, draining or not', async () => {
+      it('removes the last instance of a service at once when it is deregistered, draining or not', async () => {
         const [provider, consumer, name] = [
           await open({ coalesceMs: 1_000, changeTimeoutMs: 60_000 }),
           await open(),
@@ -350,7 +350,7 @@ export function describeRegistry(
       })
 
     if (hasSessions)
-      it('removes a registration that ended while the registry was away, though the session goes on', async () => {
+      it('removes a registration that was withdrawn during an outage that the session survives', async () => {
         const client = connect(shakyUrl(), { sessionTimeoutMs: 4_000 })
         opened.push(client)
         const provider = await open({ coordination: client, changeTimeoutMs: 100 })
@@ -390,7 +390,7 @@ export function describeRegistry(
     })
 
     if (hasSessions)
-      it('says of a registration that was withdrawn unheard no more once the registry is back and it is gone', async () => {
+      it('clears the problem of a registration that timed out once the registry is back', async () => {
         const client = connect(shakyUrl(), { sessionTimeoutMs: 4_000 })
         opened.push(client)
         const registry = await open({ coordination: client, changeTimeoutMs: 100 })
@@ -408,7 +408,7 @@ export function describeRegistry(
       })
 
     if (withSlowTests)
-      it('does not doubt a farewell: instances that were draining may go while the connection is shaky', async () => {
+      it('accepts the removal of draining instances at once, even after a disconnect', async () => {
         const [provider, consumer, name] = [await open(), await open({}, shakyUrl()), service()]
         const registration = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
         const watch = consumer.watch(name)
@@ -425,7 +425,7 @@ export function describeRegistry(
         ])
       })
 
-    it('starts on the cached list when the registry does not answer, and says so', async () => {
+    it('starts on the cached list when the registry does not answer, and reports that', async () => {
       const cacheFolder = await temporaryFolder()
       const name = service()
       const { instance } = await (await open()).register({ service: name, host: '127.0.0.1', port: 7001 })
@@ -443,7 +443,7 @@ export function describeRegistry(
       expect(watch.current?.instances).toEqual([instance])
     })
 
-    it('ignores a damaged cache file with a warning, and writes it anew', async () => {
+    it('ignores a damaged cache file with a warning, and rewrites it', async () => {
       const cacheFolder = await temporaryFolder()
       const name = service()
       await (await open()).register({ service: name, host: '127.0.0.1', port: 7001 })
@@ -491,7 +491,7 @@ export function describeRegistry(
     })
 
     if (hasSessions)
-      it('leaves nothing behind when it is closed, and a client that it was given to its owner', async () => {
+      it('removes its nodes and refuses calls after close, but leaves a supplied client open', async () => {
         const [client, name] = [rawClient(), service()]
         const provider = await open({ coordination: client })
         const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
@@ -503,7 +503,7 @@ export function describeRegistry(
         expect(() => provider.watch(name)).toThrow(expect.objectContaining({ code: 'REGISTRY_CLOSED' }))
       })
 
-    it('writes the lists that came last into the cache file before it is closed', async () => {
+    it('writes the latest lists into the cache file before it is closed', async () => {
       const cacheFolder = await temporaryFolder()
       const [provider, first, last] = [await open(), service(), service()]
       await provider.register({ service: first, host: '127.0.0.1', port: 7001 })
@@ -524,7 +524,7 @@ export function describeRegistry(
       ['a version', { version: 'new' }],
       ['a service name', { service: '' }],
       ['metadata', { metadata: { a: 1 as unknown as string } }],
-    ])('refuses %s that cannot be', async (_title, change) => {
+    ])('refuses %s that is invalid', async (_title, change) => {
       const registry = await open()
       const description = { service: 'order', host: '127.0.0.1', port: 7001, ...change }
       await expect(registry.register(description)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
@@ -540,7 +540,7 @@ function ports(list: InstanceList): readonly number[] | undefined {
   return list.instances.length > 0 ? portsOf(list) : undefined
 }
 
-/** The first answer that is not undefined, over the lists to come (and the present one). */
+/** The first result of `look` that is not undefined, for the current list or a later one. */
 async function until<Found>(
   watch: ServiceWatch,
   look: (list: InstanceList) => Found | undefined,

@@ -7,7 +7,7 @@ import { describeRegistry, type RegistryEngine } from './contract.ts'
 
 describeRegistry('a fenbu server', startEngine)
 
-/** A server in this process that can be ended and started again on its data and its port. */
+/** A server in this process that can be stopped and restarted with the same data and port. */
 async function startEngine(): Promise<RegistryEngine> {
   const data = await mkdtemp(join(tmpdir(), 'fenbu-registry-server-'))
   const port = await freePort()

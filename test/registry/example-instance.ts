@@ -1,6 +1,6 @@
 import type { Instance } from '../../src/registry/index.ts'
 
-/** What a registry says of an instance that says nothing special of itself. */
+/** An instance with default values, as a registry lists it. */
 export function exampleInstance(change: Partial<Instance> = {}): Instance {
   return {
     id: 'a',

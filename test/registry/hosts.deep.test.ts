@@ -33,7 +33,7 @@ describe.each([
   ['etcd', sharedEtcd],
   ['consul', sharedConsul],
 ])('with several hosts of %s', (scheme, shared) => {
-  it('skips a dead host, and leaves one that falls silent', async () => {
+  it('skips a dead host, and fails over from one that stops responding', async () => {
     const { url } = await shared()
     const [proxy, namespace] = [await proxyOf(url), `silent-${process.pid}`]
     const several = await open(

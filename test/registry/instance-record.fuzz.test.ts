@@ -44,7 +44,7 @@ describe('the record of an instance', () => {
     )
   })
 
-  it('takes any bytes without failing, and says why it ignores them', () => {
+  it('decodes any bytes without throwing, and gives the reason for ignoring them', () => {
     const reasons = ['too-large', 'not-json', 'unknown-format', 'invalid-field', 'wrong-place']
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 300 }), fc.json().map(encode)), (bytes) => {
@@ -54,7 +54,7 @@ describe('the record of an instance', () => {
     )
   })
 
-  it('is ignored when a field is not what it should be', () => {
+  it('is ignored when a field has an invalid value', () => {
     const fields = [
       'id',
       'service',
@@ -85,12 +85,12 @@ describe('the record of an instance', () => {
     ['of a later format', { format: 2 }, 'unknown-format'],
     ['of another service', { service: 'stock' }, 'wrong-place'],
     ['under another id', { id: 'b' }, 'wrong-place'],
-  ])('is ignored when it is one %s', (_title, change, reason) => {
+  ])('is ignored when it is a record %s', (_title, change, reason) => {
     const record = { format: 1, ...example, ...change }
     expect(decodeInstance(encode(JSON.stringify(record)), example)).toMatchObject({ type: 'ignored', reason })
   })
 
-  it('leaves a field that it does not know to later versions', () => {
+  it('accepts unknown fields, which later versions may add', () => {
     const record = { format: 1, ...example, cpus: 8 }
     expect(decodeInstance(encode(JSON.stringify(record)), example)).toEqual({
       type: 'instance',
@@ -111,7 +111,7 @@ describe('the cache file', () => {
     )
   })
 
-  it('is damaged, and not half taken, wherever it is cut', () => {
+  it('is rejected as a whole if it is truncated at any offset', () => {
     const file = encodeCache(owner, new Map([['order', [example]]]))
     fc.assert(
       fc.property(fc.nat(file.length - 1), (length) => {
@@ -120,14 +120,14 @@ describe('the cache file', () => {
     )
   })
 
-  it('is damaged when it belongs to another registry', () => {
+  it('is rejected if it belongs to another registry', () => {
     const file = encodeCache(owner, new Map())
     expect(decodeCache(file, { ...owner, registry: 'zookeeper://other' }).type).toBe('damaged')
   })
 })
 
 describe('the layout', () => {
-  it('gives every service and instance a path of its own that any tree accepts', () => {
+  it('gives every service and instance a distinct, valid znode path', () => {
     fc.assert(
       fc.property(fc.oneof(name, fc.constantFrom('.', '..', 'a/b', '/', '%2E')), (service) => {
         const parts = providerPath('fenbu', service, 'a').split('/')

@@ -4,8 +4,8 @@ import { exampleInstance } from './example-instance.ts'
 
 const GRACE_MS = 10_000
 
-describe('the guard of a list', () => {
-  it('shows one that dies among others at once', () => {
+describe('empty-list protection', () => {
+  it('accepts the loss of one instance among several at once', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c')
@@ -19,7 +19,7 @@ describe('the guard of a list', () => {
     ['more than half', ['a', 'b', 'c'], ['a']],
     ['the only one', ['a'], []],
   ])(
-    'doubts a loss of %s although this connection is well, and believes a second reading',
+    'withholds a loss of %s on a healthy connection until a second read confirms it',
     (_what, before, after) => {
       const { guard, shown, readings } = guarded()
       guard.connected(0)
@@ -32,7 +32,7 @@ describe('the guard of a list', () => {
     },
   )
 
-  it('adds up what goes one after the other within a grace, as a partition takes it', () => {
+  it('adds up successive losses within a grace period, as in a partition', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c', 'd')
@@ -44,7 +44,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live a b c d')
   })
 
-  it('does not add up what was replaced meanwhile, or has come back', () => {
+  it('does not count instances that were replaced or have returned', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c')
@@ -56,7 +56,7 @@ describe('the guard of a list', () => {
     expect(shown().every((list) => list.startsWith('live'))).toBe(true)
   })
 
-  it('adds up nothing that lies further back, or said goodbye', () => {
+  it('does not count losses before the grace period, or draining instances', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c')
@@ -68,7 +68,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live')
   })
 
-  it('keeps the good list while the registry is away', () => {
+  it('keeps the last good list while the registry is unreachable', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b')
@@ -76,7 +76,7 @@ describe('the guard of a list', () => {
     expect(shown()).toEqual(['live a b', 'kept a b'])
   })
 
-  it('doubts a list that lost more than half after a disturbance, until a second reading says the same', () => {
+  it('withholds a loss of more than half after a disconnect until a second read confirms it', () => {
     const { guard, shown, readings } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c')
@@ -91,7 +91,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live a')
   })
 
-  it('believes a loss of half', () => {
+  it('accepts a loss of exactly half', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b')
@@ -101,7 +101,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live a')
   })
 
-  it('ends the doubt as soon as enough are back', () => {
+  it('accepts the live list as soon as enough instances are back', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c')
@@ -112,7 +112,7 @@ describe('the guard of a list', () => {
     expect(shown()).toEqual(['live a b c', 'kept a b c', 'live a c'])
   })
 
-  it('adds to the kept list what is new in the doubtful one', () => {
+  it('adds the new instances of a suspicious list to the kept list', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b', 'c')
@@ -122,7 +122,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('kept a b c d')
   })
 
-  it('does not take a process that came back under a new id for a loss', () => {
+  it('does not count a process that has returned under a new id as lost', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listedAs(1, instance('a', { port: 7001 }))
@@ -132,7 +132,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live b')
   })
 
-  it('does not miss instances that were draining: they have said goodbye', () => {
+  it('does not count draining instances as lost', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listedAs(
@@ -147,7 +147,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live c')
   })
 
-  it('starts the grace anew when the registry is lost again meanwhile', () => {
+  it('restarts the grace period when the connection is lost again', () => {
     const { guard, shown, readings } = guarded()
     guard.connected(0)
     guard.listed(1, 'a')
@@ -161,7 +161,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live')
   })
 
-  it('decides after three graces of connection in all, however often the link flaps', () => {
+  it('decides after three grace periods of connected time, however often the link flaps', () => {
     const { guard, shown } = guarded()
     const [upMs, downMs] = [GRACE_MS / 4, GRACE_MS * 50]
     guard.connected(0)
@@ -180,7 +180,7 @@ describe('the guard of a list', () => {
     expect(connectedMs).toBeGreaterThanOrEqual(3 * GRACE_MS)
   })
 
-  it('counts from the end of a slow reading, and lets only one decide that began after the grace', () => {
+  it('starts the grace period when a slow read ends, and accepts only a read that began after it', () => {
     const { guard, shown, readings } = guarded()
     guard.connected(0)
     guard.listed(1, 'a', 'b')
@@ -218,7 +218,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('kept a b')
   })
 
-  it('shows a cached list until there is a live one, and doubts only an empty one against it', () => {
+  it('shows a cached list until there is a live one, which is suspicious only if it is empty', () => {
     const other = guarded()
     other.guard.cached('a', 'b', 'c')
     other.guard.connected(0)
@@ -233,7 +233,7 @@ describe('the guard of a list', () => {
     expect(empty.shown()).toEqual(['cached a', 'kept a', 'live'])
   })
 
-  it('ignores a cached list once a live one was there', () => {
+  it('ignores a cached list after the first live one', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a')
@@ -241,7 +241,7 @@ describe('the guard of a list', () => {
     expect(shown()).toEqual(['live a'])
   })
 
-  it('says the same list only once', () => {
+  it('publishes an unchanged list only once', () => {
     const { guard, shown } = guarded()
     guard.connected(0)
     guard.listed(1, 'a')

@@ -6,7 +6,7 @@ import { ServiceList } from '../../src/registry/service-list.ts'
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 
-it('has one promise for everyone who waits for the first list', async () => {
+it('returns the same promise to all callers that wait for the first list', async () => {
   const list = new ServiceList('order')
   const watch = list.watch(() => {})
   const first = watch.ready()
@@ -16,7 +16,7 @@ it('has one promise for everyone who waits for the first list', async () => {
   expect(await watch.ready()).toBe(watch.current)
 })
 
-it('refuses everyone who waits at once, and lets those who come later wait anew', async () => {
+it('rejects all current waiters after a failure, and resolves later ones with the next list', async () => {
   const list = new ServiceList('order')
   const watch = list.watch(() => {})
   const waiting = [watch.ready(), watch.ready({ signal: new AbortController().signal })]
@@ -26,7 +26,7 @@ it('refuses everyone who waits at once, and lets those who come later wait anew'
   expect((await watch.ready()).instances).toEqual([])
 })
 
-it('holds nothing of those who gave up waiting', async () => {
+it('retains no promise of an aborted wait', async () => {
   const watch = new ServiceList('order').watch(() => {})
   const given: WeakRef<object>[] = []
   for (let at = 0; at < 100; at++) {

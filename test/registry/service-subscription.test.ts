@@ -11,7 +11,7 @@ import { startServer as startWith } from '../../src/server/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 
 describe('a subscription', () => {
-  it('ends an iteration whose reader leaves while it waits for a change', async () => {
+  it('ends an iteration whose reader stops while it waits for a change', async () => {
     const lists = (await open('static:order=127.0.0.1:7001')).watch('order')[Symbol.asyncIterator]()
     await lists.next()
     const pending = lists.next()
@@ -20,7 +20,7 @@ describe('a subscription', () => {
   })
 
   it.each(['COORDINATION_REQUEST_TIMEOUT', 'COORDINATION_TOO_MANY_IN_FLIGHT'] as const)(
-    'reads a changed record again after %s on a connection that lives',
+    'reads a changed record again after %s on a connection that stays open',
     async (code) => {
       const { url, client } = await server()
       let failures = 0
@@ -47,7 +47,7 @@ describe('a subscription', () => {
     },
   )
 
-  it('finds the instances among more bogus ones than a server lets a client watch, and sees their changes', async () => {
+  it('finds the instances among more invalid records than a client may watch, and sees their changes', async () => {
     const coordination = { maxWatchBytes: 300_000 }
     const running = await startWith({ temporary: true, port: 0, only: ['coordination'], coordination })
     onTestFinished(() => running.close())

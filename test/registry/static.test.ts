@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { openRegistry } from '../../src/registry/index.ts'
 
 describe('the registry of fixed addresses', () => {
-  it('lists what the URL says', async () => {
+  it('lists the addresses in the URL', async () => {
     const registry = await openRegistry(
       'static:order=127.0.0.1:7002;order@2.1.0=127.0.0.1:7001;%E9%94%AE%E7%9B%98=[::1]:7003',
     )
@@ -46,7 +46,7 @@ describe('the registry of fixed addresses', () => {
     expect(() => registry.watch('order')).toThrow(expect.objectContaining({ code: 'REGISTRY_CLOSED' }))
   })
 
-  it('refuses options that do not exist and names that cannot be', async () => {
+  it('refuses unknown options and invalid names', async () => {
     await expect(openRegistry('static:', { chacheFolder: 'x' } as never)).rejects.toMatchObject({
       code: 'OPTION_UNKNOWN',
     })
