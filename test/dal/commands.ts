@@ -9,7 +9,7 @@ import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'
 import { count, createTables, KEYS, TABLES } from './sharding.ts'
 
-/** Runs Node to its end, or kills it with SIGKILL when its stderr matches. */
+/** Runs Node until it exits, or kills it with SIGKILL when its stderr matches. */
 async function node(args, killAt?) {
   const child = spawn(process.execPath, args)
   const output = { stdout: '', stderr: '' }

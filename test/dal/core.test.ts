@@ -8,7 +8,7 @@ import { parseMs } from '../../src/dal/core/time.ts'
 import { dialect, preview, route, sharded } from '../../src/dal/index.ts'
 import { databases, failure } from './databases.ts'
 
-describe('the frozen placement', () => {
+describe('the placement of rows, which must never change', () => {
   it('is MurmurHash3 of the key, modulo 1024', () => {
     // Published test vectors of MurmurHash3_x86_32 with seed 0.
     const hashes = {

@@ -38,7 +38,7 @@ export function differential(engine, count, { timeoutMs, timeZone } = {}) {
     }) => {
       const one = made.plain(await made.url())
       const options = { sources: await made.sources(), tables: TABLES, crossSourceWrites: 'best-effort' }
-      // The second stands for another process.
+      // The second instance simulates another process.
       const [shards, other] = [made.sharded(options), made.sharded(options)]
       const nextChange = randomChanges(engine)
       for (const db of [one, shards]) await createTables(db, engine)
@@ -50,7 +50,7 @@ export function differential(engine, count, { timeoutMs, timeZone } = {}) {
         if (index % CHANGE_EVERY === 1) await changeSchema(nextChange(seed), one, shards, other)
         const statement = randomStatement(seed, shards, engine)
         const onOne = () => outcomeOf(randomStatement(seed, one, engine))
-        // A write must not reach the one database if the shards refuse it.
+        // A write must not reach the unsharded database if the shards refuse it.
         const [actual, read] = await Promise.all([
           outcomeOf(statement),
           statement.written ? undefined : onOne(),

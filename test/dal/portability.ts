@@ -150,7 +150,7 @@ export function portability(engine, givenUrl?) {
       expect(await later.execute()).toContainEqual({ email: 'stamped' })
     })
 
-    it('pages with limit, offset and a given place for NULL', async () => {
+    it('pages with limit, offset and an explicit sort position for NULL', async () => {
       await db
         .insertInto('account')
         .values([3, null, 1, 2].map((previous, n) => ({ email: `page-${n}`, previous })))
@@ -192,7 +192,7 @@ export function portability(engine, givenUrl?) {
       ).toEqual([{ visits: 12 }])
     })
 
-    it('rolls back to a savepoint, and leaves a stream early without losing the connection', async () => {
+    it('rolls back to a savepoint, and stops reading a stream early without losing the connection', async () => {
       const trx = await db.startTransaction().execute()
       await trx.insertInto('account').values({ email: 'kept' }).execute()
       const inner = await trx.savepoint('point').execute()
@@ -205,7 +205,7 @@ export function portability(engine, givenUrl?) {
     })
 
     if (engine !== 'mssql')
-      it('goes on writing after it has explained a write', async () => {
+      it('can still write after an EXPLAIN of a write', async () => {
         expect(await db.insertInto('account').values({ email: 'explained' }).explain()).not.toEqual([])
         expect((await add('explained')).email).toBe('explained')
       })

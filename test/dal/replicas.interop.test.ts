@@ -7,7 +7,7 @@ import { databases } from './databases.ts'
 describe('read/write splitting with a PostgreSQL streaming replica', () => {
   const made = databases('postgres')
   const shared: { primary: RealPostgres; replica: RealPostgres } = {}
-  /** Reads a view that tells which server answers. */
+  /** Reads a view that identifies the server. */
   const read = async (db) => {
     const rows = await db.selectFrom('whereabouts').selectAll().execute()
     return rows[0]

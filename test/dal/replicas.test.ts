@@ -3,7 +3,7 @@ import { Replicas } from '../../src/dal/runtime/replicas.ts'
 import { LazyPool } from '../../src/dal/runtime/source.ts'
 import { FakeWorld, settled } from '../governance/fake-world.ts'
 
-/** A database whose next statement can stay without an answer. */
+/** A database whose next statement can be made to hang. */
 function database(url) {
   const state = { url, hangsNext: false, destroyed: 0 }
   const answer = (result) => {
@@ -47,7 +47,7 @@ async function start() {
 const AVAILABLE = { isAvailable: true, problem: undefined }
 const late = (prefix) => ({ isAvailable: false, problem: expect.stringMatching(`^${prefix}.*6000 ms`) })
 
-test('a silent connection to a replica is reported and replaced, and the other replica stays available', async () => {
+test('an unresponsive connection to a replica is reported and replaced, and the other replica stays available', async () => {
   const { first, replicas, pass, passUntil } = await start()
   first.hangsNext = true
   await passUntil(() => first.destroyed === 1)
@@ -56,7 +56,7 @@ test('a silent connection to a replica is reported and replaced, and the other r
   expect(replicas.status).toMatchObject([AVAILABLE, AVAILABLE])
 })
 
-test('a silent connection to the primary is reported for each replica, and replaced', async () => {
+test('an unresponsive connection to the primary is reported for each replica, and replaced', async () => {
   const { primary, replicas, pass, passUntil } = await start()
   primary.hangsNext = true
   await passUntil(() => primary.destroyed === 1)

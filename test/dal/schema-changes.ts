@@ -1,4 +1,4 @@
-// Schema changes of shards beside other processes, which other Kysely instances stand for.
+// Schema changes of shards while other processes run, which further Kysely instances simulate.
 import { Migrator, sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { databases, failure } from './databases.ts'

@@ -347,7 +347,7 @@ export function sharding(engine) {
         'DAL_UNSUPPORTED',
         () => db.schema.createView('recent').as(db.selectFrom('orders').selectAll()),
       ],
-    ])('refuses %s with %s, naming the table and a way out', async (_, code, query) => {
+    ])('refuses %s with %s, naming the table and a remedy', async (_, code, query) => {
       const error = await failure(query())
       expect(error).toMatchObject({
         code,
