@@ -62,7 +62,7 @@ it.each([
   ['BitSet', 0n],
   ['EnumSet<demo.Role>', new Set()],
   ['java.sql.Date', new Date(5)],
-])('maps the %s %s there and back', (type, value, normal = value) => {
+])('maps the %s %s in both directions', (type, value, normal = value) => {
   expect(fromJava(sent(value, type), 'value', types)).toEqual(normal)
 })
 

@@ -88,7 +88,7 @@ it('damaged messages fail only with typed errors', () => {
   )
 })
 
-it('dubbo:// frames are the same however the stream is cut', () => {
+it('dubbo:// frames are the same however the stream is split into chunks', () => {
   const stream = Buffer.concat([1n, 2n, 3n].map((id) => encodeClassic(0, 20, id, ['x'.repeat(20)])))
   for (let size = 1; size < stream.length; size++) {
     const frames = new ClassicFrames(100)

@@ -115,7 +115,7 @@ export async function readZnodes(url, paths) {
   return Object.fromEntries(znodes)
 }
 
-/** Creates recorded znodes, with other ports in the place of the recorded ones. */
+/** Creates recorded znodes, with the recorded ports replaced. */
 export async function writeZnodes(url, znodes, ports = {}) {
   const engine = await openCoordinationEngine(url, {})
   const moved = (text) =>

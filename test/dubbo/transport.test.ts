@@ -50,7 +50,7 @@ it('fails only the dubbo:// call whose result or request is too large', async ()
   expect(methods).toEqual(['held', 'large'])
 })
 
-it('skips an oversized dubbo:// frame however the stream is cut', () => {
+it('skips an oversized dubbo:// frame however the stream is split into chunks', () => {
   const frames = [5, 90, 5, 90, 90, 5].map((size, at) => encodeClassic(0, 20, BigInt(at), ['x'.repeat(size)]))
   const stream = Buffer.concat(frames)
   for (let size = 1; size <= stream.length; size++) {
