@@ -41,7 +41,7 @@ const statusOf = async ({ instance }) => {
   return response.ok ? (await response.json()).instance.status : response.status
 }
 
-it('shows an instance under any case of its name, then its changes and its end', LONG, async () => {
+it('shows an instance under any case of its name, then its changes and its removal', LONG, async () => {
   const [provider, consumer] = [await open(), await open()]
   const list = await listOf(consumer, 'order-Service')
   expect(await list()).toEqual([])
@@ -108,7 +108,7 @@ it('fails over to a server behind TLS and basic authentication, and sends heartb
 })
 
 it('keeps its list while a restarted server is empty, and registers again', LONG, async () => {
-  // This provider is as slow to come back as a Java instance.
+  // This provider registers again as slowly as a Java instance.
   const slow = await open({ verifyMs: 600_000, sessionTimeoutMs: 1_800_000 })
   await slow.register({ service: 'slow', host: HOST, port: 7001 })
   const registry = await open()
