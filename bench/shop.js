@@ -10,7 +10,7 @@ export { report, sections } from './shop/report.js'
 export const help = `--only LIST      the shops, of fenbu and baseline; the baseline runs in the first mode only
 --mode LIST      of saga, xa, tcc and message
 --database LIST  of sqlite and postgres
---clients LIST   numbers of clients (default: 1,16,64, and the overload cases)
+--clients LIST   numbers of clients (default: 1,16, and the overload cases)
 --seconds N      length of a round
 --rounds N       timed rounds of each case
 --warm-up N      seconds of load before the first round, but at most 10,000 orders
@@ -29,7 +29,7 @@ export const options = {
 const MODES = ['saga', 'xa', 'tcc', 'message']
 const DATABASES = ['sqlite', 'postgres']
 const SIDES = ['fenbu', 'baseline']
-const CLIENTS = [1, 16, 64]
+const CLIENTS = [1, 16]
 /** The gateway admits 256 orders at a time. */
 const OVERLOAD_CLIENTS = [256, 768]
 /** The case in which the shops are compared. */
