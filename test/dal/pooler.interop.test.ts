@@ -1,8 +1,13 @@
-// The migration lock and lockTimeoutMs behind PgBouncer in transaction mode.
+// The migration lock, lockTimeoutMs and a rebalance behind PgBouncer in transaction mode.
 import { Migrator, sql } from 'kysely'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { sleep } from '../../src/base/index.ts'
+import { rebalance } from '../../src/dal/internal.ts'
+import { RECHECK_MS } from '../../src/dal/sharding/layout-record.ts'
+import { nodeTimers } from '../../src/engines/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { databases, failure } from './databases.ts'
+import { contentsOf, twoFullSources } from './rebalance.ts'
 
 describe('behind PgBouncer', () => {
   const made = databases('postgres')
@@ -90,6 +95,34 @@ describe('behind PgBouncer', () => {
       expect(rows).toEqual([{ taken: false }])
     })
     expect(error).toBeUndefined()
+  })
+
+  it('transactions that hold every server connection go on when the layout is due for a check', async () => {
+    const db = OPENERS.sharded((await database()).url)
+    await createOrders(db)
+    const insert = (on) => on.insertInto('orders').values({ id: 1 }).execute()
+    await insert(db)
+    const jobs = await Promise.all([1, 2, 3, 4].map(() => db.startTransaction().execute()))
+    await sleep(nodeTimers, RECHECK_MS)
+    for (const job of jobs) await insert(job)
+    for (const job of jobs) await job.commit().execute()
+    expect(await db.selectFrom('orders').selectAll().execute()).toHaveLength(5)
+  })
+
+  it('a rebalance waits for an open transaction, and leaves no setting on a server connection', async () => {
+    const pooled = async () => {
+      const urls = await Promise.all([0, 1, 2].map(async (n) => [`ds${n}`, (await database()).url]))
+      return Object.fromEntries(urls)
+    }
+    const { db, after } = await twoFullSources({ ...made, sources: pooled }, 30)
+    const job = await db.startTransaction().execute()
+    await job.updateTable('orders').set({ note: 'late' }).execute()
+    let committed: Promise<void> | undefined
+    await rebalance(after, { onWait: () => (committed ??= job.commit().execute()) })
+    await committed
+    expect((await contentsOf(made.sharded(after))).map(({ note }) => note)).toEqual(Array(30).fill('late'))
+    const { rows } = await sql`show row_security`.execute(made.plain(after.sources.ds0))
+    expect(rows).toEqual([{ row_security: 'on' }])
   })
 
   it('a migration stops when the connection of its lock ends', async () => {

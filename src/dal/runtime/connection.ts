@@ -106,8 +106,14 @@ export class Connection implements DatabaseConnection, Lender {
     if (writes !== undefined) transaction?.willWrite([source], writes)
     const replicas =
       freshness && !transaction && !this.#sticky[source] ? this.#cluster.replicas[source] : undefined
+    if (replicas) await this.#cluster.checkLayout(source)
     const replica = replicas && (await replicas.acquire(freshness!))
     const session = replica ?? (await (transaction ? transaction.session(source) : this.borrow(source)))
+    // A rebalance waits for every open transaction only on PostgreSQL. There, a check would also need a second server
+    // connection of a pooler, which open transactions may have exhausted.
+    const check =
+      transaction && session.engine.name !== 'postgres' ? this.#cluster.checkLayout(source) : undefined
+    if (check) await check
     if (isSticky && !replica && !(transaction instanceof JoinedTransaction)) this.#sticky[source] = session
     const active = [replica ? -1 : source, session] as const
     this.#active.push(active)
@@ -117,13 +123,6 @@ export class Connection implements DatabaseConnection, Lender {
       if (writes !== undefined) this.#cluster.sources[source]!.writes++
       this.giveBack(source, session)
     }
-    // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.
-    const check = this.#cluster.checkLayout(source)
-    if (check)
-      await check.catch((error) => {
-        end()
-        throw error
-      })
     return { session, isReplica: replica !== undefined, end }
   }
 
@@ -168,9 +167,15 @@ export class Connection implements DatabaseConnection, Lender {
   }
 
   async borrow(source: number): Promise<Session> {
-    const sticky = this.#sticky[source]
-    if (sticky) return sticky
-    return this.#cluster.sources[source]!.pool.acquire()
+    const session = this.#sticky[source] ?? (await this.#cluster.sources[source]!.pool.acquire())
+    // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.
+    const check = this.#cluster.checkLayout(source)
+    if (check)
+      await check.catch((error) => {
+        this.giveBack(source, session)
+        throw error
+      })
+    return session
   }
 
   giveBack(source: number, session: Session): void {
