@@ -7,10 +7,11 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'
+import { interrupt } from './rebalance-safety.ts'
 import { count, createTables, KEYS, TABLES } from './sharding.ts'
 
 /** Runs Node until it exits, or kills it with SIGKILL when its stderr matches. */
-async function node(args, killAt?) {
+export async function node(args, killAt?) {
   const child = spawn(process.execPath, args)
   const output = { stdout: '', stderr: '' }
   child.stdout.on('data', (text) => (output.stdout += text))
@@ -58,6 +59,28 @@ export function commands(engine) {
         stdout: expect.stringMatching(/orders: \d+ rows to ds2.orders_0, ds2.orders_1/),
       })
       expect(await contentsOf(made.sharded(after))).toEqual(contents)
+    })
+
+    it('fenbu dal rebalance takes --abort and --timeout-ms, and refuses bad flags', async () => {
+      const { db, before, after, contents } = await twoFullSources(made, 30)
+      const run = (...flags) =>
+        fenbu(['rebalance', ...configOf({ ...after, lockTimeoutMs: 50 }, 'grown.json'), ...flags])
+      expect((await run('--abort', '--dry-run')).stderr).toContain('cannot be used with')
+      expect((await run('--timeout-ms', 'soon')).stderr).toContain('--timeout-ms')
+      await db.transaction().execute(async (open) => {
+        await open.updateTable('orders').set({ region: 1 }).execute()
+        expect(await run('--timeout-ms', '300')).toMatchObject({
+          code: 1,
+          stderr: expect.stringMatching(/after a wait of 300 ms, ds0/),
+        })
+      })
+      await interrupt(after, 'verify')
+      expect((await run('--abort')).stdout).toContain('The rebalance was undone')
+      expect(JSON.parse((await run('--abort', '--json')).stdout)).toEqual({
+        hasChanged: false,
+        skippedSources: [],
+      })
+      expect(await contentsOf(made.sharded(before))).toEqual(contents)
     })
 
     it('fenbu dal explain prints the route and the SQL, explains a refusal, and runs nothing', async () => {

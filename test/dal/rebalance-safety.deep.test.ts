@@ -1,5 +1,11 @@
 import { randomRebalances } from './random-rebalances.ts'
+import { rebalanceDefinitions } from './rebalance-definitions.ts'
 import { rebalanceSafety } from './rebalance-safety.ts'
+import { rebalanceOnServer } from './rebalance-servers.ts'
 
-for (const engine of ['postgres', 'mariadb', 'mysql']) rebalanceSafety(engine)
+for (const engine of ['postgres', 'mariadb', 'mysql']) {
+  rebalanceSafety(engine)
+  rebalanceDefinitions(engine)
+  rebalanceOnServer(engine)
+}
 for (const engine of ['sqlite', 'postgres', 'mariadb', 'mysql']) randomRebalances(engine)

@@ -1,3 +1,5 @@
+import { rebalanceDefinitions } from './rebalance-definitions.ts'
 import { rebalanceSafety } from './rebalance-safety.ts'
 
 rebalanceSafety('sqlite')
+rebalanceDefinitions('sqlite')

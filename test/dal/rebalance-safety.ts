@@ -3,7 +3,7 @@ import { sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
 import { databases, failure } from './databases.ts'
-import { contentsOf, twoFullSources } from './rebalance.ts'
+import { contentsOf, runSql, twoFullSources } from './rebalance.ts'
 import { count } from './sharding.ts'
 
 /** Runs a rebalance until a phase begins. */
@@ -20,11 +20,7 @@ export const tablesIn = async (db) =>
 export function rebalanceSafety(engine) {
   describe(`the safety of a rebalance on ${engine}`, () => {
     const made = databases(engine, { ownMySql: true })
-    const raw = async (url, ...statements) => {
-      const db = made.plain(url)
-      for (const statement of statements) await sql.raw(statement).execute(db)
-      await db.destroy()
-    }
+    const raw = (url, ...statements) => runSql(made, url, ...statements)
 
     it('waits for an open transaction, or names it and returns to the old layout', async () => {
       const { db, before, after } = await twoFullSources(made, 30)

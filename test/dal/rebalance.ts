@@ -1,3 +1,4 @@
+import { sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { rebalance } from '../../src/dal/internal.ts'
 import { databases, failure } from './databases.ts'
@@ -25,6 +26,15 @@ export async function twoFullSources(made, orders = ORDERS) {
     .values(rows.map(({ user_id, id }) => ({ user_id, order_id: id })))
     .execute()
   return { db, before, after: { ...before, sources }, contents: await contentsOf(db) }
+}
+
+/** Runs statements on one connection, and closes it. */
+export async function runSql(made, url, ...statements) {
+  const db = made.plain(url)
+  await db.connection().execute(async (own) => {
+    for (const statement of statements) await sql.raw(statement).execute(own)
+  })
+  await db.destroy()
 }
 
 export function contentsOf(db) {

@@ -204,7 +204,7 @@ class Rebalance {
     }
     if (isDryRun || !isResumed) {
       await this.#sources.drainPrepared([...sources.keys()])
-      await this.#plan(state === 'cleaning')
+      await this.#plan(state === 'cleaning', isDryRun)
     }
     if (isDryRun) return this.#result()
     if (state === 'cleaning') {
@@ -216,8 +216,8 @@ class Rebalance {
     return this.#result()
   }
 
-  /** Counts the rows and runs every check. It leaves the databases unchanged. */
-  async #plan(isCleaning: boolean): Promise<void> {
+  /** Counts the rows and runs every check. It leaves the databases unchanged. Only a dry run tries rows: a copy fails in the same way. */
+  async #plan(isCleaning: boolean, isDryRun = false): Promise<void> {
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(
       (name) =>
@@ -235,21 +235,18 @@ class Rebalance {
     // A table has more ancestors than its parent, unless they are in a cycle.
     const depths = new Map(moves.map((move) => [move, ancestorsOf(move, this.#parents).add(move).size]))
     this.#moves = moves.toSorted((a, b) => depths.get(a)! - depths.get(b)!)
-    for (const source of this.#sources.names.keys()) if (!isCleaning) await this.#rehearse(source)
+    for (const source of this.#sources.names.keys()) if (!isCleaning) await this.#rehearse(source, isDryRun)
   }
 
-  async #rehearse(source: number): Promise<void> {
-    const tables = this.#moves.flatMap((move) => {
-      const table = move.newTables.find(({ shard }) => shard.source === source)
-      return table ? [[actualName(move.table.name, table.shard), table] as const] : []
-    })
-    if (tables.length === 0) return
+  async #rehearse(source: number, withRows: boolean): Promise<void> {
+    if (!this.#moves.some(({ newTables }) => newTables.some(({ shard }) => shard.source === source))) return
     await this.#sources.write(source, (session) =>
       rehearse(session, async () => {
         // MySQL would commit it, and has no types.
         if (this.#sources.flavor !== 'mysql') await this.#createTypes(source, session)
-        for (const [name, table] of tables)
-          if (!(await tableExists(session, name))) await table.rehearse(session)
+        const tried = []
+        for (const move of this.#moves) tried.push(...(await move.tryTables(source, session, withRows)))
+        for (const table of tried) await table.tryComplete(session)
       }),
     )
   }

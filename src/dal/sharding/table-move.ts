@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { shown } from '../../base/index.ts'
+import { isFenbuError, shown } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import {
   actualName,
@@ -15,9 +15,10 @@ import {
 import type { Session } from '../engines/session.ts'
 import { stateOfStep } from './ddl-journal.ts'
 import { failed } from './move/engine.ts'
-import { type Model, NewTable } from './move/new-table.ts'
+import { duplicateIn, type Model, NewTable } from './move/new-table.ts'
 import type { MoveSources } from './move/sources.ts'
 import { isSameShard, type MoveSteps, once, without } from './move/steps.ts'
+import { tableExists } from './own-tables.ts'
 
 const BATCH_ROWS = 200
 /** Below SQLite's limit of 32,766. */
@@ -131,22 +132,39 @@ export class TableMove {
     const [model] = models.values()
     for (const from of this.#origins())
       for (const { condition, reason } of model!.definition.refusedRows)
-        if (await this.#scalar(from, `select 1 from ${this.#nameOf(from)} where ${condition} limit 1`))
+        if (await this.#movesAny(from, condition))
           throw failed(
             `a row of ${this.#labelOf(from)} cannot be copied exactly, because it ${reason}; change that first`,
           )
   }
 
+  /**
+   * Tries to create one new table of the source, in a transaction that the caller rolls back. `withRows` also tries those in
+   * which rows of several old shards may violate a unique index, and fills them. Returns the tables that it has tried.
+   */
+  async tryTables(source: number, session: Session, withRows: boolean): Promise<NewTable[]> {
+    const tried = []
+    for (const [at, table] of this.newTables.filter(({ shard }) => shard.source === source).entries()) {
+      const transfers = this.#transfers.filter(({ to }) => to === table.shard)
+      const isFilled = withRows && transfers.length > 1 && !table.hasInEveryUnique(this.#key!.name)
+      if ((at > 0 && !isFilled) || (await tableExists(session, actualName(this.table.name, table.shard))))
+        continue
+      await table.tryCreate(session, async (name) => {
+        for (const transfer of isFilled ? transfers : [])
+          await this.#transfer(session, transfer, name, () => {})
+      })
+      tried.push(table)
+    }
+    return tried
+  }
+
   /** Each transfer is one transaction in its target, which also records that it is done. */
   async copy(step: Step): Promise<void> {
-    for (const { from, to, rows } of this.#transfers) {
+    for (const transfer of this.#transfers) {
+      const { from, to, rows } = transfer
       const hasRun = await this.#sources.write(to.source, (session) =>
         once(session, this.#steps.nameOf(this.table.name, from, to), () =>
-          this.#scan(from, this.#selectAll(from), async (chunk) => {
-            const moved = chunk.filter((row) => this.#destinations(from, row).includes(to))
-            await this.#insert(session, to, moved)
-            step(moved.length)
-          }),
+          this.#transfer(session, transfer, actualName(this.table.name, to), step),
         ),
       )
       if (!hasRun) step(rows)
@@ -199,6 +217,24 @@ export class TableMove {
     }
   }
 
+  #transfer(session: Session, { from, to }: Transfer, table: string, step: Step): Promise<void> {
+    return this.#scan(from, this.#selectAll(from), async (chunk) => {
+      const moved = chunk.filter((row) => this.#destinations(from, row).includes(to))
+      await this.#insert(session, table, moved).catch((error) => {
+        throw isFenbuError(error, 'DAL_UNIQUE_VIOLATION') ? duplicateIn(this.#labelOf(to), error) : error
+      })
+      step(moved.length)
+    })
+  }
+
+  async #movesAny(from: Shard, condition: string): Promise<boolean> {
+    if (!this.#key)
+      return !!(await this.#scalar(from, `select 1 from ${this.#nameOf(from)} where ${condition} limit 1`))
+    let batches = 0
+    await this.#eachMovedKey(from, async () => void batches++, condition)
+    return batches > 0
+  }
+
   #origins(): Set<Shard> {
     return new Set(this.#transfers.map(({ from }) => from))
   }
@@ -219,11 +255,12 @@ export class TableMove {
   async #eachMovedKey(
     from: Shard,
     visit: (moved: readonly { key: RawValue; to: Shard; rows: number }[]) => Promise<void>,
+    condition = 'true',
   ): Promise<void> {
     const key = this.#sources.engine.selectedKey(this.#key!)
     await this.#scan(
       from,
-      `select ${key}, count(*) from ${this.#nameOf(from)} group by ${key}`,
+      `select ${key}, count(*) from ${this.#nameOf(from)} where ${condition} group by ${key}`,
       async (chunk) => {
         const moved = chunk.flatMap(([key = null, rows]) =>
           this.#destinationsOfKey(from, key).map((to) => ({ key, to, rows: Number(rows) })),
@@ -256,7 +293,7 @@ export class TableMove {
     return known ?? this.#transfers[this.#transfers.push({ from, to, rows: 0 }) - 1]!
   }
 
-  async #insert(session: Session, to: Shard, rows: readonly RawRow[]): Promise<void> {
+  async #insert(session: Session, table: string, rows: readonly RawRow[]): Promise<void> {
     const columns = this.#columns.filter(({ isGenerated }) => !isGenerated)
     for (let at = 0; at < rows.length; ) {
       const batch: RawValue[][] = []
@@ -269,7 +306,7 @@ export class TableMove {
         bytes += values.reduce<number>((sum, each) => sum + ((each as string | null)?.length ?? 8), 0)
         batch.push(values)
       }
-      await this.#sources.engine.insert(session, actualName(this.table.name, to), columns, batch)
+      await this.#sources.engine.insert(session, table, columns, batch)
     }
   }
 
@@ -311,8 +348,10 @@ export class TableMove {
   }
 
   #scan(shard: Shard, sql: string, visit: (rows: readonly RawRow[]) => Promise<void>): Promise<void> {
+    const { canonical } = this.#sources.engine
     return this.#use(shard, async (session) => {
-      for await (const { rows } of session.stream(statementOf(sql), BATCH_ROWS)) await visit(rows)
+      for await (const { rows } of session.stream(statementOf(sql), BATCH_ROWS))
+        await visit(canonical ? rows.map((row) => row.map(canonical)) : rows)
     })
   }
 

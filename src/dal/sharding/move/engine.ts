@@ -1,3 +1,4 @@
+import { shownError } from '../../../base/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import { type ColumnInfo, dalError, type RawValue } from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'
@@ -39,6 +40,8 @@ export interface MoveEngine {
   selected(column: ColumnInfo): string
   /** The same for a shard key, for `keyOf` and `deleteKeys`. */
   selectedKey(column: ColumnInfo): string
+  /** Gives a selected value the same form in every source. */
+  canonical?(selected: RawValue): RawValue
   /** The key as the application would read it. */
   keyOf(selected: RawValue): RawValue
   /** Inserts rows of selected values. */
@@ -78,8 +81,10 @@ export interface Definition {
   readonly complete: readonly string[]
   /** Run when all tables are complete. */
   readonly foreignKeys: readonly string[]
-  /** For an engine that cannot roll DDL back: statements that try the definition and leave nothing behind. */
-  readonly rehearsal?: readonly string[]
+  /** For an engine that cannot roll DDL back: the statement that creates such a table with the name `PROBE`. */
+  readonly probe?: string
+  /** For each unique index, its columns without expressions and prefixes. */
+  readonly uniques: readonly (readonly string[])[]
   /** The names of its indexes, constraints and triggers. */
   readonly names: readonly string[]
   /** A property that the statements would not reproduce. */
@@ -108,6 +113,19 @@ export async function rehearse(session: Session, action: () => Promise<void>): P
     })
 }
 
+/** Reports a failure of `action` as a missing privilege. */
+export async function checkPrivilege(
+  session: Session,
+  purpose: string,
+  advice: string,
+  action: () => Promise<unknown>,
+): Promise<void> {
+  await action().catch((cause) => {
+    if (session.isLost) throw cause
+    throw failed(`the user of ${session.label} cannot ${purpose}: ${shownError(cause)}; ${advice}`, cause)
+  })
+}
+
 /** Joins rows of table, constraint, column, parent and parent column. */
 export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
   const keys = new Map<string, { table: string; columns: string[]; parent: string; targets: string[] }>()
@@ -118,6 +136,13 @@ export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
     keys.get(id)!.targets.push(target!)
   }
   return [...keys.values()]
+}
+
+/** Joins rows of index and column. */
+export function uniquesOf(rows: readonly string[][]): string[][] {
+  const indexes = new Map<string, string[]>()
+  for (const [name, column] of rows) indexes.set(name!, [...(indexes.get(name!) ?? []), column!])
+  return [...indexes.values()]
 }
 
 /** Converts rows of table, name and event. */

@@ -1,9 +1,9 @@
 import { createHash, randomUUID } from 'node:crypto'
-import { shownError, sleep } from '../../../base/index.ts'
+import { sleep } from '../../../base/index.ts'
 import { nodeTimers } from '../../../engines/index.ts'
-import type { RawValue } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import {
+  checkPrivilege,
   type Definition,
   FENCE,
   FENCED,
@@ -15,7 +15,9 @@ import {
   runAll,
   textRows,
   triggersOf,
+  uniquesOf,
 } from './engine.ts'
+import { createStatementOf, literalOf } from './mysql-create-table.ts'
 
 /** Not strict, so that values which an earlier mode let in, such as zero dates, are accepted. The checksums catch any change. */
 const SQL_MODE = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION'
@@ -47,6 +49,9 @@ where trigger_schema = database() order by action_order`
 const NAMES = `select constraint_name from information_schema.table_constraints
 where table_schema = database() and table_name = ? and constraint_name <> 'PRIMARY'
 union select index_name from information_schema.statistics where table_schema = database() and table_name = ? and index_name <> 'PRIMARY'`
+
+const UNIQUES = `select index_name, if(sub_part is null, column_name, null) from information_schema.statistics
+where table_schema = database() and table_name = ? and non_unique = 0`
 
 const quote = (name: string): string => quoted('mysql', name)
 const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE)
@@ -94,21 +99,19 @@ export const mysqlMoves: MoveEngine = {
     ),
 
   async checkPrivileges(session) {
-    const check = (purpose: string, advice: string, action: () => Promise<unknown>): Promise<unknown> =>
-      action().catch((cause) => {
-        if (session.isLost) throw cause
-        throw failed(`the user of ${session.label} cannot ${purpose}: ${shownError(cause)}; ${advice}`, cause)
-      })
     // MySQL checks the privilege only if the table is read.
-    await check('list transactions', 'grant it PROCESS', () =>
+    await checkPrivilege(session, 'list transactions', 'grant it PROCESS', () =>
       session.scalar('select count(*) from information_schema.innodb_trx'),
     )
-    await check('list prepared transactions', 'grant it XA_RECOVER_ADMIN', () => session.scalar('xa recover'))
+    await checkPrivilege(session, 'list prepared transactions', 'grant it XA_RECOVER_ADMIN', () =>
+      session.scalar('xa recover'),
+    )
     const drop = `drop table if exists ${PROBE}`
-    await check('change tables', 'grant it all privileges on the database', () =>
+    await checkPrivilege(session, 'change tables', 'grant it all privileges on the database', () =>
       runAll(session, [drop, `create table ${PROBE} (id integer primary key)`, `delete from ${PROBE}`]),
     )
-    await check(
+    await checkPrivilege(
+      session,
       'create the triggers that refuse writes during the move',
       'grant it TRIGGER and, with a binary log, set log_bin_trust_function_creators = 1 or grant it SUPER',
       () => this.fence(session, PROBE),
@@ -173,12 +176,6 @@ export const mysqlMoves: MoveEngine = {
   },
 }
 
-function literalOf(value: RawValue): string {
-  if (value === null) return 'null'
-  if (typeof value === 'string') return `'${value.replace(/['\\]/g, '\\$&')}'`
-  return `_binary x'${(value as Buffer).toString('hex')}'`
-}
-
 async function assign(session: Session, variable: string, bytes: Buffer): Promise<void> {
   for (let at = 0; at < bytes.length; at += LITERAL_BYTES_MAX) {
     const piece = literalOf(bytes.subarray(at, at + LITERAL_BYTES_MAX))
@@ -187,7 +184,7 @@ async function assign(session: Session, variable: string, bytes: Buffer): Promis
 }
 
 async function definitionOf(session: Session, table: string): Promise<Definition> {
-  const create = (await textRows(session, `show create table ${quote(table)}`))[0]![1]!
+  const create = await createStatementOf(session, table)
   const triggers = (await textRows(session, TRIGGERS)).filter((row) => row[0] === table && !isFence(row))
   const complete = []
   for (const [, name, event, timing] of triggers) {
@@ -208,7 +205,8 @@ async function definitionOf(session: Session, table: string): Promise<Definition
     create: [create],
     complete,
     foreignKeys: [],
-    rehearsal: [`drop table if exists ${PROBE}`, probe, `drop table ${PROBE}`],
+    probe,
+    uniques: uniquesOf(await textRows(session, UNIQUES, table)),
     names: [...(await textRows(session, NAMES, table, table)).flat(), ...triggers.map(([, name]) => name!)],
     obstacle: /^CREATE TABLE/.test(create) ? undefined : 'is no plain table',
     refusedRows: [

@@ -2,7 +2,7 @@ import { isFenbuError, shownError } from '../../../base/index.ts'
 import { actualName, type Shard } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
-import { type Definition, failed, runAll } from './engine.ts'
+import { type Definition, failed, PROBE, runAll } from './engine.ts'
 import type { MoveSources } from './sources.ts'
 import { type MoveSteps, once } from './steps.ts'
 
@@ -36,10 +36,23 @@ export class NewTable {
     this.#model = model
   }
 
-  /** Tries the definition, in a transaction that the caller rolls back. Foreign keys would lock tables that are in use. */
-  async rehearse(session: Session): Promise<void> {
-    const { create, complete, rehearsal = [...create, ...complete] } = this.#model.definition
-    await this.#run(session, rehearsal)
+  /** True if every unique index has this column. */
+  hasInEveryUnique(column: string): boolean {
+    return this.#model.definition.uniques.every((columns) => columns.includes(column))
+  }
+
+  /** Tries the definition, in a transaction that the caller rolls back. `fill` may insert rows into the table that it is given. */
+  async tryCreate(session: Session, fill: (table: string) => Promise<void>): Promise<void> {
+    const { create, probe } = this.#model.definition
+    const drop = probe ? [`drop table if exists ${PROBE}`] : []
+    await this.#run(session, probe ? [...drop, probe] : create)
+    await fill(probe ? PROBE : actualName(this.#model.table, this.shard)).finally(() => runAll(session, drop))
+  }
+
+  /** Follows `tryCreate`. Foreign keys are left out, because they would lock tables that are in use. */
+  async tryComplete(session: Session): Promise<void> {
+    const { complete, probe } = this.#model.definition
+    if (!probe) await this.#run(session, complete)
   }
 
   /** The step comes first, because MySQL commits DDL by itself, and an abort drops only tables that have it. */
@@ -73,6 +86,7 @@ export class NewTable {
       if (session.isLost || isFenbuError(cause, 'DAL_TIMEOUT') || isFenbuError(cause, 'DAL_DEADLOCK'))
         throw cause
       const [own, model] = [this.shard, shard].map((each) => this.#sources.labelOf(table, each))
+      if (isFenbuError(cause, 'DAL_UNIQUE_VIOLATION')) throw duplicateIn(own!, cause)
       throw failed(
         `${own} cannot be defined like ${model}: ${shownError(cause)}; create in ${session.label} what the definition needs, or ${own} itself without rows`,
         cause,
@@ -100,4 +114,11 @@ export class NewTable {
       return quoted(this.#sources.flavor, renamed)
     })
   }
+}
+
+export function duplicateIn(shard: string, cause: unknown): Error {
+  return failed(
+    `rows of different old shards would violate a unique index of ${shard}: ${shownError(cause)}; add the shard key to that index, or change the rows`,
+    cause,
+  )
 }

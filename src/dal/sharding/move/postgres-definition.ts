@@ -1,13 +1,11 @@
 // PostgreSQL has no SHOW CREATE TABLE, so the statements are assembled from its catalog. Deparsing in "pretty" form leaves
 // out the schema, which may differ between sources.
 import { quoted, type Session } from '../../engines/session.ts'
-import { type Definition, FENCE, runAll, textRows } from './engine.ts'
+import { type Definition, FENCE, runAll, textRows, uniquesOf } from './engine.ts'
 
 const TABLE = `select case relpersistence when 'u' then 'unlogged ' end, ' with (' || array_to_string(reloptions, ', ') || ')',
   case when relkind = 'p' then 'is partitioned' when relkind <> 'r' then 'is no plain table'
-    when exists (select from pg_inherits where c.oid in (inhrelid, inhparent)) then 'takes part in inheritance'
-    when relrowsecurity or exists (select from pg_policy where polrelid = c.oid) then 'has row-level security'
-    when exists (select from pg_rewrite where ev_class = c.oid) then 'has rules' end
+    when exists (select from pg_inherits where c.oid in (inhrelid, inhparent)) then 'takes part in inheritance' end
 from pg_class c where oid = to_regclass($1)`
 
 const COLUMNS = `select attname, concat_ws(' ', quote_ident(attname), format_type(atttypid, atttypmod),
@@ -29,17 +27,43 @@ where refclassid = 'pg_class'::regclass and refobjid = to_regclass($1)`
 const CONSTRAINTS = `select conname, contype, pg_get_constraintdef(oid), case when convalidated then pg_get_expr(conbin, conrelid) end
 from pg_constraint where conrelid = to_regclass($1) and contype in ('c', 'p', 'u', 'x', 'f') and conparentid = 0 order by oid`
 
-/** Names and statements of indexes, triggers and the replica identity. */
+/** Names and statements of indexes, triggers, rules, row-level security and the replica identity. */
 const OBJECTS = `select relname, pg_get_indexdef(indexrelid, 0, true), 1 from pg_index join pg_class c on c.oid = indexrelid
 where indrelid = to_regclass($1) and indisvalid
   and not exists (select from pg_constraint where conindid = indexrelid and contype in ('p', 'u', 'x'))
 union all select tgname, pg_get_triggerdef(oid, true) || case when tgenabled <> 'O' then format('; alter table %s %s trigger %I',
   $1, case tgenabled when 'D' then 'disable' when 'R' then 'enable replica' else 'enable always' end, tgname) else '' end, 2
 from pg_trigger where tgrelid = to_regclass($1) and not tgisinternal and tgname <> '${FENCE}'
+union all select null, pg_get_ruledef(oid, true), 2 from pg_rewrite where ev_class = to_regclass($1) and ev_enabled in ('O', 'A')
+union all select null, format('create policy %I on %s as %s for %s to %s%s%s', policyname, $1, permissive, cmd,
+  (select string_agg(quote_ident(role), ', ') from unnest(roles) role), ' using (' || qual || ')', ' with check (' || with_check || ')'), 2
+from pg_policies where to_regclass(format('%I.%I', schemaname, tablename)) = to_regclass($1)
+union all select null, format('alter table %s %s row level security', $1, mode), 2
+from pg_class, lateral (values ('enable', relrowsecurity), ('force', relforcerowsecurity)) s (mode, is_on) where oid = to_regclass($1) and is_on
 union all select relname, format('alter table %s replica identity using index %I', $1, relname), 3
 from pg_index join pg_class c on c.oid = indexrelid where indrelid = to_regclass($1) and indisreplident
 union all select null, format('alter table %s replica identity full', $1), 3 from pg_class
 where oid = to_regclass($1) and relreplident = 'f' order by 3`
+
+/** An exclusion constraint may compare a column with any operator. */
+const UNIQUES = `select indexrelid, case when indisunique then attname end
+from pg_index cross join unnest(indkey[0:indnkeyatts - 1]) number left join pg_attribute on (attrelid, attnum) = (indrelid, number)
+where indrelid = to_regclass($1) and (indisunique or indisexclusion)`
+
+/**
+ * Statements that create the extensions and functions which the table and its parts name, where they are missing. A function
+ * that runs with its owner's rights is left to the user, because its owner and grants matter.
+ */
+const NEEDS = `with parts as (select 'pg_class'::regclass::oid classid, to_regclass($1)::oid objid
+  union select classid, objid from pg_depend where (refclassid, refobjid) = ('pg_class'::regclass, to_regclass($1)) and deptype in ('a', 'i')),
+needs as (select d.refclassid, d.refobjid, extname from parts join pg_depend d using (classid, objid)
+  left join pg_depend e on (e.classid, e.objid, e.deptype) = (d.refclassid, d.refobjid, 'e') left join pg_extension x on x.oid = e.refobjid)
+select 1, format('create extension if not exists %I cascade', extname) from needs where extname is not null
+union select 2, format('do %L', format('begin if to_regprocedure(%L) is null then execute %L; end if; end', p.oid::regprocedure,
+  case when pg_function_is_visible(p.oid) then regexp_replace(pg_get_functiondef(p.oid), '(?<=FUNCTION )("[^"]*"|[^.]*)[.]', '')
+    else pg_get_functiondef(p.oid) end))
+from needs join pg_proc p on (refclassid, refobjid) = ('pg_proc'::regclass, p.oid)
+where extname is null and prokind = 'f' and not prosecdef and proname <> '${FENCE}' order by 1`
 
 /** Roles and statements for the grants on a table, its columns and its sequences, and for an owner other than the session's role. */
 const ACCESS = `select pg_get_userbyid(nullif(grantee, 0)), format('grant %s%s on %s to %s%s', privilege_type, ' (' || quote_ident(attname) || ')',
@@ -88,12 +112,14 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
   const access = await textRows(session, ACCESS, [table, ...sequences.map(([sequence]) => sequence)])
   return {
     create: [
+      ...(await read(NEEDS)).map(([, sql]) => sql!),
       ...serials,
       `create ${persistence}table ${table} (${[...columns.values()].join(', ')})${storage}`,
       ...owners,
     ],
     complete: [...added(false), ...objects.map(([, sql]) => sql!), ...counters, ...access.map(ifRoleExists)],
     foreignKeys: added(true),
+    uniques: uniquesOf(await read(UNIQUES)),
     names: [...constraints, ...objects].flatMap(([each]) => each || []),
     obstacle: obstacle || undefined,
     // A check that calls now(), or a function that was replaced, can fail for a row that once passed it.

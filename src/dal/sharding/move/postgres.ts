@@ -1,5 +1,6 @@
 import { quoted } from '../../engines/session.ts'
 import {
+  checkPrivilege,
   FENCE,
   FENCED,
   failed,
@@ -23,6 +24,8 @@ const SETTINGS = {
   lc_monetary: 'C',
   xmloption: 'content',
   array_nulls: 'on',
+  // A copied function may name a table that is created later.
+  check_function_bodies: 'off',
   standard_conforming_strings: 'on',
   // A policy that would hide rows then causes an error.
   row_security: 'off',
@@ -105,10 +108,12 @@ export const postgresMoves: MoveEngine = {
     const [foreign] = await textRows(session, sql, tables.map(quote))
     if (foreign)
       throw failed(`${session.label}.${foreign[0]} can be fenced only by its owner; connect as ${foreign[1]}`)
-    await rehearse(session, async () => {
-      await runAll(session, [`create table ${PROBE} ()`])
-      await this.fence(session, PROBE)
-    })
+    await checkPrivilege(session, 'create tables and triggers', 'grant it CREATE on the schema', () =>
+      rehearse(session, async () => {
+        await runAll(session, [`create table ${PROBE} ()`])
+        await this.fence(session, PROBE)
+      }),
+    )
   },
 
   async fence(session, table) {

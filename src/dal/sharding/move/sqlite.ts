@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import type { ColumnInfo, RawValue } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
@@ -10,6 +11,7 @@ import {
   runAll,
   textRows,
   triggersOf,
+  uniquesOf,
 } from './engine.ts'
 
 /** A step that exists only inside the transactions of the cleanup, which no other connection can see. */
@@ -24,12 +26,17 @@ const FOREIGN_KEYS = `select t.name, k.id, k."from", k."table",
   coalesce(k."to", (select name from pragma_table_info(k."table") where pk = k.seq + 1))
 from sqlite_schema t, pragma_foreign_key_list(t.name) k where t.type = 'table'`
 
+/** An INTEGER PRIMARY KEY has no index. */
+const UNIQUES = `select l.name, i.name from pragma_index_list(?) l, pragma_index_info(l.name) i where l."unique"
+union all select '', name from pragma_table_info(?) where pk`
+
 const quote = (name: string): string => quoted('sqlite', name)
 
 export const sqliteMoves: MoveEngine = {
   tokens: TOKENS,
   selected,
   selectedKey: selected,
+  canonical,
   keyOf: (key) => (typeof key !== 'string' ? key : key[0] === 'i' ? key.slice(1) : String(bytesOf(key))),
 
   async withSettings(session, action) {
@@ -46,11 +53,8 @@ export const sqliteMoves: MoveEngine = {
     return branch ? [branch[1] ?? ''] : []
   },
 
-  /** A file has no privileges. Text moves as bytes, which are read as UTF-8. */
-  async checkPrivileges(session) {
-    if ((await session.scalar('select encoding from pragma_encoding')) !== 'UTF-8')
-      throw failed(`${session.label} is encoded in UTF-16; dump it and load it into a file in UTF-8`)
-  },
+  /** A file has no privileges. */
+  checkPrivileges: async () => {},
 
   fence: (session, table) =>
     session.atomically(() =>
@@ -107,6 +111,7 @@ export const sqliteMoves: MoveEngine = {
       create: [own![3]!],
       complete: [...objects.map(([, , , sql]) => sql!), ...(await counterOf(session, table))],
       foreignKeys: [],
+      uniques: uniquesOf(await textRows(session, UNIQUES, table, table)),
       names: objects.map(([, name]) => name!),
       obstacle: /^CREATE TABLE/.test(own![3]!) ? undefined : 'is no plain table',
       refusedRows: [],
@@ -128,8 +133,17 @@ export const sqliteMoves: MoveEngine = {
 /** Drivers confuse the integer 1 with the real 1.0, and cut or repair text. So only a real is selected as itself; the rest is tagged text. */
 function selected({ name }: ColumnInfo): string {
   const column = quote(name)
-  return `case typeof(${column}) when 'integer' then 'i' || ${column} when 'text' then 't' || hex(${column})
-    when 'blob' then 'b' || hex(${column}) else ${column} end`
+  return `case typeof(${column}) when 'integer' then 'i' || ${column} when 'blob' then 'b' || hex(${column})
+    when 'text' then case hex('a') when '61' then 't' when '6100' then 'L' else 'B' end || hex(${column}) else ${column} end`
+}
+
+/** Converts the text of a file in UTF-16, little-endian or big-endian, to UTF-8. */
+function canonical(value: RawValue): RawValue {
+  if (typeof value !== 'string' || (value[0] !== 'L' && value[0] !== 'B')) return value
+  const text = (value[0] === 'L' ? bytesOf(value) : bytesOf(value).swap16()).toString('utf16le')
+  if (/\p{Surrogate}/u.test(text))
+    throw failed(`the text x'${value.slice(1, 65)}' is not valid UTF-16; change its row first`)
+  return `t${Buffer.from(text).toString('hex').toUpperCase()}`
 }
 
 function expressionOf(value: RawValue, parameters: unknown[]): string {
@@ -137,7 +151,10 @@ function expressionOf(value: RawValue, parameters: unknown[]): string {
   if (Object.is(value, -0)) return '-0.0'
   if (value === 't' || value === 'b') return value === 't' ? `''` : `x''`
   if (typeof value === 'string' && value[0] === 'i') return value.slice(1)
-  parameters.push(typeof value === 'string' ? bytesOf(value) : value)
+  const bytes = typeof value === 'string' ? bytesOf(value) : undefined
+  // SQLite converts only a string to the encoding of the file.
+  const isString = bytes && (value as string)[0] === 't' && isUtf8(bytes) && !bytes.includes(0)
+  parameters.push(isString ? bytes.toString() : (bytes ?? value))
   return `cast(? as ${typeof value !== 'string' ? 'real' : value[0] === 't' ? 'text' : 'blob'})`
 }
 
