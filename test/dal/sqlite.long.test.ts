@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { sql } from 'kysely'
 import Database from 'libsql'
 import { describe, expect, it } from 'vitest'
+import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
 import { databases } from './databases.ts'
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
@@ -39,18 +40,36 @@ describe('a loop of queries on SQLite', () => {
 describe('shards of format 1', () => {
   const made = databases('sqlite')
 
-  it('open, route each key to its row, and take a schema change', async () => {
-    const sources = await made.sources()
+  const restored = async (fixture, count) => {
+    const sources = await made.sources(count)
     for (const [name, url] of Object.entries(sources)) {
       const file = new Database(url.slice('sqlite:'.length))
-      file.exec(readFileSync(`test/dal/fixtures/format-1-${name}.sql`, 'utf8'))
+      file.exec(readFileSync(`test/dal/fixtures/${fixture}-${name}.sql`, 'utf8'))
       file.close()
     }
-    const db = made.sharded({ sources, tables: { orders: { key: 'user_id', tablesPerSource: 2 } } })
+    return { sources, tables: { orders: { key: 'user_id', tablesPerSource: 2 } } }
+  }
+  const expectIntact = async (options) => {
+    const db = made.sharded(options)
     await db.schema.alterTable('orders').addColumn('note', 'text').execute()
     for (let user = 0; user < 12; user++)
       expect(
         await db.selectFrom('orders').select(['item', 'note']).where('user_id', '=', user).execute(),
       ).toEqual([{ item: `键盘 ${user}`, note: null }])
+    expect(await db.selectFrom('orders').selectAll().execute()).toHaveLength(12)
+    await db.deleteFrom('orders').where('user_id', '=', 7).execute()
+  }
+
+  it('open, route each key to its row, and take a schema change', async () => {
+    await expectIntact(await restored('format-1', 2))
+  })
+
+  it.each(['move-1', 'move-2'])('resume or abort the interrupted rebalance %s', async (fixture) => {
+    const [resumed, aborted] = [await restored(fixture, 3), await restored(fixture, 3)]
+    await rebalance(resumed)
+    await expectIntact(resumed)
+    await abortRebalance(aborted)
+    const { ds2: _, ...sources } = aborted.sources
+    await expectIntact({ ...aborted, sources })
   })
 })
