@@ -1,0 +1,143 @@
+// A rebalance beside a process of release cb9c403, and after a move that this release could not finish.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
+import { node } from '../dal/commands.ts'
+import { databases } from '../dal/databases.ts'
+import { runSql } from '../dal/rebalance.ts'
+import { interrupt, tablesIn } from '../dal/rebalance-safety.ts'
+import { buildRelease, commandOf } from './released-build.js'
+
+let release = ''
+beforeAll(async () => {
+  release = await buildRelease('cb9c403')
+}, 600_000)
+
+/** Starts the release with code that has `db`, `sql`, `print` and `signal`, which waits for a line from the test. */
+function application(options, code) {
+  const program = `import { once } from 'node:events'
+    import { Kysely, sql } from 'kysely'
+    import { sharded } from 'fenbu/dal'
+    const db = new Kysely({ dialect: sharded(${JSON.stringify(options)}) })
+    const print = (value) => console.log(JSON.stringify(value))
+    const signal = () => once(process.stdin, 'data')
+    ${code}
+    await db.destroy()
+    process.stdin.destroy()`
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
+    cwd: release,
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  return {
+    read: async () => JSON.parse((await lines.next()).value),
+    signal: () => child.stdin.write('\n'),
+    ended: once(child, 'close'),
+  }
+}
+
+const CREATE = `await db.schema.createTable('accounts').addColumn('id', 'integer', (column) => column.primaryKey()).execute()`
+const READ = `print((await db.selectFrom('accounts').select('id').orderBy('id').execute()).map(({ id }) => id))`
+const IDS = Array.from({ length: 30 }, (_, id) => id)
+
+describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c403 on %s', (engine) => {
+  const made = databases(engine, { ownMySql: true })
+  const layouts = async () => {
+    const sources = await made.sources(3)
+    const { ds2: _, ...two } = sources
+    const tables = { accounts: { key: 'id' }, kinds: 'broadcast' }
+    const before = { sources: two, tables, crossSourceWrites: 'best-effort' }
+    return { before, after: { ...before, sources } }
+  }
+  const releasedRebalance = (options) => {
+    const config = join(made.directory, 'shards.json')
+    writeFileSync(config, JSON.stringify(options))
+    return node([commandOf(release), 'dal', 'rebalance', '--config', config])
+  }
+
+  it('keeps each write that a running process saw committed, also in a transaction that outlasts the first second', async () => {
+    const { before, after } = await layouts()
+    const app = application(
+      before,
+      `${CREATE}
+      const ids = ${JSON.stringify(IDS)}
+      await db.insertInto('accounts').values(ids.map((id) => ({ id }))).execute()
+      const job = await db.startTransaction().execute()
+      const late = ids.map((id) => ids.length + id)
+      await job.insertInto('accounts').values(late.map((id) => ({ id }))).execute()
+      ids.push(...late)
+      const committed = signal().then(() => job.commit().execute())
+      print('started')
+      // The open transaction holds the write locks of SQLite.
+      for (let id = ids.length; ${engine !== 'sqlite'}; id++) {
+        const error = await db.insertInto('accounts').values({ id }).execute().then(() => {}, (error) => error)
+        if (error?.code === 'DAL_REBALANCING') break
+        if (error) throw error
+        ids.push(id)
+      }
+      await committed
+      print(ids)`,
+    )
+    await app.read()
+    let isSignalled = false
+    await rebalance({ ...after, lockTimeoutMs: 1_000 }, { onWait: () => (isSignalled ||= app.signal()) })
+    const ids = await app.read()
+    expect(await app.ended).toEqual([0, null])
+    expect(await application(after, READ).read()).toEqual(ids)
+  })
+
+  it('refuses the writes of a connection that a process has held since before the move', async () => {
+    const { before, after } = await layouts()
+    const app = application(
+      before,
+      `${CREATE}
+      await db.connection().execute(async (held) => {
+        await sql\`select 1\`.execute(held)
+        print('started')
+        await signal()
+        print(await held.insertInto('accounts').values({ id: 3 }).execute().then(() => 'written', (error) => error.message))
+      })`,
+    )
+    await app.read()
+    await interrupt(after, 'verify')
+    app.signal()
+    expect(await app.read()).toMatch(/this table is being rebalanced/)
+    expect((await releasedRebalance(after)).stderr).toContain('an interrupted rebalance leads to')
+    await rebalance(after)
+    expect(await application(after, READ).read()).toEqual([])
+  })
+
+  it.each(['aborts', 'finishes'])('%s a move that the release left stuck', async (action) => {
+    const { before, after } = await layouts()
+    await application(
+      before,
+      `${CREATE}
+      await db.insertInto('accounts').values(${JSON.stringify(IDS.map((id) => ({ id })))}).execute()
+      await db.schema.createTable('kinds').addColumn('id', 'integer', (column) => column.primaryKey()).addColumn('parent', 'integer')
+        .addForeignKeyConstraint('kinds_parent', ['parent'], 'kinds', ['id']).execute()
+      await db.insertInto('kinds').values(Array.from({ length: 300 }, (_, id) => ({ id }))).execute()`,
+    ).ended
+    // The first and the last row, which are copied in different batches, refer to each other.
+    for (const url of Object.values(before.sources))
+      await runSql(
+        made,
+        url,
+        'update kinds set parent = 299 - id where id < 299',
+        'update kinds set parent = 0 where id = 299',
+      )
+    expect(await releasedRebalance(after)).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/foreign key/i),
+    })
+
+    await (action === 'aborts' ? abortRebalance(after) : rebalance(after))
+    expect(await application(action === 'aborts' ? before : after, READ).read()).toEqual(IDS)
+    expect(await tablesIn(made.plain(after.sources.ds2))).toEqual(
+      action === 'aborts' ? [] : ['accounts_0', 'kinds'],
+    )
+  })
+})
