@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SQLITE = ['test/dal/sqlite.long.test.ts']
+const REBALANCE = ['test/dal/rebalance-safety.long.test.ts']
 
 export const DAL_MUTANTS: readonly Mutant[] = [
   {
@@ -106,5 +107,32 @@ export const DAL_MUTANTS: readonly Mutant[] = [
     why: 'A key that MySQL cuts or clamps would not find its row.',
     tests: ['test/dal/mariadb.interop.test.ts'],
     title: 'routes a key that the server cuts',
+  },
+  {
+    id: 'dal: rebalances without a fence',
+    file: 'src/dal/sharding/rebalance.ts',
+    find: 'await this.#sources.engine.fence(session, table)',
+    replace: 'return',
+    why: 'A write after the copy would be lost.',
+    tests: REBALANCE,
+    title: 'makes the old tables refuse writes',
+  },
+  {
+    id: 'dal: rebalances without waiting for open transactions',
+    file: 'src/dal/sharding/move/sources.ts',
+    find: "await this.#outlast(source, 'open', 'stop the application, or end them', deadlineMs)",
+    replace: 'void source',
+    why: 'A reader with the old layout would miss the moved rows.',
+    tests: ['test/dal/rebalance-safety.deep.test.ts'],
+    title: 'on a server of postgres waits for a read-only transaction',
+  },
+  {
+    id: 'dal: aborts a rebalance during its cleanup',
+    file: 'src/dal/sharding/rebalance.ts',
+    find: "if (records[0].state === 'cleaning')",
+    replace: 'if (false)',
+    why: 'The command would report no rebalance while rows are being deleted from the old layout.',
+    tests: REBALANCE,
+    title: 'refuses to abort the cleanup',
   },
 ]
