@@ -497,8 +497,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: members go back with an older snapshot',
     file: `${FOLDER}/membership/configuration.ts`,
-    find: 'if (index > this.#committed.index) this',
-    replace: 'this',
+    find: "if (index <= this.#committed.index) return\n    assert(index > this.latest.index, 'a configuration follows the latest one')",
+    replace: '',
     why: 'A node would count by members who were replaced long ago.',
     tests: SCENARIOS,
     title: 'snapshot older than the members',

@@ -42,8 +42,12 @@ export function firstMismatch(one: Epochs, other: Epochs): number | undefined {
 }
 
 /**
- * A node's log: the epochs of all entries, the newest entries in memory, and the durable index. Entries are written in
- * order and stay in memory at least until they are durable.
+ * A node's log: the epochs of all entries, the newest entries in memory, and the durable index.
+ *
+ * Invariants:
+ * - indices have no gaps;
+ * - `memoryIndex - 1 <= durableIndex <= savedIndex <= lastIndex`: entries are written in order, and stay in memory until
+ *   they are durable.
  */
 export class EntryLog {
   readonly #memoryBytesMax: number
@@ -142,6 +146,7 @@ export class EntryLog {
 
   /** Removes entries that conflict with the leader's log. */
   truncateAfter(index: number): void {
+    assert(index <= this.#lastIndex, 'truncation does not extend the log')
     const removed = this.#entries.splice(Math.max(0, index - this.memoryIndex + 1))
     for (const entry of removed) this.#memoryBytes -= entryBytes(entry)
     this.#epochs.truncateAfter(index)
@@ -152,6 +157,7 @@ export class EntryLog {
     this.#durableIndex = Math.min(this.#durableIndex, index)
     // A write in flight must not mark as durable the entries that replace its own.
     this.#writeEnds = this.#writeEnds.map((end) => Math.min(end, index))
+    this.#assertInvariants()
   }
 
   get isSaved(): boolean {
@@ -166,6 +172,7 @@ export class EntryLog {
     this.#savedIndex += entries.length
     this.#writes.push(id)
     this.#writeEnds.push(this.#savedIndex)
+    this.#assertInvariants()
     return truncateAfter === undefined ? { entries } : { entries, truncateAfter: truncateAfter as LogIndex }
   }
 
@@ -175,6 +182,7 @@ export class EntryLog {
       this.#durableIndex = Math.max(this.#durableIndex, this.#writeEnds.shift()!)
     }
     if (this.#memoryBytes > this.#memoryBytesMax) this.#evict()
+    this.#assertInvariants()
   }
 
   /** Compacts the log up to this index, which a snapshot covers. */
@@ -215,6 +223,12 @@ export class EntryLog {
   fingerprint(): string {
     const disk = [this.#savedIndex, this.#durableIndex, this.#truncateAfter ?? '', this.#writeEnds]
     return `${this.#epochs.fingerprint()}/${this.memoryIndex}/${this.#lastIndex}/${disk}`
+  }
+
+  #assertInvariants(): void {
+    assert(this.memoryIndex - 1 <= this.#durableIndex, 'an entry stays in memory until it is durable')
+    assert(this.#durableIndex <= this.#savedIndex, 'a durable entry has been written')
+    assert(this.#savedIndex <= this.#lastIndex, 'a written entry is in the log')
   }
 
   /** Evicts durable entries down to three quarters of the limit, so that eviction does not run for every entry. */

@@ -3,6 +3,10 @@ import { assert } from '../../base/index.ts'
 /**
  * The epoch of every entry, run-length encoded with one run per leader. Logs can thus be compared without
  * having their entries in memory. The base is the last compacted entry; earlier ones are committed and discarded.
+ *
+ * Invariants:
+ * - there is at least one run, and epochs increase from run to run;
+ * - the base never decreases.
  */
 export class EpochRuns {
   /** First index of each run; `#starts[0]` is the base. */
@@ -46,6 +50,7 @@ export class EpochRuns {
 
   /** Advances the base after compaction. */
   free(upTo: number): void {
+    assert(upTo >= this.baseIndex, 'the base does not decrease')
     while (this.#starts.length > 1 && this.#starts[1]! <= upTo) {
       this.#starts.shift()
       this.#epochs.shift()

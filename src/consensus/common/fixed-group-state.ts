@@ -57,7 +57,12 @@ export function fixedGroup(where: string, setup: FixedGroupSetup<unknown>): Fixe
   }
 }
 
-/** The state of a node in a group with fixed members, as ZAB and Multi-Paxos have. */
+/**
+ * The state of a node in a group with fixed members, as ZAB and Multi-Paxos have.
+ *
+ * Invariants:
+ * - one snapshot is installed at a time, and it is beyond the commit index.
+ */
 export abstract class FixedGroupState<
   Options extends Required<LogOptions> = Required<LogOptions>,
 > extends LogState<Options> {
@@ -83,6 +88,7 @@ export abstract class FixedGroupState<
 
   /** Starts to replace the log with a snapshot. All changes must have been saved. */
   install(snapshot: SnapshotPosition, out: LocalOutput): void {
+    assert(!this.isInstalling && snapshot.index > this.commitIndex, 'one new snapshot is installed at a time')
     this.#installingIndex = snapshot.index
     this.endDelivery()
     out.installSnapshot(snapshot)

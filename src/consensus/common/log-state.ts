@@ -33,6 +33,11 @@ export const BACKOFF_FACTOR_MAX = 4
 /**
  * The state that a node of any protocol keeps in any role: its log, the writes in flight, and the delivery of committed
  * entries to the state machine. It contains no protocol decisions. Each protocol adds its hard state.
+ *
+ * Invariants:
+ * - `deliveredIndex <= commitIndex <= log.lastIndex`, and the first two never decrease;
+ * - entries are delivered in order, and only a snapshot skips any;
+ * - writes complete in the order in which they started.
  */
 export abstract class LogState<Options extends Required<LogOptions> = Required<LogOptions>> {
   readonly id: NodeId
@@ -135,6 +140,7 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
   }
 
   resetToSnapshot(snapshot: SnapshotPosition): void {
+    assert(snapshot.index >= this.#commitIndex, 'a snapshot covers every committed entry')
     this.log.reset(snapshot)
     this.#commitIndex = snapshot.index
     this.#deliveredIndex = snapshot.index
@@ -148,6 +154,7 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
 
   writeCompleted(id: WriteId): void {
     assert(id === this.#written + 1, `writes complete in order: ${id} after ${this.#written}`)
+    assert(id <= this.#lastWrite, 'a completed write was started')
     this.#written = id
     this.log.written(id)
   }
@@ -231,7 +238,9 @@ export abstract class LogState<Options extends Required<LogOptions> = Required<L
   }
 
   #deliverEntries(entries: readonly Entry[], out: LocalOutput): void {
+    assert(entries[0]!.index === this.#deliveredIndex + 1, 'entries are delivered without a gap')
     this.#deliveredIndex = entries.at(-1)!.index
+    assert(this.#deliveredIndex <= this.#commitIndex, 'a delivered entry is committed')
     out.committed(entries)
     this.proposals.settle(this.#deliveredIndex, this.log, out)
     this.deliver(out)

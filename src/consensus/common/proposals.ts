@@ -1,9 +1,13 @@
+import { assert } from '../../base/index.ts'
 import type { Entry, LocalOutput, RequestId } from '../replicated-log.ts'
 import { type EntryLog, entryBytes } from './entry-log.ts'
 
 /**
- * This node's appended proposals whose outcome is not reported yet, in index order. They outlive its leadership: the
+ * This node's appended proposals whose outcome is not reported yet. They outlive its leadership: the
  * next leader commits or overwrites each entry, which settles the outcome.
+ *
+ * Invariants:
+ * - the entries are in index order, and each proposal ends exactly once.
  */
 export class Proposals {
   #ids: RequestId[] = []
@@ -20,6 +24,7 @@ export class Proposals {
   }
 
   add(id: RequestId, entry: Entry): void {
+    assert(entry.index > (this.#entries.at(-1)?.index ?? 0), 'proposals are in index order')
     this.#ids.push(id)
     this.#entries.push(entry)
     this.#bytes += entryBytes(entry)

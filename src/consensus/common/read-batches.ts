@@ -1,3 +1,5 @@
+import { assert } from '../../base/index.ts'
+
 /** Reads that share one request for a read index. */
 interface ReadBatch<Read> {
   /** Id of the request. Later requests have higher ones. */
@@ -10,6 +12,9 @@ interface ReadBatch<Read> {
 /**
  * Batches reads so that they share one request for a read index (Raft thesis §6.4). A read that arrives during a request waits
  * for the next one, because the pending request may predate a write that the read must see.
+ *
+ * Invariants:
+ * - the ids of pending requests increase.
  */
 export class ReadBatches<Read> {
   #waiting: Read[] = []
@@ -42,6 +47,7 @@ export class ReadBatches<Read> {
   }
 
   request(requestId: number, readIndex = 0): void {
+    assert(requestId > (this.#requested.at(-1)?.requestId ?? -1), 'request ids increase')
     this.#requested.push({ requestId, readIndex, reads: this.#waiting })
     this.#waiting = []
   }

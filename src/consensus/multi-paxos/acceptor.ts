@@ -23,6 +23,10 @@ const WINDOWS_HELD = 2
  *
  * Votes are appended to the journal, and the last record of a slot counts. So slots are accepted in any order, and
  * accepting one again leaves the others as they are. A record is discarded once its slots are durable in the log.
+ *
+ * Invariants:
+ * - the acceptor votes only in the ballot that it has promised;
+ * - a response is sent only after the write of its promise or votes.
  */
 export class Acceptor {
   readonly #state: PaxosState
@@ -93,6 +97,7 @@ export class Acceptor {
   /** Phase 2b: votes for values in consecutive slots. */
   accept(from: NodeId, ballot: number, values: readonly Entry[], out: PaxosOutput): void {
     const state = this.#state
+    assert(ballot === state.promised, 'an acceptor votes only in the ballot that it has promised')
     const toSlot = values.at(-1)!.index
     let bytes = 0
     for (const value of values) {

@@ -15,6 +15,9 @@ const COMPLETE = Number.POSITIVE_INFINITY
  *
  * The node's own acceptor promises last, when its promise completes the quorum. A node that is cut off therefore
  * promises nothing, and does not reject the leader when it returns.
+ *
+ * Invariants:
+ * - Phase 2 begins only after a quorum has reported all its votes.
  */
 export class Candidate {
   readonly #state: PaxosState
@@ -85,6 +88,7 @@ export class Candidate {
    * ballot, since it may have been chosen, and a no-op in each hole.
    */
   recoveredValues(ownVotes: Iterable<Vote>): Entry[] {
+    assert(this.lacksOnlyOwnPromise && this.#state.promised === this.ballot, 'a quorum has promised')
     for (const vote of ownVotes) this.#consider(vote)
     const firstSlot = this.#state.chosenIndex + 1
     const values: Entry[] = []

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { entryBytes, fitting } from '../common/entry-log.ts'
 import { FixedGroupLeader, type RemoteReads } from '../common/fixed-group-leader.ts'
 import { rejectProposal } from '../common/proposals.ts'
@@ -12,7 +13,13 @@ import type { PaxosOutput, PaxosState } from './paxos-state.ts'
 /** Longest backoff between two retransmissions of Accept, in heartbeat intervals. */
 const RESEND_HEARTBEATS_MAX = 8
 
-/** The distinguished proposer after Phase 1. It runs Phase 2 for each slot, within the pipeline window. */
+/**
+ * The distinguished proposer after Phase 1. It runs Phase 2 for each slot, within the pipeline window.
+ *
+ * Invariants:
+ * - the values fill the slots after the chosen prefix without a gap, one value for each slot;
+ * - only values that are not chosen yet count as in flight.
+ */
 export class Leader extends FixedGroupLeader<MultiPaxosMessage, PaxosState> {
   readonly ballot: number
   readonly #acceptor: Acceptor
@@ -118,6 +125,10 @@ export class Leader extends FixedGroupLeader<MultiPaxosMessage, PaxosState> {
     }
     while (this.#inflightEnds.length > 0 && this.#inflightEnds[0]! <= this.state.chosenIndex)
       this.#inflightEnds.shift()
+    assert(
+      this.#voters.length > 0 || (this.#inflightBytes === 0 && this.#inflightEnds.length === 0),
+      'nothing is in flight once every sent value is chosen',
+    )
     this.#progressMs = clock.awakeMs
     this.#resendHeartbeats = 1
     this.#sendPending(out)
@@ -160,6 +171,7 @@ export class Leader extends FixedGroupLeader<MultiPaxosMessage, PaxosState> {
       this.#inflightBytes < options.maxInflightBytes
     ) {
       const values = fitting(this.#values, this.#voters.length, windowEnd, options.maxMessageBytes)
+      assert(values[0]!.index === chosenIndex + this.#voters.length + 1, 'slots are proposed without a gap')
       for (const value of values) {
         this.#voters.push(0)
         this.#inflightBytes += entryBytes(value)

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { entryBytes } from '../common/entry-log.ts'
 import type { NodeId } from '../members.ts'
 import type { Entry, Epoch, SnapshotPosition } from '../replicated-log.ts'
@@ -10,7 +11,12 @@ const RETRY_HEARTBEATS = 2
 /** Bytes of chosen entries that are written without waiting for the next tick. */
 const UNSAVED_BYTES_MAX = 256 * 1024
 
-/** Extends the chosen prefix slot by slot, from this node's own votes or from a peer. */
+/**
+ * Extends the chosen prefix slot by slot, from this node's own votes or from a peer.
+ *
+ * Invariants:
+ * - the log does not change while a snapshot is being installed.
+ */
 export class Learner {
   readonly #state: PaxosState
   readonly #acceptor: Acceptor
@@ -114,6 +120,7 @@ export class Learner {
   }
 
   #append(entry: Entry, out: PaxosOutput): void {
+    assert(!this.#state.isInstalling, 'the log does not change during the installation of a snapshot')
     this.#state.log.append(entry)
     this.#state.commitTo(entry.index)
     this.#acceptor.forget(entry.index)

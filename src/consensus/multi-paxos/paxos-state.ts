@@ -33,6 +33,10 @@ export function decodeBallots(bytes: Uint8Array | undefined): Ballots {
 /**
  * The state that a Multi-Paxos node keeps in any role: its ballots, and its log. The log holds only the chosen prefix,
  * as it is delivered, so it is never truncated. Votes are in the journal (see `Acceptor`).
+ *
+ * Invariants:
+ * - `promised` and `lastTried` never decrease, and no ballot is tried twice;
+ * - every entry of the log is committed.
  */
 export class PaxosState extends FixedGroupState<Required<MultiPaxosOptions>> implements Ballots {
   #promised: number

@@ -2,7 +2,12 @@ import { assert } from '../../base/index.ts'
 import { type Ballot, compareBallots, NO_BALLOT } from './ballot.ts'
 import type { Accepted } from './messages.ts'
 
-/** The durable state of an acceptor, written as one atomic record. */
+/**
+ * The durable state of an acceptor, written as one atomic record.
+ *
+ * Invariants:
+ * - `promised` never decreases, and the accepted ballot is not above it.
+ */
 export interface AcceptorState {
   /** Highest ballot promised. The acceptor rejects lower ballots. */
   readonly promised: Ballot

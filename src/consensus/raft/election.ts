@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { randomizedTimeoutMs } from '../common/election-timeout.ts'
 import type { About } from '../common/log-state.ts'
 import { reachedByQuorum } from '../common/quorum.ts'
@@ -20,6 +21,10 @@ const WRITE_TIMEOUTS_MAX = 4
  *
  * An election needs two writes in sequence, which may take longer than any timeout. So a node whose vote is not durable
  * yet neither times out nor grants a PreVote, and a candidate that has timed out still counts the votes of its term.
+ *
+ * Invariants:
+ * - votes are counted only after the node's vote for itself is durable;
+ * - VoteGranted is sent only after the vote is durable, and to the node that has it.
  */
 export class Election {
   readonly #state: NodeState
@@ -185,14 +190,16 @@ export class Election {
     const state = this.#state
     if (!state.isHardStateDurable) return
     if (this.#owesVote) {
+      assert(state.votedFor !== undefined, 'an owed vote is recorded')
       this.#owesVote = false
-      out.sendAfter(state.written, state.votedFor!, {
+      out.sendAfter(state.written, state.votedFor, {
         type: 'VoteGranted',
         claim: 'durable',
         term: state.term,
       })
     }
     if (this.#phase === 'candidate' && !this.#isAnnounced) {
+      assert(state.votedFor === state.id, 'a candidate has voted for itself')
       this.#isAnnounced = true
       this.#votes = [state.id]
       this.#requestVotes(out)

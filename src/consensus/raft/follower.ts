@@ -4,7 +4,13 @@ import type { SnapshotPosition } from '../replicated-log.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
 import type { RaftMessageOf } from './wire/messages.ts'
 
-/** The follower's side of AppendEntries (Raft thesis §3.5) and InstallSnapshot (§5). */
+/**
+ * The follower's side of AppendEntries (Raft thesis §3.5) and InstallSnapshot (§5).
+ *
+ * Invariants:
+ * - an acknowledged index is durable, and matches the log of this term's leader;
+ * - the log does not change while a snapshot is being installed.
+ */
 export class Follower {
   readonly #state: NodeState
   /** The log matches the leader's up to this index, durable or not. */
@@ -144,6 +150,7 @@ export class Follower {
 
   /** Appends the new entries. Truncates only on a conflict, so that a delayed message cannot remove newer entries. */
   #appendNew({ entries }: RaftMessageOf<'AppendEntries'>): void {
+    assert(!this.isReplacingLog, 'the log does not change during the installation of a snapshot')
     const { log, commitIndex } = this.#state
     for (const entry of entries) {
       if (entry.index <= commitIndex || log.epochAt(entry.index) === entry.epoch) continue

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { entryBytes } from '../common/entry-log.ts'
 import type { About } from '../common/log-state.ts'
 import { rejectProposal } from '../common/proposals.ts'
@@ -23,7 +24,14 @@ interface Transfer {
   readonly sinceMs: number
 }
 
-/** The leader's state for one term. The node steps down on a higher term, or when `stepDownReason` is set. */
+/**
+ * The leader's state for one term. The node steps down on a higher term, or when `stepDownReason` is set.
+ *
+ * Invariants:
+ * - the node has durably voted for itself in this term;
+ * - its log only grows (Leader Append-Only, Raft thesis figure 3.2);
+ * - it appends a configuration only when the previous one and an entry of its own term are committed.
+ */
 export class Leader {
   readonly #state: NodeState
   readonly replication: Replication
@@ -55,6 +63,7 @@ export class Leader {
   }
 
   start(out: RaftOutput): void {
+    assert(this.#state.votedFor === this.#state.id, 'a leader has voted for itself')
     this.#state.proposals.abandonTruncated(this.#state.log, out)
     this.#append('empty', new Uint8Array(0))
     this.replication.heartbeat(out)
@@ -91,6 +100,7 @@ export class Leader {
     const { self } = this.replication
     const { durableIndex } = this.#state.log
     if (durableIndex === self.matchIndex) return
+    assert(durableIndex > self.matchIndex, 'a leader does not truncate its log')
     self.matchIndex = durableIndex
     this.#commit(out)
   }
@@ -210,6 +220,7 @@ export class Leader {
     if (!this.#isEstablished || this.#transfer) return
     const next = this.#members.next()
     if (next) {
+      assert(configuration.isCommitted, 'one configuration is uncommitted at a time')
       this.#members.appended(next, this.#append('members', encodeMembers(next)))
       this.replication.updatePeers(this.#state.log.lastIndex)
       this.replication.replicate(out)

@@ -13,7 +13,13 @@ import type { RaftMessage, RaftMessageOf } from './wire/messages.ts'
 
 export type RaftOutput = LogOutput<RaftMessage>
 
-/** The state that a Raft node keeps in any role (Raft thesis, figure 3.1): the log, term, vote and configuration. */
+/**
+ * The state that a Raft node keeps in any role (Raft thesis, figure 3.1): the log, term, vote and configuration.
+ *
+ * Invariants:
+ * - the term only increases, and the node votes for at most one candidate in it;
+ * - no appended entry has a later term than the node.
+ */
 export class NodeState extends LogState<ResolvedRaftOptions> {
   readonly configuration: Configuration
   #term: number
@@ -71,6 +77,7 @@ export class NodeState extends LogState<ResolvedRaftOptions> {
   }
 
   append(entry: Entry): void {
+    assert(entry.epoch <= this.#term, 'an entry has no later term than its node')
     this.log.append(entry)
     if (entry.type === 'members') this.#appendMembers(entry)
   }

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { entryBytes } from '../common/entry-log.ts'
 import type { NodeId } from '../members.ts'
 import type { Entry } from '../replicated-log.ts'
@@ -9,7 +10,14 @@ import type { ResolvedRaftOptions } from './options.ts'
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
-/** The leader's replication state and flow control for one member (Raft thesis, figure 3.1). */
+/**
+ * The leader's replication state and flow control for one member (Raft thesis, figure 3.1).
+ *
+ * Invariants:
+ * - for a peer, `matchIndex < nextIndex`, and `matchIndex` never decreases;
+ * - entries are sent from `nextIndex`, and never in the state `snapshot`;
+ * - messages are in flight only in the state `replicate`, and end below `nextIndex`.
+ */
 export class Progress {
   readonly id: NodeId
   #state: ProgressState = 'probe'
@@ -61,6 +69,10 @@ export class Progress {
   }
 
   sent(entries: readonly Entry[]): void {
+    assert(
+      entries.length === 0 || (this.#state !== 'snapshot' && entries[0]!.index === this.nextIndex),
+      'entries are sent from nextIndex, and not during a snapshot transfer',
+    )
     // A heartbeat during a disk read does not count as the probe: the entries must be sent when they arrive.
     if (this.#state === 'probe') this.#isProbing = this.readingFrom === 0
     else if (entries.length > 0) {
@@ -71,6 +83,7 @@ export class Progress {
       this.#inflightBytes.push(bytes)
       this.#bytesInFlight += bytes
     }
+    this.#assertInvariants()
   }
 
   /** Handles an acknowledgement. The `snapshot` state ends once the member has reached the leader's log base. */
@@ -87,6 +100,7 @@ export class Progress {
       this.nextIndex = this.matchIndex + 1
       this.readingFrom = 0
     }
+    this.#assertInvariants()
   }
 
   /** Restarts probing at `nextIndex`, after messages were rejected or may have been lost. */
@@ -130,5 +144,17 @@ export class Progress {
     this.#inflightEnds = []
     this.#inflightBytes = []
     this.#bytesInFlight = 0
+    this.#assertInvariants()
+  }
+
+  #assertInvariants(): void {
+    assert(this.matchIndex < this.nextIndex, 'matchIndex is below nextIndex')
+    const count = this.#inflightEnds.length
+    if (count === 0) assert(this.#bytesInFlight === 0, 'no bytes are in flight without a message')
+    else
+      assert(
+        this.#state === 'replicate' && this.#inflightEnds[count - 1]! < this.nextIndex,
+        'messages in flight belong to the state replicate, and end below nextIndex',
+      )
   }
 }

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { fitting } from '../common/entry-log.ts'
 import type { About } from '../common/log-state.ts'
 import { reachedByQuorum } from '../common/quorum.ts'
@@ -16,6 +17,10 @@ export type AppendEntriesResponse = Extract<
 /**
  * The leader's side of AppendEntries: replicates the log and tracks what a majority has reached (Raft thesis §3.5,
  * §10.2).
+ *
+ * Invariants:
+ * - every voter has a `Progress`;
+ * - AppendEntries follows an entry whose term the leader still knows.
  */
 export class Replication {
   readonly #state: NodeState
@@ -217,7 +222,8 @@ export class Replication {
     // A follower that is behind the log base rejects this message, which shows that it needs a snapshot.
     const prevLogIndex =
       entries.length > 0 ? entries[0]!.index - 1 : Math.max(peer.nextIndex - 1, log.baseIndex)
-    const prevLogTerm = log.epochAt(prevLogIndex)!
+    const prevLogTerm = log.epochAt(prevLogIndex)
+    assert(prevLogTerm !== undefined, 'the entry before those that are sent is in the log')
     peer.sentCommitIndex = Math.min(commitIndex, prevLogIndex + entries.length)
     peer.sent(entries)
     out.sendNow(peer.id, {

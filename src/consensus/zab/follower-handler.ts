@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { entryBytes, fitting } from '../common/entry-log.ts'
 import type { NodeId } from '../members.ts'
 import type { Entry } from '../replicated-log.ts'
@@ -13,6 +14,9 @@ interface Inflight {
 /**
  * The leader's stream to one follower (LearnerHandler in ZooKeeper): DIFF, TRUNC or SNAP, then the history in order.
  * New proposals are the continuation of the same stream, so none can fall between synchronization and broadcast.
+ *
+ * Invariants:
+ * - the stream has no gaps, and `matchIndex` never decreases.
  */
 export class FollowerHandler {
   readonly #state: ZabState
@@ -130,6 +134,7 @@ export class FollowerHandler {
   }
 
   #propose(entries: readonly Entry[], out: ZabOutput): void {
+    assert(entries[0]!.index === this.#nextIndex, 'the stream has no gaps')
     const { currentEpoch: epoch, commitIndex } = this.#state
     const lastIndex = entries.at(-1)!.index
     let bytes = 0

@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import type { NodeId } from '../members.ts'
 import type { SnapshotPosition } from '../replicated-log.ts'
 import type { ZabMessageOf } from './messages.ts'
@@ -19,6 +20,10 @@ const RETRY_HEARTBEATS = 2
  *
  * ZAB assumes a channel that loses nothing, and ZooKeeper reconnects when it does. Here a follower that makes no
  * progress repeats its ACKEPOCH, and the leader synchronizes it again. Every message is safe to receive twice or late.
+ *
+ * Invariants:
+ * - once the leader has sent NEWEPOCH, its epoch is the node's accepted epoch;
+ * - from synchronization on, the history is a prefix of the leader's.
  */
 export class Follower {
   readonly #state: ZabState
@@ -206,6 +211,7 @@ export class Follower {
       out.dropped('NEWLEADER before its history')
       return
     }
+    assert(this.#state.acceptedEpoch === this.#epoch, "a follower enters only its leader's epoch")
     this.#state.enterAcceptedEpoch()
     this.#owesAckLd = true
   }

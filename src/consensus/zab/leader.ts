@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import { FixedGroupLeader, type RemoteReads } from '../common/fixed-group-leader.ts'
 import { rejectProposal } from '../common/proposals.ts'
 import { reachedByQuorum } from '../common/quorum.ts'
@@ -17,6 +18,10 @@ const DISCOVERY_TIMEOUTS = 2
 /**
  * The leader's side of one epoch. The node is a prospective leader during discovery and synchronization, and is
  * established once a quorum has acknowledged NEWLEADER.
+ *
+ * Invariants:
+ * - the phases follow each other, and the epoch is chosen once;
+ * - the leader broadcasts only when it is established and its epoch is current.
  */
 export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
   readonly handlers: readonly FollowerHandler[]
@@ -156,6 +161,7 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
   /** Discovery: the new epoch is above every epoch that a quorum has accepted. */
   #chooseEpoch(): void {
     if (this.#joined.length + 1 < this.state.group.quorum) return
+    assert(this.#epoch === 0, 'a leader chooses one epoch')
     this.#epoch = this.#highestAccepted + 1
     this.state.acceptEpoch(this.#epoch)
   }
@@ -235,6 +241,10 @@ export class Leader extends FixedGroupLeader<ZabMessage, ZabState> {
   }
 
   #broadcast(type: EntryType, data: Uint8Array, out: ZabOutput): Entry {
+    assert(
+      this.isEstablished && this.state.currentEpoch === this.#epoch,
+      'only an established leader broadcasts',
+    )
     const { log } = this.state
     const entry = this.newEntry(type, log.lastIndex + 1, this.#epoch, data)
     log.append(entry)

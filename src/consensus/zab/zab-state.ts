@@ -34,7 +34,12 @@ export function decodeZabEpochs(bytes: Uint8Array | undefined): ZabEpochs {
   return { acceptedEpoch, currentEpoch }
 }
 
-/** The state that a ZAB node keeps in any role: its history and its two epochs. */
+/**
+ * The state that a ZAB node keeps in any role: its history and its two epochs.
+ *
+ * Invariants:
+ * - `currentEpoch <= acceptedEpoch`, and neither decreases.
+ */
 export class ZabState extends FixedGroupState implements ZabEpochs, HistorySummary {
   #acceptedEpoch: number
   #currentEpoch: number
@@ -73,6 +78,7 @@ export class ZabState extends FixedGroupState implements ZabEpochs, HistorySumma
   /** Makes the accepted epoch current. The write includes or follows that of the history. */
   enterAcceptedEpoch(): void {
     if (this.#currentEpoch === this.#acceptedEpoch) return
+    assert(this.#currentEpoch < this.#acceptedEpoch, 'the current epoch is not above the accepted one')
     this.#currentEpoch = this.#acceptedEpoch
     this.hardStateChanged()
   }

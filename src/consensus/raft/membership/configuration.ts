@@ -1,3 +1,4 @@
+import { assert } from '../../../base/index.ts'
 import type { Member, Members, NodeId } from '../../members.ts'
 
 export interface MembersAt {
@@ -9,6 +10,10 @@ export interface MembersAt {
 /**
  * The membership configuration according to this node's log. A change takes effect when its entry is appended,
  * committed or not (Raft thesis §4.1), and is undone if the entry is truncated.
+ *
+ * Invariants:
+ * - the indices increase from the committed configuration through the pending ones;
+ * - the committed configuration is replaced only by a later one.
  */
 export class Configuration {
   #committed: MembersAt
@@ -51,7 +56,9 @@ export class Configuration {
 
   append(index: number, members: Members): void {
     // After InstallSnapshot, the committed configuration may be newer than the log.
-    if (index > this.#committed.index) this.#pending = [...this.#pending, { index, members }]
+    if (index <= this.#committed.index) return
+    assert(index > this.latest.index, 'a configuration follows the latest one')
+    this.#pending = [...this.#pending, { index, members }]
   }
 
   truncateAfter(index: number): void {
