@@ -4,8 +4,9 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 
-/** Engines that Debian lacks, or has only in an older version, with the versions that the tests use. */
+/** Programs that Debian lacks, or has only in an older version, with the versions that the tests use. */
 const VERSIONS = {
+  actionlint: '1.7.12',
   consul: '1.7.3',
   'mysql-server': '9.6.0',
   'rabbitmq-server': '4.2.5',
