@@ -29,8 +29,9 @@ export async function run(args: readonly string[]): Promise<ExitCode> {
     .version(PACKAGE_VERSION)
     .addHelpText('after', EXAMPLES)
     .showSuggestionAfterError()
-    .configureHelp({ showGlobalOptions: true })
+    .configureHelp({ showGlobalOptions: true, subcommandTerm: (verb) => verb.name() })
   for (const verb of await verbsFor(args)) program.addCommand(verb)
+  program.commandsGroup('Help:').helpCommand('help [command]', 'Show the options and examples of a command.')
   throwInsteadOfExiting(program, 'fenbu')
   try {
     await program.parseAsync(args, { from: 'user' })

@@ -6,24 +6,38 @@ interface Verb {
   load(): Promise<Command>
 }
 
-/** All subcommands, in the order of `--help`. */
-export const VERBS: readonly Verb[] = [
-  { name: 'demo', load: async () => (await import('./verbs/demo.ts')).demoCommand() },
-  { name: 'lab', load: async () => (await import('./verbs/lab.ts')).labCommand() },
-  { name: 'server', load: async () => (await import('./verbs/server.ts')).serverCommand() },
-  { name: 'cluster', load: async () => (await import('./verbs/cluster.ts')).clusterCommand() },
-  { name: 'backup', load: async () => (await import('./verbs/backup.ts')).backupCommand() },
-  { name: 'restore', load: async () => (await import('./verbs/restore.ts')).restoreCommand() },
-  { name: 'call', load: async () => (await import('./verbs/call.ts')).callCommand() },
-  { name: 'describe', load: async () => (await import('./verbs/describe.ts')).describeCommand() },
-  { name: 'services', load: async () => (await import('./verbs/services.ts')).servicesCommand() },
-  { name: 'mq', load: async () => (await import('./verbs/mq.ts')).mqCommand() },
-  { name: 'id', load: async () => (await import('./verbs/id.ts')).idCommand() },
-  { name: 'tx', load: async () => (await import('./verbs/tx.ts')).txCommand() },
-  { name: 'outbox', load: async () => (await import('./verbs/outbox.ts')).outboxCommand() },
-  { name: 'dal', load: async () => (await import('./verbs/dal.ts')).dalCommand() },
-  { name: 'schema', load: async () => (await import('./verbs/schema.ts')).schemaCommand() },
-  { name: 'doctor', load: async () => (await import('./verbs/doctor.ts')).doctorCommand() },
-  { name: 'rules', load: async () => (await import('./verbs/rules.ts')).rulesCommand() },
-  { name: 'zk', load: async () => (await import('./verbs/zk.ts')).zkCommand() },
-]
+/** The subcommands by task, in the order of `--help`. */
+const GROUPS: Readonly<Record<string, readonly Verb[]>> = {
+  'Get started:': [
+    { name: 'server', load: async () => (await import('./verbs/server.ts')).serverCommand() },
+    { name: 'demo', load: async () => (await import('./verbs/demo.ts')).demoCommand() },
+    { name: 'lab', load: async () => (await import('./verbs/lab.ts')).labCommand() },
+    { name: 'doctor', load: async () => (await import('./verbs/doctor.ts')).doctorCommand() },
+  ],
+  'Work with services:': [
+    { name: 'services', load: async () => (await import('./verbs/services.ts')).servicesCommand() },
+    { name: 'describe', load: async () => (await import('./verbs/describe.ts')).describeCommand() },
+    { name: 'call', load: async () => (await import('./verbs/call.ts')).callCommand() },
+    { name: 'rules', load: async () => (await import('./verbs/rules.ts')).rulesCommand() },
+  ],
+  'Work with messages and data:': [
+    { name: 'mq', load: async () => (await import('./verbs/mq.ts')).mqCommand() },
+    { name: 'zk', load: async () => (await import('./verbs/zk.ts')).zkCommand() },
+    { name: 'id', load: async () => (await import('./verbs/id.ts')).idCommand() },
+  ],
+  'Maintain transactions and databases:': [
+    { name: 'tx', load: async () => (await import('./verbs/tx.ts')).txCommand() },
+    { name: 'outbox', load: async () => (await import('./verbs/outbox.ts')).outboxCommand() },
+    { name: 'schema', load: async () => (await import('./verbs/schema.ts')).schemaCommand() },
+    { name: 'dal', load: async () => (await import('./verbs/dal.ts')).dalCommand() },
+  ],
+  'Operate servers:': [
+    { name: 'cluster', load: async () => (await import('./verbs/cluster.ts')).clusterCommand() },
+    { name: 'backup', load: async () => (await import('./verbs/backup.ts')).backupCommand() },
+    { name: 'restore', load: async () => (await import('./verbs/restore.ts')).restoreCommand() },
+  ],
+}
+
+export const VERBS: readonly Verb[] = Object.entries(GROUPS).flatMap(([heading, verbs]) =>
+  verbs.map(({ name, load }) => ({ name, load: async () => (await load()).helpGroup(heading) })),
+)
