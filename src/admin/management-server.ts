@@ -1,8 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { ByteStream } from '../base/index.ts'
 import {
   type Address,
   formatAddress,
   HttpListener,
+  httpSocketServer,
   isLoopback,
   type ListenerCloseOptions,
   parseAddress,
@@ -42,12 +44,7 @@ export class ManagementServer {
   static async open(options: ManagementServerOptions): Promise<ManagementServer> {
     const { host, port, tls } = options
     const listening = { host, port, authenticated: true, ...(tls && !isLoopback(host) && { tls }) }
-    const receiving = { bytes: 0 }
-    const listener = await HttpListener.open({ ...listening, hasReserve: true }, (request, response) => {
-      void respond(options, request, receiving)
-        .catch((error: Error) => refused(503, 'service_unavailable', error.message))
-        .then((reply) => send(request, response, reply))
-    })
+    const listener = await HttpListener.open({ ...listening, hasReserve: true }, handlerOf(options))
     return new ManagementServer(listener)
   }
 
@@ -65,8 +62,24 @@ export class ManagementServer {
   }
 }
 
+type Answering = Pick<ManagementServerOptions, 'host' | 'answer'>
+
+/** Returns a function that serves the API, with the same checks, on a socket of the server's main port. */
+export function managementSocketServer(options: Answering): (socket: ByteStream) => void {
+  return httpSocketServer(handlerOf(options))
+}
+
+function handlerOf(options: Answering): (request: IncomingMessage, response: ServerResponse) => void {
+  const receiving = { bytes: 0 }
+  return (request, response) => {
+    void respond(options, request, receiving)
+      .catch((error: Error) => refused(503, 'service_unavailable', error.message))
+      .then((reply) => send(request, response, reply))
+  }
+}
+
 async function respond(
-  options: ManagementServerOptions,
+  options: Answering,
   request: IncomingMessage,
   receiving: { bytes: number },
 ): Promise<ManagementResponse> {

@@ -42,12 +42,12 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
     outcome: 'not-executed',
     meaning: "The broker's management API did not respond, or rejected the request.",
     remedy:
-      'Start the server with --management 15672; for RabbitMQ: rabbitmq-plugins enable rabbitmq_management. Check user and password.',
+      'Check --url, user and password. A server beyond loopback, or with credentials but no broker users, needs --management 15672 and --url http://HOST:15672. For RabbitMQ: rabbitmq-plugins enable rabbitmq_management.',
   },
   CLI_NO_INSTANCES: {
     outcome: 'not-executed',
     meaning: 'No instance of a service is registered.',
-    remedy: 'Start a provider, or check the service name with: fenbu services --registry URL.',
+    remedy: 'Start a provider, or check the service name with: fenbu services --url URL.',
   },
   CLI_OUTPUT_FAILED: {
     outcome: 'unknown',

@@ -7,12 +7,13 @@ import { VERBS } from './verbs.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu server                                                    start a server on 127.0.0.1:7430
-  fenbu services --registry fenbu://localhost                     list the registered instances
-  fenbu describe order --registry fenbu://localhost               list the methods of a service
-  fenbu call order buy '"HHKB键盘"' --registry fenbu://localhost  call a method
-  fenbu rules set rules.json --coordination fenbu://localhost     change rate limits and timeouts at run time
-  fenbu zk ls / --recursive --coordination fenbu://localhost      list all znodes
+  fenbu server                                               start a server on 127.0.0.1:7430
+  fenbu mq queues                                            list its queues
+  fenbu services --url fenbu://localhost                     list the registered instances
+  fenbu describe order --url fenbu://localhost               list the methods of a service
+  fenbu call order buy '"HHKB键盘"' --url fenbu://localhost  call a method
+  fenbu rules set rules.json --url fenbu://localhost     change rate limits and timeouts at run time
+  fenbu zk ls / --recursive --url fenbu://localhost      list all znodes
 
 Exit codes: 0 success, 1 failure, 2 usage error.`
 

@@ -84,7 +84,7 @@ export function withServerFlags(verb: Command): Command {
     .option('--amqp <port>', 'additional port for AMQP clients only', wholeNumber(0, 65_535))
     .option(
       '--management <port>',
-      'port for the RabbitMQ-compatible management API, which fenbu mq uses',
+      'port for the RabbitMQ-compatible management API; on loopback the main port serves it too',
       wholeNumber(0, 65_535),
     )
     .option('--management-host <address>', 'address of the management port (default: 127.0.0.1)')

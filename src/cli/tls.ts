@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
-import type { TlsOptions } from '../host/index.ts'
 import { cliError } from './errors.ts'
 import { withHome } from './paths.ts'
 
@@ -20,7 +19,7 @@ export function withTlsFlags(verb: Command, caMeaning: string): Command {
 }
 
 /** Reads the files, or returns undefined if no flag was given. Throws `CLI_ARGUMENT_INVALID`. */
-export function readTls(flags: TlsFlags): TlsOptions | undefined {
+export function readTls(flags: TlsFlags): Partial<Record<'ca' | 'cert' | 'key', string>> | undefined {
   const ca = readPem('--tls-ca', flags.tlsCa)
   const cert = readPem('--tls-cert', flags.tlsCert)
   const key = readPem('--tls-key', flags.tlsKey)

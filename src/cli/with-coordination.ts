@@ -4,13 +4,14 @@ import { cliError } from './errors.ts'
 import { wholeNumber } from './numbers.ts'
 import { readSecret } from './secret.ts'
 import { readTls, type TlsFlags, withTlsFlags } from './tls.ts'
+import { withUrlFlag } from './url-flag.ts'
 
 export interface AccessFlags extends TlsFlags {
   readonly credentialsFile?: string
 }
 
 export interface CoordinationFlags extends AccessFlags {
-  readonly coordination?: string
+  readonly url?: string
   readonly timeoutMs: number
 }
 
@@ -19,14 +20,18 @@ export interface CoordinationFlags extends AccessFlags {
  */
 const CREDENTIALS_VARIABLE = 'FENBU_CREDENTIALS'
 
-/** Adds the options of commands that use coordination servers. `meaning` names the data, such as `the rules`. */
-export function withCoordinationFlags(verb: Command, meaning: string): Command {
-  verb
-    .option(
-      '--coordination <url>',
-      `servers that store ${meaning}, such as fenbu://localhost or zookeeper://zk1,zk2/shop`,
-    )
-    .option('--timeout-ms <ms>', 'timeout for the servers', wholeNumber(1, 600_000), 5_000)
+/** Adds the options of commands that use coordination servers. `about` is the help text of `--url`. */
+export function withCoordinationFlags(
+  verb: Command,
+  about = 'servers that store the znodes, such as fenbu://localhost or zookeeper://zk1,zk2/shop',
+  aliases: readonly string[] = ['coordination'],
+): Command {
+  withUrlFlag(verb, { about, aliases, isOptional: true }).option(
+    '--timeout-ms <ms>',
+    'timeout for the servers',
+    wholeNumber(1, 600_000),
+    5_000,
+  )
   return withAccessFlags(verb)
 }
 
@@ -45,13 +50,13 @@ export async function withCoordination(
   use: (client: CoordinationClient) => Promise<void>,
 ): Promise<void> {
   const { openCoordinationEngine } = await import('../engines/index.ts')
-  const { coordination, credentialsFile: file, timeoutMs } = flags
-  if (coordination === undefined)
-    throw cliError('CLI_ARGUMENT_INVALID', '--coordination is missing; pass a URL such as fenbu://localhost')
+  const { url, credentialsFile: file, timeoutMs } = flags
+  if (url === undefined)
+    throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
   const tls = readTls(flags)
   const secret =
     file === undefined ? process.env[CREDENTIALS_VARIABLE] : readSecret('--credentials-file', file)
-  const engine = await openCoordinationEngine(coordination, {
+  const engine = await openCoordinationEngine(url, {
     callTimeoutMs: timeoutMs,
     ...(secret && { credentials: [{ scheme: 'digest', secret }] }),
     ...(tls && { tls }),

@@ -11,10 +11,12 @@ import {
 } from '../engines/index.ts'
 import { openSqlite } from '../transaction/index.ts'
 import { databaseOf, TABLE_SQL, type TableDatabase, WaitingEvents } from '../transaction/internal.ts'
+import { withDatabaseTls } from './database-tls.ts'
 import { cliError } from './errors.ts'
+import type { TlsFlags } from './tls.ts'
 
 export interface NamedOutbox {
-  /** The name in `--database`, or else its URL without credentials. */
+  /** The name in `--url`, or else its URL without credentials. */
   readonly database: string
   readonly events: WaitingEvents
 }
@@ -29,13 +31,14 @@ const SCHEMA_NAME = /^[\p{L}\p{N}_-]{1,63}$/u
 /** Longest wait for the write lock of an SQLite file, in ms. */
 const BUSY_MS = 10_000
 
-/** Opens the outbox of each `--database`, runs `action` and closes them. */
+/** Opens the outbox of each `--url`, runs `action` and closes them. */
 export async function withOutboxes(
   targets: readonly string[],
   schema: string | undefined,
+  tls: TlsFlags,
   action: (outboxes: readonly NamedOutbox[]) => Promise<void>,
 ): Promise<void> {
-  const parsed = targets.map(parseTarget)
+  const parsed = targets.map((target) => parseTarget(target, tls))
   if (
     schema !== undefined &&
     !(SCHEMA_NAME.test(schema) && parsed.some(({ dialect }) => dialect === 'postgres'))
@@ -68,17 +71,17 @@ export async function withOutboxes(
   }
 }
 
-function parseTarget(target: string): { name: string; dialect: SqlDialect; url: string } {
+function parseTarget(target: string, tls: TlsFlags): { name: string; dialect: SqlDialect; url: string } {
   const [, name, given] = DATABASE.exec(target.trim()) ?? []
   // The text is not quoted, because it may hold a password.
   if (given === undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--database: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, optionally after NAME=',
+      '--url: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, optionally after NAME=',
     )
   const url = normalizeUrl(given)
   const dialect = url.startsWith('postgres') ? 'postgres' : url.startsWith('sqlite') ? 'sqlite' : 'mysql'
-  return { name: name ?? withoutCredentials(url), dialect, url }
+  return { name: name ?? withoutCredentials(url), dialect, url: withDatabaseTls(url, tls) }
 }
 
 async function openPool(name: string, url: string, dialect: SqlDialect): Promise<Opened> {

@@ -1,5 +1,14 @@
+import type { Command } from 'commander'
 import type { TlsOptions } from '../host/index.ts'
 import type { Registry } from '../registry/index.ts'
+import { withTlsFlags } from './tls.ts'
+import { withUrlFlag } from './url-flag.ts'
+
+/** Adds the flags that name a registry and its certificates. */
+export function withRegistryFlags(verb: Command): Command {
+  withUrlFlag(verb, { about: 'registry URL, such as fenbu://localhost', aliases: ['registry'] })
+  return withTlsFlags(verb, 'verifies the registry and enables TLS')
+}
 
 /** Opens a registry for one command. The cache is disabled so that the output is never stale. */
 export async function withRegistry(

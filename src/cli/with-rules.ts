@@ -8,33 +8,28 @@ import { type CoordinationFlags, withCoordination, withCoordinationFlags } from 
 
 export interface RulesFlags extends CoordinationFlags {
   readonly root?: string
-  readonly registry?: string
 }
 
 /** Adds the options that all `fenbu rules` commands share. */
 export function withRulesFlags(verb: Command): Command {
-  return withCoordinationFlags(verb, 'the rules')
-    .option(
-      '--registry <url>',
-      'registry that stores the rules instead: redis://, etcd:// or consul://; of a list, the first',
-    )
-    .option('--root <name>', 'name of the root znode, or first part of the keys (default: fenbu)')
+  const about =
+    'servers that store the rules: fenbu://, zookeeper://, redis://, etcd:// or consul://; of a list, the first'
+  return withCoordinationFlags(verb, about, ['coordination', 'registry']).option(
+    '--root <name>',
+    'name of the root znode, or first part of the keys (default: fenbu)',
+  )
 }
 
 /** Opens the rule store for one command. */
 export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Promise<void>): Promise<void> {
   const { openRuleStore, ruleStore } = await import('../governance/index.ts')
   const { registryUrls } = await import('../registry/internal.ts')
-  const url =
-    flags.coordination ?? (flags.registry === undefined ? undefined : registryUrls(flags.registry)[0])
+  if (flags.url === undefined)
+    throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
+  const url = registryUrls(flags.url)[0]!
   const root = flags.root === undefined ? {} : { root: flags.root }
-  if (url === undefined)
-    throw cliError(
-      'CLI_ARGUMENT_INVALID',
-      '--coordination is missing; pass a URL such as fenbu://localhost, or --registry',
-    )
   if (!/^\s*(?:rediss?|valkeys?|etcd|consul):/i.test(url))
-    return await withCoordination({ ...flags, coordination: url }, (client) => use(ruleStore(client, root)))
+    return await withCoordination({ ...flags, url }, (client) => use(ruleStore(client, root)))
   if (flags.credentialsFile !== undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',

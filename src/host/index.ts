@@ -42,4 +42,6 @@ export {
 // Separate, because the published declarations leave it out.
 
 /** @internal */
+export { httpSocketServer } from './listening/http-listener.ts'
+/** @internal */
 export { listen } from './listening/listener.ts'

@@ -23,6 +23,7 @@ import { serverError } from './errors.ts'
 import { GroupCatchUp } from './group-catch-up.ts'
 import { groupConsensus } from './group-consensus.ts'
 import type { ServerIdentity } from './identity.ts'
+import { mainPortManagement } from './main-port-management.ts'
 import { MemberBroker } from './member-broker.ts'
 import { OlderCopyMarker } from './older-copy-marker.ts'
 import { openServerLog } from './open-log.ts'
@@ -139,7 +140,8 @@ export class ClusterServer extends BaseServer {
       })
       services.push(this.#dataSets.service())
     }
-    this.listener = await Listener.open({ ...this.admission, port, services })
+    const management = mainPortManagement(this.options, (request) => this.#mq!.manage(request))
+    this.listener = await Listener.open({ ...this.admission, ...management, port, services })
     await this.openZookeeperPort(tree)
     await this.#mq?.openPorts(this.admission)
     this.useReloadedTls()

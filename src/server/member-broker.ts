@@ -89,11 +89,11 @@ export class MemberBroker {
         host: managementHost,
         port: managementPort,
         tls,
-        answer: (request) => this.#manage(request),
+        answer: (request) => this.manage(request),
       })
   }
 
-  async #manage(request: ManagementRequest): Promise<ManagementResponse> {
+  async manage(request: ManagementRequest): Promise<ManagementResponse> {
     if (!(await this.#managementPermits.acquire(MANAGEMENT_WAIT_MS)))
       return refusedManagementRequest(
         503,

@@ -77,7 +77,7 @@ export interface ServerOptions {
   readonly amqpPort?: number
   /**
    * A port for RabbitMQ's management API, conventionally 15672, which authenticates the broker's users. 0 picks a free
-   * port. Default none.
+   * port. Default none. A server on loopback also serves the API on its main port, unless it has credentials but no `mq.users`.
    */
   readonly managementPort?: number
   /** A port for `/metrics`, `/healthz` and `/readyz`. It opens before all others. 0 picks a free port. Default none. */

@@ -1,4 +1,4 @@
-import type { ManagementServer } from '../admin/index.ts'
+import type { ManagementRequest, ManagementResponse, ManagementServer } from '../admin/index.ts'
 import type { FenbuError, World } from '../base/index.ts'
 import type { CoordinationServer } from '../coordination/server/index.ts'
 import { Listener, nodeClock, nodeRandom, nodeTimers, type Service, type TlsOptions } from '../host/index.ts'
@@ -7,6 +7,7 @@ import type { WriteAheadLog } from '../storage/index.ts'
 import { BaseServer } from './base-server.ts'
 import { COORDINATION_FOLDER, MQ_FOLDER } from './data-folder.ts'
 import { serverError } from './errors.ts'
+import { mainPortManagement } from './main-port-management.ts'
 import { openServerLog } from './open-log.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
@@ -83,7 +84,8 @@ export class StandaloneServer extends BaseServer {
 
   async #openPorts(services: readonly Service[]): Promise<void> {
     const { port, amqpPort, managementPort } = this.options
-    this.listener = await Listener.open({ ...this.admission, port, services })
+    const management = mainPortManagement(this.options, this.#manage)
+    this.listener = await Listener.open({ ...this.admission, ...management, port, services })
     if (this.#coordination) await this.openZookeeperPort(this.#coordination.service())
     if (this.#mq === undefined) return
     if (amqpPort !== undefined) {
@@ -91,15 +93,20 @@ export class StandaloneServer extends BaseServer {
       this.#amqpListener = await Listener.open({ ...this.admission, ...amqp })
     }
     if (managementPort !== undefined) {
-      const { ManagementServer, answerManagementRequest } = await import('../admin/index.ts')
-      const [mq, { managementHost: host, tls }] = [this.#mq, this.options]
+      const { ManagementServer } = await import('../admin/index.ts')
+      const { managementHost: host, tls } = this.options
       this.#management = await ManagementServer.open({
         host,
         port: managementPort,
         tls,
-        answer: (request) => answerManagementRequest(mq.instance, request),
+        answer: this.#manage,
       })
     }
+  }
+
+  readonly #manage = async (request: ManagementRequest): Promise<ManagementResponse> => {
+    const { answerManagementRequest } = await import('../admin/index.ts')
+    return await answerManagementRequest(this.#mq?.instance, request)
   }
 
   protected async closeComponents(drainTimeoutMs: number): Promise<void> {

@@ -41,7 +41,7 @@ describe('fenbu', () => {
     [['server', '--port', 'abc'], 'integer from 0 to 65535'],
     [['services'], 'See: fenbu services --help'],
     [['rules', 'gte'], 'See: fenbu rules --help'],
-    [['rules', 'get'], '--coordination is missing'],
+    [['rules', 'get'], '--url is missing'],
     [['services', '--registry', 'static:', '--tls-ca', '/nowhere'], '--tls-ca /nowhere cannot be read'],
     [['server', '--tls-cert', 'package.json'], '--tls-cert and --tls-key must be given together'],
     [['server', '--tls-ca', 'package.json'], 'needs --tls-cert and --tls-key'],

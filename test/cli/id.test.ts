@@ -60,7 +60,7 @@ describe('fenbu id', () => {
   it('says what is missing or wrong', async () => {
     expect(await fenbu('id', 'next', '--scheme', 'strict')).toMatchObject({
       exitCode: EXIT.USAGE,
-      stderr: expect.stringContaining('needs --engine'),
+      stderr: expect.stringContaining('needs --url'),
     })
     expect(await fenbu('id', 'inspect', 'HHKB')).toMatchObject({
       exitCode: EXIT.FAILED,

@@ -52,7 +52,7 @@ it('writes stored data unchanged to a pipe, and escaped to a terminal', async ()
 it.each([
   ['services', '--registry', 'fenbu://a', '--registy=fenbu://shop:hunter2@a'],
   ['postgres://shop:hunter2@db'],
-  ['mq', 'queues', '--management', 'amqp://shop:hunter2@rabbit'],
+  ['mq', 'queues', '--management', 'redis://shop:hunter2@cache'],
   ['services', '--registry', 'postgres://db/shop?password=hunter2'],
 ])('does not repeat the password of a wrong command line: %s %s %s', async (...args) => {
   const { exitCode, stderr } = await fenbu(...args)

@@ -102,7 +102,7 @@ describe('fenbu rules', () => {
     })
     const alone = await fenbu('rules', 'diff', one)
     expect(alone.exitCode).toBe(EXIT.USAGE)
-    expect(alone.stderr).toContain('--coordination is missing')
+    expect(alone.stderr).toContain('--url is missing')
   })
 
   it('does not overwrite a concurrent change with --expect', async () => {

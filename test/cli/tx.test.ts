@@ -94,7 +94,7 @@ describe('fenbu tx', () => {
     expect(await page('2')).toEqual([])
   })
 
-  it('reaches a replicated log over TLS, and takes no such flag for another log', async () => {
+  it('reaches a replicated log over TLS, and takes no such flag for a log in a file', async () => {
     const { folder, log, start, left } = await openFileBank()
     const pathOf = (name: string): string => `test/host/certificates/${name}`
     const pem = (name: string): string => readFileSync(pathOf(name), 'utf8')
@@ -110,7 +110,7 @@ describe('fenbu tx', () => {
       stdout: '0 finished\n',
     })
     expect((await fenbu('tx', 'list', '--log', log, ...flags)).stderr).toContain(
-      'apply only to a log at fenbu://',
+      'it is a file; leave the flags out',
     )
   })
 

@@ -71,7 +71,7 @@ export function describeZkVerbs(
       const nowhere = await fenbu('zk', 'ls')
       expect(nowhere).toMatchObject({
         exitCode: EXIT.USAGE,
-        stderr: expect.stringContaining('--coordination is missing'),
+        stderr: expect.stringContaining('--url is missing'),
       })
     })
 

@@ -2,6 +2,15 @@ import type { Mutant } from './mutant.ts'
 
 export const SERVER_MUTANTS: readonly Mutant[] = [
   {
+    id: 'server with passwords offers the management API to guest',
+    file: 'src/server/main-port-management.ts',
+    find: ' || wouldBypassCredentials(options)',
+    replace: '',
+    why: 'Any local user could administer the broker of a server that requires authentication.',
+    tests: ['test/admin/main-port.test.ts'],
+    title: 'is not offered',
+  },
+  {
     id: 'server creates files that every user can read',
     file: 'src/host/disk/disk-operations.ts',
     find: 'NEW_FILE_MODE = 0o600',

@@ -19,7 +19,7 @@ type Modules = readonly string[]
 const NOT_OF_A_SERVER = /^(?:app|rpc|registry|governance|engines|coordination\/client)\//
 
 describe('fenbu server', () => {
-  it('loads no client, no other verb and nothing of RPC, and less than 380 modules', async () => {
+  it('loads no client, no other verb and nothing of RPC, and less than 390 modules', async () => {
     const [main, ...disk] = await modulesOf((folder) => [
       'dist/cli/main.js',
       'server',
@@ -30,7 +30,7 @@ describe('fenbu server', () => {
     ])
     expect(main?.filter((path) => NOT_OF_A_SERVER.test(path))).toEqual([])
     expect(main?.filter((path) => path.startsWith('cli/verbs/'))).toEqual(['cli/verbs/server.js'])
-    expect(main?.length).toBeLessThan(380)
+    expect(main?.length).toBeLessThan(390)
     expectDiskThreads(disk, 2)
   })
 })

@@ -164,9 +164,7 @@ describe('a fenbu server', () => {
 
   it('closes a connection with an unknown protocol', async () => {
     const server = await start({ temporary: true })
-    const socket = connectTcp(server.port, '127.0.0.1', () =>
-      socket.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n'),
-    )
+    const socket = connectTcp(server.port, '127.0.0.1', () => socket.write('SSH-2.0-OpenSSH_9.2\r\n'))
     await new Promise<void>((resolve, reject) => {
       socket.on('close', () => resolve())
       socket.on('error', () => resolve())

@@ -6,9 +6,11 @@ import { printJson } from '../output.ts'
 import { withHome } from '../paths.ts'
 import { duration } from '../quantities.ts'
 import { readSecret } from '../secret.ts'
+import { serverAddresses } from '../server-addresses.ts'
+import { withUrlFlag } from '../url-flag.ts'
 
 interface BackupFlags extends CredentialFlags {
-  readonly server: string
+  readonly url?: string
   readonly adminSecretFile?: string
   readonly timeoutMs: number
   readonly force: boolean
@@ -18,10 +20,12 @@ interface BackupFlags extends CredentialFlags {
   readonly json?: true
 }
 
+const URL_DEFAULT = 'fenbu://127.0.0.1:7430'
+
 const EXAMPLES = `
 Examples:
   fenbu backup monday.backup                    back up the server at 127.0.0.1:7430
-  fenbu backup monday.backup --server 10.0.0.1:7430,10.0.0.2:7430 --cluster-secret-file secret
+  fenbu backup monday.backup --url fenbu://10.0.0.1,10.0.0.2 --cluster-secret-file secret
                                                 back up a cluster through the first member that can
   fenbu backup monday.backup --verify           check an existing file with a trial restore
 
@@ -32,17 +36,12 @@ export function backupCommand(): Command {
   const verb = new Command('backup')
     .description('Back up a running server or cluster into a file.')
     .argument('<file>', 'the backup file', withHome)
-    .option(
-      '--server <addresses>',
-      'host:port of the server, or of several members, separated by commas',
-      '127.0.0.1:7430',
-    )
     .option('--force', 'replace the file if it exists', false)
     .addOption(
       new Option(
         '--verify',
         'only check the existing file, and restore it into a temporary directory',
-      ).conflicts(['force', 'server']),
+      ).conflicts(['force', 'url', 'server']),
     )
     .option(
       '--scratch <folder>',
@@ -62,6 +61,8 @@ export function backupCommand(): Command {
         'clusterSecretFile',
       ),
     )
+  const about = `the server, or several members as fenbu://a,b (default: ${URL_DEFAULT})`
+  withUrlFlag(verb, { about, aliases: ['server'], isOptional: true })
   return withCredentialFlags(verb).addHelpText('after', EXAMPLES).action(backUp)
 }
 
@@ -70,7 +71,7 @@ async function backUp(file: string, flags: BackupFlags): Promise<void> {
   const { adminSecretFile, timeoutMs, force, scratch, checksumsOnly = false } = flags
   if (!flags.verify && (scratch !== undefined || checksumsOnly))
     throw cliError('CLI_ARGUMENT_INVALID', '--scratch and --checksums-only need --verify')
-  const servers = flags.server.replace(/^fenbu:\/\//, '').split(/\s*,\s*/)
+  const servers = serverAddresses(flags.url ?? URL_DEFAULT)
   const credentials = {
     ...readCredentials(flags),
     ...(adminSecretFile !== undefined && { secret: readSecret('--admin-secret-file', adminSecretFile) }),

@@ -6,11 +6,11 @@ import type { Registry } from '../../registry/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printText } from '../output.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
-import { withRegistry } from '../with-registry.ts'
+import { readTls, type TlsFlags } from '../tls.ts'
+import { withRegistry, withRegistryFlags } from '../with-registry.ts'
 
 interface CallFlags extends TlsFlags {
-  readonly registry: string
+  readonly url: string
   readonly group?: string
   readonly range?: string
   readonly timeoutMs: number
@@ -25,11 +25,11 @@ interface CallFlags extends TlsFlags {
 
 const EXAMPLES = `
 Examples:
-  fenbu call order buy '"HHKB键盘"' 2 --registry fenbu://localhost
-  fenbu call stock get '{"sku":"A-1"}' --registry zookeeper://zk1:2181/shop --timeout-ms 3000
-  fenbu call order find '"17"' --registry static:order=127.0.0.1:7001
-  fenbu call order import --input --registry fenbu://localhost < orders.jsonl
-  fenbu call demo.Greeter add 2 9007199254740993 --dubbo --signature 'long add(int, long)' --registry zookeeper://zk1
+  fenbu call order buy '"HHKB键盘"' 2 --url fenbu://localhost
+  fenbu call stock get '{"sku":"A-1"}' --url zookeeper://zk1:2181/shop --timeout-ms 3000
+  fenbu call order find '"17"' --url static:order=127.0.0.1:7001
+  fenbu call order import --input --url fenbu://localhost < orders.jsonl
+  fenbu call demo.Greeter add 2 9007199254740993 --dubbo --signature 'long add(int, long)' --url zookeeper://zk1
 
 Arguments are JSON, so a string needs two pairs of quotes: '"like this"'. An integer that a JavaScript
 number would round is passed as a bigint. The result is printed as JSON.
@@ -45,7 +45,6 @@ export function callCommand(): Command {
     .argument('<service>', 'service name')
     .argument('<method>', 'method name')
     .argument('[args...]', 'arguments, each a JSON value')
-    .requiredOption('--registry <url>', 'registry URL, such as fenbu://localhost')
     .option('--group <group>', 'service group (default: default)')
     .option('--range <range>', 'version range, such as ^1.2 (default: any version)')
     .option('--timeout-ms <ms>', 'deadline of the call, including retries', wholeNumber(1, 86_400_000), 5_000)
@@ -56,9 +55,7 @@ export function callCommand(): Command {
     .option('--signature <signature>', 'with --dubbo, the Java method, such as "long add(int, long)"')
     .option('--classes <json>', 'with --dubbo, field types by class, such as {"demo.Role":"enum"}')
     .option('--tls-providers', 'use TLS for the providers too, with the same files')
-  return withTlsFlags(verb, 'verifies the registry and enables TLS')
-    .addHelpText('after', EXAMPLES)
-    .action(call)
+  return withRegistryFlags(verb).addHelpText('after', EXAMPLES).action(call)
 }
 
 async function call(
@@ -100,7 +97,7 @@ async function call(
       await client.close()
     }
   }
-  await withRegistry(flags.registry, timeoutMs, tls, invoke, dubbo)
+  await withRegistry(flags.url, timeoutMs, tls, invoke, dubbo)
 }
 
 /** Prints a single result as indented JSON, or a stream as one message per line. */

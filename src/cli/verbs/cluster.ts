@@ -13,9 +13,11 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printTable } from '../output.ts'
 import { quotedPath, withHome } from '../paths.ts'
+import { serverAddresses } from '../server-addresses.ts'
+import { withUrlFlag } from '../url-flag.ts'
 
 interface ClusterFlags extends CredentialFlags {
-  readonly server: string
+  readonly url: string
   readonly timeoutMs: number
   readonly json?: true
 }
@@ -37,16 +39,16 @@ const LAG_MS_MAX = 1_000
 
 const EXAMPLES = `
 Examples:
-  fenbu cluster status --server 127.0.0.1:7431                    show each member's votes and lag
-  fenbu cluster check-stop 10.0.0.2:7430 --server 10.0.0.1:7430   exit with 0 if that member can be stopped
-  fenbu cluster add 10.0.0.4:7430 --server 10.0.0.1:7430          add a server with an empty data directory
-  fenbu cluster move 10.0.0.7:7430 --server 10.0.0.1:7430         a member now runs at 10.0.0.7
-  fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430    remove a member
-  fenbu cluster transfer 9a1b… --server 10.0.0.1:7430             move leadership before stopping the leader
+  fenbu cluster status --url fenbu://127.0.0.1:7431               show each member's votes and lag
+  fenbu cluster check-stop 10.0.0.2:7430 --url fenbu://10.0.0.1   exit with 0 if that member can be stopped
+  fenbu cluster add 10.0.0.4:7430 --url fenbu://10.0.0.1          add a server with an empty data directory
+  fenbu cluster move 10.0.0.7:7430 --url fenbu://10.0.0.1         a member now runs at 10.0.0.7
+  fenbu cluster remove 5f0c8a9e2b7d4c11 --url fenbu://10.0.0.1    remove a member
+  fenbu cluster transfer 9a1b… --url fenbu://10.0.0.1             move leadership before stopping the leader
   fenbu cluster restore backup/data --address 10.0.0.9:7430 --ledger backup/restores
                                                                   start a new cluster from a copied directory
 
---server can be any member. A server that has lost its data directory gets a new id: remove the old member,
+--url can be any member. A server that has lost its data directory gets a new id: remove the old member,
 then add the server again. A cluster with --consensus zab or paxos has fixed members: restore all of them instead.`
 
 export function clusterCommand(): Command {
@@ -140,19 +142,29 @@ function restoreCommand(): Command {
 function requestCommand(name: string, description: string, timeoutMs: number): Command {
   const verb = new Command(name)
     .description(description)
-    .requiredOption('--server <host:port>', 'address of any cluster member')
     .option('--timeout-ms <ms>', 'request timeout', wholeNumber(1, 86_400_000), timeoutMs)
     .option('--json', 'print JSON')
+  withUrlFlag(verb, { about: 'any cluster member, or several as fenbu://a,b', aliases: ['server'] })
   return withCredentialFlags(verb)
 }
 
-/** Sends a request to `--server`. Returns its report, and those of the other members that respond. */
+/** Sends a request to a member of `--url`. Returns its report, and those of the other members that respond. */
 async function survey(flags: ClusterFlags, asked: Request): Promise<[NodeReport, MemberReports]> {
   const { askServer, collectReports } = await import('../../cluster/peers/index.ts')
-  const { server, timeoutMs } = flags
+  const { timeoutMs } = flags
   const credentials = readCredentials(flags)
-  const report = await askServer(server, asked, { credentials, timeoutMs })
   const others = { credentials, timeoutMs: asked.ask === 'report' ? timeoutMs : REPORT_TIMEOUT_MS }
+  const addresses = serverAddresses(flags.url)
+  // A change is sent only once, to a member that has just responded.
+  const responding = (address: string): Promise<string> =>
+    askServer(address, { ask: 'report' }, others).then(() => address)
+  const server =
+    addresses.length === 1
+      ? addresses[0]!
+      : await Promise.any(addresses.map(responding)).catch(({ errors }: AggregateError) =>
+          Promise.reject(errors[0]),
+        )
+  const report = await askServer(server, asked, { credentials, timeoutMs })
   return [report, await collectReports(report, (address) => askServer(address, { ask: 'report' }, others))]
 }
 
@@ -172,7 +184,7 @@ async function checkStop(name: string, flags: ClusterFlags): Promise<void> {
   if (member === undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `${name} is not the id or address of a member of the cluster at ${flags.server}; fenbu cluster status lists them`,
+      `${name} is not the id or address of a member of the cluster at ${flags.url}; fenbu cluster status lists them`,
     )
   await sleep(nodeTimers, LAG_MS_MAX)
   const [, reports] = await survey(flags, { ask: 'report' })

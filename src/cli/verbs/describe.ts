@@ -5,11 +5,11 @@ import type { MethodDescription, SchemaDescription, ServiceDescription } from '.
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printTable } from '../output.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
-import { withRegistry } from '../with-registry.ts'
+import { readTls, type TlsFlags } from '../tls.ts'
+import { withRegistry, withRegistryFlags } from '../with-registry.ts'
 
 interface DescribeFlags extends TlsFlags {
-  readonly registry: string
+  readonly url: string
   readonly json?: true
   readonly timeoutMs: number
   readonly tlsProviders?: true
@@ -19,8 +19,8 @@ const COLUMNS = ['METHOD', 'RETURNS', 'IDEMPOTENT', 'ARGUMENTS', 'RESULT', 'ERRO
 
 const EXAMPLES = `
 Examples:
-  fenbu describe order --registry fenbu://localhost                     list the methods of each version and group
-  fenbu describe order --registry static:order=127.0.0.1:7001 --json    include JSON Schema, where available
+  fenbu describe order --url fenbu://localhost                     list the methods of each version and group
+  fenbu describe order --url static:order=127.0.0.1:7001 --json    include JSON Schema, where available
 
 The command calls fenbu.Reflection on one instance of each version and group. A dash means that the provider
 does not declare the value.`
@@ -29,7 +29,6 @@ export function describeCommand(): Command {
   const verb = new Command('describe')
     .description('List the methods of a service.')
     .argument('<service>', 'service name')
-    .requiredOption('--registry <url>', 'registry URL, such as fenbu://localhost')
     .option('--json', 'print JSON')
     .option(
       '--timeout-ms <ms>',
@@ -38,14 +37,12 @@ export function describeCommand(): Command {
       5_000,
     )
     .option('--tls-providers', 'use TLS for the providers too, with the same files')
-  return withTlsFlags(verb, 'verifies the registry and enables TLS')
-    .addHelpText('after', EXAMPLES)
-    .action(describe)
+  return withRegistryFlags(verb).addHelpText('after', EXAMPLES).action(describe)
 }
 
 async function describe(service: string, flags: DescribeFlags): Promise<void> {
   const tls = readTls(flags)
-  await withRegistry(flags.registry, flags.timeoutMs, tls, async (registry) => {
+  await withRegistry(flags.url, flags.timeoutMs, tls, async (registry) => {
     const instances = await oneOfEach(registry, service, flags.timeoutMs)
     if (instances.length === 0)
       throw cliError(

@@ -1,6 +1,6 @@
 import { shownError } from '../../base/index.ts'
 import type { Finding } from '../../engines/index.ts'
-import { fetchList } from '../management.ts'
+import { fetchList, type ManagementFlags } from '../management.ts'
 
 /** A policy or operator policy, as RabbitMQ's management API lists it. */
 interface Policy {
@@ -92,10 +92,10 @@ export const POLICIES_UNCHECKED: Finding = {
 export async function policyFindings(
   management: string,
   virtualHost: string,
-  timeoutMs: number,
+  flags: ManagementFlags,
 ): Promise<readonly Finding[]> {
   const list = <Item>(what: string, query = {}): Promise<readonly Item[]> =>
-    fetchList(management, `${what}/${encodeURIComponent(virtualHost)}`, timeoutMs, query)
+    fetchList(management, `${what}/${encodeURIComponent(virtualHost)}`, flags, query)
   const brief = { columns: 'name,type,durable,arguments', disable_stats: 'true' }
   try {
     const [policies, operatorPolicies, queues, exchanges] = await Promise.all([

@@ -9,6 +9,7 @@ import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 import { POLICIES_UNCHECKED, policyFindings } from './doctor-policies.ts'
 
 interface Flags extends TlsFlags {
+  readonly url?: readonly string[]
   readonly config?: string
   readonly management?: string
   readonly json?: true
@@ -39,6 +40,11 @@ export function doctorCommand(): Command {
       '[urls...]',
       'engine URLs: PostgreSQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
     )
+    .option(
+      '--url <url>',
+      'one more engine URL; may be repeated',
+      (url: string, before: readonly string[] = []) => [...before, url],
+    )
     .option('--config <file>', 'JSON file that contains engine URLs')
     .option(
       '--management <url>',
@@ -57,7 +63,7 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     flags.config === undefined
       ? []
       : textsIn(await readJsonFile('--config', flags.config)).filter(isExaminable)
-  const all = [...new Set([...urls, ...named])]
+  const all = [...new Set([...urls, ...(flags.url ?? []), ...named])]
   if (all.length === 0)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
@@ -82,17 +88,13 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
 }
 
 /** AMQP does not reveal policies, and a fenbu broker has none. */
-async function withPolicies(
-  url: string,
-  diagnosis: Diagnosis,
-  { management, timeoutMs }: Flags,
-): Promise<Diagnosis> {
+async function withPolicies(url: string, diagnosis: Diagnosis, flags: Flags): Promise<Diagnosis> {
   if (!AMQP.test(url) || !diagnosis.version?.startsWith('RabbitMQ')) return diagnosis
   const { parseMqUrl } = await import('../../mq/client/internal.ts')
   const more =
-    management === undefined
+    flags.management === undefined
       ? [POLICIES_UNCHECKED]
-      : await policyFindings(management, parseMqUrl(normalizeUrl(url)).virtualHost, timeoutMs)
+      : await policyFindings(flags.management, parseMqUrl(normalizeUrl(url)).virtualHost, flags)
   return { ...diagnosis, findings: [...diagnosis.findings, ...more] }
 }
 

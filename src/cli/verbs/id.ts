@@ -4,6 +4,7 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+import { withUrlFlag } from '../url-flag.ts'
 
 interface LayoutFlags {
   readonly layout?: Partial<SnowflakeLayout>
@@ -12,7 +13,7 @@ interface LayoutFlags {
 interface NextFlags extends TlsFlags, LayoutFlags {
   readonly scheme: string
   readonly name: string
-  readonly engine?: string
+  readonly url?: string
   readonly form: IdForm
   readonly count: number
   readonly timeoutMs: number
@@ -21,12 +22,12 @@ interface NextFlags extends TlsFlags, LayoutFlags {
 const WITHOUT_ENGINE = ['uuidv7', 'uuidv4', 'objectid']
 const WITH_ENGINE = ['snowflake', 'segment', 'strict']
 /** Options of numeric ids. Giving one without `--scheme` is a mistake, because the default scheme is a UUID. */
-const NUMERIC_OPTIONS = ['engine', 'name', 'form', 'layout']
+const NUMERIC_OPTIONS = ['engine', 'url', 'name', 'form', 'layout']
 
 const EXAMPLES = `
 Examples:
   fenbu id next                                            generate a time-ordered UUID (version 7)
-  fenbu id next --scheme snowflake --engine fenbu://localhost --count 3
+  fenbu id next --scheme snowflake --url fenbu://localhost --count 3
   fenbu id inspect 0198b2f4-6f5e-7c3a-9d41-2b7f0e6a91c5    show the type and timestamp of an id`
 
 export function idCommand(): Command {
@@ -45,10 +46,6 @@ function nextCommand(): Command {
         .choices([...WITHOUT_ENGINE, ...WITH_ENGINE])
         .default('uuidv7'),
     )
-    .option(
-      '--engine <url>',
-      `URL of the engine that allocates worker ids or ranges; required for ${WITH_ENGINE.join(', ')}`,
-    )
     .option('--name <name>', 'name of the id sequence', 'default')
     .addOption(
       new Option('--form <form>', 'encoding of numeric ids')
@@ -58,11 +55,13 @@ function nextCommand(): Command {
     .addOption(layoutOption())
     .option('--count <n>', 'number of ids', wholeNumber(1, 1_000_000), 1)
     .option('--timeout-ms <ms>', 'timeout for the engine', wholeNumber(1, 600_000), 5_000)
+  const about = `engine that allocates worker ids or ranges; required for ${WITH_ENGINE.join(', ')}`
+  withUrlFlag(verb, { about, aliases: ['engine'], isOptional: true })
   return withTlsFlags(verb, 'verifies the engine').action(printNext)
 }
 
 async function printNext(flags: NextFlags, command: Command): Promise<void> {
-  const { scheme, count, engine } = flags
+  const { scheme, count, url: engine } = flags
   const isGiven = (name: string): boolean => command.getOptionValueSource(name) === 'cli'
   const unused = isGiven('scheme') ? undefined : NUMERIC_OPTIONS.find(isGiven)
   if (unused !== undefined)
@@ -74,7 +73,7 @@ async function printNext(flags: NextFlags, command: Command): Promise<void> {
     return
   }
   if (engine === undefined)
-    throw cliError('CLI_ARGUMENT_INVALID', `--scheme ${scheme} needs --engine, such as fenbu://localhost`)
+    throw cliError('CLI_ARGUMENT_INVALID', `--scheme ${scheme} needs --url, such as fenbu://localhost`)
   await printShared(flags, engine)
 }
 

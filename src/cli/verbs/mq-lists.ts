@@ -1,8 +1,17 @@
 import { Command } from 'commander'
-import { fetchList, MANAGEMENT_URL_DEFAULT } from '../management.ts'
+import { cliError } from '../errors.ts'
+import {
+  DEFAULT_URLS,
+  fetchDefaultList,
+  fetchList,
+  type ManagementFlags,
+  virtualHostOf,
+} from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printTable } from '../output.ts'
 import { type Page, type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
+import { readTls, withTlsFlags } from '../tls.ts'
+import { withUrlFlag } from '../url-flag.ts'
 
 /** An item of a management API list, from fenbu or RabbitMQ. */
 interface Item {
@@ -10,16 +19,12 @@ interface Item {
   readonly [name: string]: unknown
 }
 
-interface PagedReply {
-  readonly items: readonly Item[]
-  readonly page_count: number
-}
+type Reply = readonly Item[] | { readonly items: readonly Item[]; readonly page_count: number }
 
-interface ListFlags extends PageFlags {
-  readonly management: string
+interface ListFlags extends PageFlags, ManagementFlags {
+  readonly url?: string
   readonly vhost?: string
   readonly json?: true
-  readonly timeoutMs: number
 }
 
 interface List {
@@ -28,6 +33,8 @@ interface List {
   /** Maps each column heading to the field that it shows. */
   readonly columns: Readonly<Record<string, string>>
 }
+
+const URL_HELP = `a management API as http://user:password@host:port, or a fenbu server on loopback as fenbu://host:port; default: ${DEFAULT_URLS.managementPort}, or ${DEFAULT_URLS.server} if that port is closed`
 
 const LISTS: readonly List[] = [
   {
@@ -62,15 +69,17 @@ const LISTS: readonly List[] = [
 
 /** `fenbu mq queues`, `bindings` and `connections`. */
 export function mqListCommands(): readonly Command[] {
-  return LISTS.map(({ name, about, columns }) =>
-    withPageFlags(new Command(name))
+  return LISTS.map(({ name, about, columns }) => {
+    const verb = withPageFlags(new Command(name))
       .description(about)
-      .option('--management <url>', 'URL of the management API of fenbu or RabbitMQ', MANAGEMENT_URL_DEFAULT)
       .option('--vhost <name>', 'list only this virtual host')
       .option('--json', 'print JSON')
       .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), 30_000)
-      .action((flags: ListFlags) => show(name, columns, flags)),
-  )
+    withUrlFlag(verb, { about: URL_HELP, aliases: ['management'], isOptional: true })
+    return withTlsFlags(verb, 'verifies the broker and enables TLS').action((flags: ListFlags) =>
+      show(name, columns, flags),
+    )
+  })
 }
 
 async function show(what: string, columns: List['columns'], flags: ListFlags): Promise<void> {
@@ -91,13 +100,18 @@ async function fetchItems(
   flags: ListFlags,
   query: Readonly<Record<string, string>>,
 ): Promise<Page<Item>> {
-  const { management, vhost, page, pageSize, timeoutMs } = flags
+  const { url, page, pageSize, vhost = url && virtualHostOf(url) } = flags
+  if (url !== undefined && /^\s*(?:http|amqp):/i.test(url) && readTls(flags) !== undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      '--tls-… was given, but the URL is unencrypted; use https: or fenbu:',
+    )
   // The broker can page only a list that needs no filtering here.
   const paging = page !== undefined && vhost === undefined && { page: `${page}`, page_size: `${pageSize}` }
-  const reply = await fetchList<readonly Item[] | PagedReply>(management, what, timeoutMs, {
-    ...query,
-    ...paging,
-  })
+  const asked = { ...query, ...paging }
+  const reply = await (url === undefined
+    ? fetchDefaultList<Reply>(DEFAULT_URLS, what, flags, asked)
+    : fetchList<Reply>(url, what, flags, asked))
   if ('items' in reply) return { items: reply.items, pages: reply.page_count }
   const all = reply.filter((item) => vhost === undefined || item.vhost === vhost)
   return await selectPage(all, flags)

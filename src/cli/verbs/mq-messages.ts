@@ -5,12 +5,13 @@ import { connect, type MqClient } from '../../mq/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printData, printMessage } from '../output.ts'
+import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 import { getMessages } from './mq-get.ts'
 import { partitionsOf } from './mq-queues.ts'
 
 const PERSISTENT = 2
 
-export interface MessageFlags {
+export interface MessageFlags extends TlsFlags {
   readonly url: string
   readonly timeoutMs: number
 }
@@ -40,9 +41,10 @@ export function mqMessageCommands(): readonly Command[] {
 }
 
 export function messageCommand(name: string, timeoutMs: number = 5_000): Command {
-  return new Command(name)
+  const verb = new Command(name)
     .option('--url <url>', 'broker URL: amqp://user:password@host/vhost or fenbu://host', 'fenbu://localhost')
     .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), timeoutMs)
+  return withTlsFlags(verb, 'verifies the broker and enables TLS')
 }
 
 async function publish(
@@ -120,10 +122,11 @@ function permittedPartitions(client: MqClient, queue: string): Promise<readonly 
 }
 
 export async function withClient(
-  { url, timeoutMs }: MessageFlags,
+  flags: MessageFlags,
   run: (client: MqClient) => Promise<void>,
 ): Promise<void> {
-  const client = connect(url, { sendTimeoutMs: timeoutMs })
+  const tls = readTls(flags)
+  const client = connect(flags.url, { sendTimeoutMs: flags.timeoutMs, ...(tls && { tls }) })
   try {
     await run(client)
   } finally {

@@ -57,6 +57,7 @@ const REASONS: Readonly<Record<string, string>> = { expired: 'expired', maxlen: 
 /** Headers that describe a failure or a delay that has passed. */
 const FAILURE_HEADERS: readonly string[] = [...ATTEMPT_HEADERS, HEADER.ERROR, HEADER.QUEUE, HEADER.DUE_AT]
 const UNMOVED_HEADERS = /^(?:B?CC|x-(?:delivery|acquired)-count)$/
+const UNENCRYPTED = /^\s*amqp:/i
 const BAR_WIDTH = 30
 const PROGRESS_MS = 200
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const
@@ -217,11 +218,11 @@ function ownTargetError(name: string): Error {
 }
 
 async function checkNoneDelayed(source: MqClient, name: string, flags: MoveFlags): Promise<void> {
-  const { force, management, timeoutMs } = flags
+  const { force, management } = flags
   if (force) return
   const query = { columns: 'name', disable_stats: 'true' }
   const listed =
-    management && (await fetchList<readonly { name: string }[]>(management, 'queues', timeoutMs, query))
+    management && (await fetchList<readonly { name: string }[]>(management, 'queues', flags, query))
   const names = listed ? listed.map((queue) => queue.name) : []
   if (management !== undefined && !names.includes(name))
     throw cliError(
@@ -241,7 +242,14 @@ function withClients(
   toUrl: string,
   run: (source: MqClient, target: MqClient) => Promise<void>,
 ): Promise<void> {
-  return withClient(flags, (source) => withClient({ ...flags, url: toUrl }, (target) => run(source, target)))
+  // Between an unencrypted broker and an encrypted one, the TLS flags apply to the encrypted one.
+  const at = (url: string, other: string): MessageFlags =>
+    UNENCRYPTED.test(url) && !UNENCRYPTED.test(other)
+      ? { url, timeoutMs: flags.timeoutMs }
+      : { ...flags, url }
+  return withClient(at(flags.url, toUrl), (source) =>
+    withClient(at(toUrl, flags.url), (target) => run(source, target)),
+  )
 }
 
 async function transfer(

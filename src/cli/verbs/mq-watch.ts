@@ -82,7 +82,7 @@ async function watch(names: readonly string[], flags: WatchFlags): Promise<void>
       row('QUEUE', 'READY', 'CONSUMERS', ...(management ? ['IN/S', 'OUT/S'] : []), 'CHANGE/S', 'EMPTY IN')
     const measure = async (): Promise<void> => {
       const listed = management
-        ? await fetchList<readonly Listed[]>(management, 'queues', flags.timeoutMs, { columns: COLUMNS })
+        ? await fetchList<readonly Listed[]>(management, 'queues', flags, { columns: COLUMNS })
         : undefined
       for (const { queue, samples } of watched) {
         const { ready, consumers } = await measureQueue(client, queue)

@@ -6,9 +6,9 @@ import { mqWatchCommand } from './mq-watch.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu server --management 15672                               start a server with the management API
-  fenbu mq queues                                               list its queues
-  fenbu mq queues --management http://me:secret@rabbit:15672    list the queues of a RabbitMQ
+  fenbu mq queues                                               list the queues of the local server
+  fenbu mq queues --url fenbu://localhost:7431                  list those of another one
+  fenbu mq queues --url http://me:secret@rabbit:15672           list those of a RabbitMQ
   fenbu mq publish orders 'HHKB键盘' --url amqp://rabbit
   fenbu mq get orders --count 10                                print the next messages and put them back
   fenbu mq purge orders

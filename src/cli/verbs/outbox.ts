@@ -3,10 +3,12 @@ import type { WaitingEvent } from '../../transaction/internal.ts'
 import { cliError } from '../errors.ts'
 import { print, printJson, printMessage, printTable, saveJsonLine } from '../output.ts'
 import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
+import { type TlsFlags, withTlsFlags } from '../tls.ts'
+import { withUrlFlag } from '../url-flag.ts'
 import type { NamedOutbox } from '../with-outboxes.ts'
 
-interface Flags {
-  readonly database: readonly string[]
+interface Flags extends TlsFlags {
+  readonly url: readonly string[]
   readonly schema?: string
   readonly topic?: string
   readonly failed?: true
@@ -25,10 +27,10 @@ const PREVIEW_MAX = 20
 
 const EXAMPLES = `
 Examples:
-  fenbu outbox list --database postgres://localhost/shop --failed
-  fenbu outbox retry --database postgres://localhost/shop --topic order.placed
-  fenbu outbox drop --database postgres://localhost/shop 5f0c…/3/17/1                  only show the event
-  fenbu outbox drop --database postgres://localhost/shop 5f0c…/3/17/1 --yes > dropped.jsonl
+  fenbu outbox list --url postgres://localhost/shop --failed
+  fenbu outbox retry --url postgres://localhost/shop --topic order.placed
+  fenbu outbox drop --url postgres://localhost/shop 5f0c…/3/17/1                  only show the event
+  fenbu outbox drop --url postgres://localhost/shop 5f0c…/3/17/1 --yes > dropped.jsonl
 
 The relays of the application publish the events; these commands do not connect to the broker.`
 
@@ -62,27 +64,26 @@ export function outboxCommand(): Command {
 }
 
 function subcommand(name: string, description: string): Command {
-  return new Command(name)
+  const verb = new Command(name)
     .description(description)
     .argument('[message-id...]', 'only these events')
-    .requiredOption(
-      '--database <[name=]url>',
-      'a PostgreSQL, MySQL, MariaDB or SQLite database with an outbox; repeat for several',
-      (value: string, before: readonly string[] = []) => [...before, value],
-    )
     .option('--schema <name>', 'PostgreSQL: the schema of the tables; default: that of the search_path')
     .option('--topic <name>', 'only the events of this topic')
     .option('--failed', 'only the events with a recorded failure')
     .addHelpText('after', EXAMPLES)
+  const about =
+    'a PostgreSQL, MySQL, MariaDB or SQLite database with an outbox, optionally after NAME=; repeat for several'
+  withUrlFlag(verb, { about, aliases: ['database'], repeated: true })
+  return withTlsFlags(verb, 'verifies the databases and enables TLS')
 }
 
 async function withSelections(
   ids: readonly string[],
-  { database, schema, topic, failed }: Flags,
+  { url, schema, topic, failed, ...tls }: Flags,
   action: (all: readonly Selection[]) => Promise<void>,
 ): Promise<void> {
   const { withOutboxes } = await import('../with-outboxes.ts')
-  await withOutboxes(database, schema, async (outboxes) => {
+  await withOutboxes(url, schema, tls, async (outboxes) => {
     const all: Selection[] = []
     for (const outbox of outboxes) {
       if (!outbox.events.hasFailures) {

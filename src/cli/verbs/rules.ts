@@ -6,11 +6,11 @@ import { rulesSetCommand } from './rules-set.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu rules get --coordination fenbu://localhost > rules.json
-  fenbu rules diff rules.json --coordination fenbu://localhost
-  fenbu rules set rules.json --coordination fenbu://localhost
-  fenbu rules rollback 3 --coordination fenbu://localhost
-  fenbu rules set rules.json --registry redis://cache
+  fenbu rules get --url fenbu://localhost > rules.json
+  fenbu rules diff rules.json --url fenbu://localhost
+  fenbu rules set rules.json --url fenbu://localhost
+  fenbu rules rollback 3 --url fenbu://localhost
+  fenbu rules set rules.json --url redis://cache
 
 A rule document with a rate limit on one method and a circuit breaker on a service:
   {

@@ -1,11 +1,15 @@
 import { Command } from 'commander'
 import { shown } from '../../base/index.ts'
 import type { ModuleTables, SqlDialect, TableDefinition } from '../../engines/index.ts'
+import { withDatabaseTls } from '../database-tls.ts'
 import { cliError } from '../errors.ts'
 import { print, printJson, printTable, printText } from '../output.ts'
 import type { SchemaDatabase, TableStatus } from '../schema-database.ts'
+import { type TlsFlags, withTlsFlags } from '../tls.ts'
+import { oneUrl } from '../url-flag.ts'
 
-interface Flags {
+interface Flags extends TlsFlags {
+  readonly url?: string
   readonly for?: string
   readonly schema?: string
   readonly json?: true
@@ -54,8 +58,9 @@ export function schemaCommand(): Command {
       .option('--schema <name>', 'PostgreSQL: the schema of the tables; default: that of the search_path')
       .addHelpText('after', EXAMPLES)
   const connecting = (name: string, description: string): Command =>
-    subcommand(name, description)
-      .argument('<url>', 'URL of a PostgreSQL, MySQL, MariaDB or SQLite database')
+    withTlsFlags(subcommand(name, description), 'verifies the database and enables TLS')
+      .argument('[url]', 'URL of a PostgreSQL, MySQL, MariaDB or SQLite database')
+      .option('--url <url>', 'the same as the argument')
       .option('--json', 'print JSON')
   return new Command('schema')
     .description("Print, check and create fenbu's SQL tables.")
@@ -88,14 +93,14 @@ async function printSql(target: string, flags: Flags): Promise<void> {
   printText(all.map((statements) => statements.map((text) => `${text};`).join('\n')).join('\n\n'))
 }
 
-async function showStatus(url: string, flags: Flags): Promise<void> {
+async function showStatus(url: string | undefined, flags: Flags): Promise<void> {
   const found = await forEachTable(url, flags, (database, table) => database.statusOf(table))
   show(found, flags)
   const lacking = found.filter(({ state }) => state !== 'current').map(({ table }) => table)
   if (lacking.length > 0) throw cliError('CLI_SCHEMA_OUTDATED', `missing or outdated: ${lacking.join(', ')}`)
 }
 
-async function migrate(url: string, flags: Flags): Promise<void> {
+async function migrate(url: string | undefined, flags: Flags): Promise<void> {
   const found = await forEachTable(url, flags, (database, table) => database.migrate(table))
   show(found, flags)
   if (!flags.json && found.every(({ state }) => state === 'current')) print('Nothing was changed.')
@@ -111,10 +116,16 @@ function show(found: readonly TableStatus[], { json }: Flags): void {
 }
 
 async function forEachTable(
-  url: string,
+  argument: string | undefined,
   flags: Flags,
   action: (database: SchemaDatabase, table: TableDefinition) => Promise<TableStatus>,
 ): Promise<readonly TableStatus[]> {
+  const url = oneUrl(flags.url, 'the argument', argument)
+  if (url === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      'no database was given; pass a URL such as postgres://localhost/shop',
+    )
   const dialect = dialectOf(url, flags)
   if (!url.includes(':'))
     throw cliError(
@@ -123,7 +134,7 @@ async function forEachTable(
     )
   const tables = await tablesOf(dialect, flags)
   const { SchemaDatabase } = await import('../schema-database.ts')
-  const database = await SchemaDatabase.open(dialect, url, flags.schema)
+  const database = await SchemaDatabase.open(dialect, withDatabaseTls(url, flags), flags.schema)
   try {
     const found: TableStatus[] = []
     for (const table of tables) found.push(await action(database, table))

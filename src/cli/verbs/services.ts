@@ -5,11 +5,11 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printTable } from '../output.ts'
 import { duration } from '../quantities.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
-import { withRegistry } from '../with-registry.ts'
+import { readTls, type TlsFlags } from '../tls.ts'
+import { withRegistry, withRegistryFlags } from '../with-registry.ts'
 
 interface ServicesFlags extends TlsFlags {
-  readonly registry: string
+  readonly url: string
   readonly dubbo?: true
   readonly json?: true
   readonly timeoutMs: number
@@ -34,12 +34,12 @@ const COLUMNS = [
 
 const EXAMPLES = `
 Examples:
-  fenbu services --registry fenbu://localhost          list all instances of all services
-  fenbu services order --registry fenbu://localhost    list one service; exit code 1 if it has no instance
-  fenbu services --registry fenbu://localhost --limit 50 --after order    list the next 50 services
-  fenbu services --registry zookeeper://zk1:2181/shop --json
-  fenbu services --registry consul://localhost,redis://cache    merge the lists of two registries
-  fenbu services --registry fenbu://prod --tls-ca ca.crt --tls-cert me.crt --tls-key me.key
+  fenbu services --url fenbu://localhost          list all instances of all services
+  fenbu services order --url fenbu://localhost    list one service; exit code 1 if it has no instance
+  fenbu services --url fenbu://localhost --limit 50 --after order    list the next 50 services
+  fenbu services --url zookeeper://zk1:2181/shop --json
+  fenbu services --url consul://localhost,redis://cache    merge the lists of two registries
+  fenbu services --url fenbu://prod --tls-ca ca.crt --tls-cert me.crt --tls-key me.key
 
 If the output is not a terminal, the columns are separated by tabs.`
 
@@ -47,15 +47,12 @@ export function servicesCommand(): Command {
   const verb = new Command('services')
     .description('List the registered instances of services.')
     .argument('[service]', 'list only this service')
-    .requiredOption('--registry <url>', 'registry URL, such as fenbu://localhost')
     .option('--dubbo', 'list the Dubbo providers in that registry')
     .option('--json', 'print JSON')
     .option('--limit <count>', 'list at most this many services', wholeNumber(1, Number.MAX_SAFE_INTEGER))
     .option('--after <service>', 'list only the services whose names sort after this one')
     .option('--timeout-ms <ms>', 'timeout for each request to the registry', duration(1, 600_000), 5_000)
-  return withTlsFlags(verb, 'verifies the registry and enables TLS')
-    .addHelpText('after', EXAMPLES)
-    .action(list)
+  return withRegistryFlags(verb).addHelpText('after', EXAMPLES).action(list)
 }
 
 async function list(service: string | undefined, flags: ServicesFlags): Promise<void> {
@@ -84,7 +81,7 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
         `${registry.status().url} lists no instance of ${JSON.stringify(service)}`,
       )
   }
-  await withRegistry(flags.registry, flags.timeoutMs, readTls(flags), print, flags.dubbo)
+  await withRegistry(flags.url, flags.timeoutMs, readTls(flags), print, flags.dubbo)
 }
 
 async function listOf(registry: Registry, service: string, timeoutMs: number): Promise<InstanceList> {

@@ -4,14 +4,16 @@ import { normalizeUrl, sleep } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
+import { withDatabaseTls } from '../database-tls.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage, printTable } from '../output.ts'
 import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
+import { withUrlFlag } from '../url-flag.ts'
 import { type AccessFlags, withAccessFlags, withCoordination } from '../with-coordination.ts'
 
 interface Flags extends AccessFlags {
-  readonly log: string
+  readonly url: string
   readonly database: readonly string[]
   readonly schema?: string
   readonly json?: true
@@ -80,7 +82,7 @@ const ADVICE: Readonly<Record<InDoubt['state'], string>> = {
 
 const EXAMPLES = `
 Examples:
-  fenbu tx list --log postgres://localhost/orders --database orders=postgres://localhost/orders \\
+  fenbu tx list --url postgres://localhost/orders --database orders=postgres://localhost/orders \\
     --database stock=postgres://localhost/stock
   fenbu tx show 5f0c…/3/17 ...    with the same options: show the locked tables and what to do
   fenbu tx resolve ...            recover the transactions of dead coordinators
@@ -161,8 +163,8 @@ function withAliases({
 }
 
 function withTargets(verb: Command): Command {
-  verb
-    .requiredOption('--log <url>', 'decision log: a database URL, fenbu:// or zookeeper://')
+  const about = 'decision log: a database URL, fenbu:// or zookeeper://; the --tls-… flags apply only to it'
+  withUrlFlag(verb, { about, aliases: ['log'] })
     .requiredOption('--database <name=url>', 'a participating database; repeat for each one', collect)
     .option(
       '--schema <name>',
@@ -382,23 +384,23 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
 const LOG_TIMEOUT_MS = 10_000
 
 async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>): Promise<void> {
-  const { tlsCa, tlsCert, tlsKey, credentialsFile } = flags
-  const log = normalizeUrl(flags.log)
+  const log = normalizeUrl(flags.url)
   if (/^(fenbu|zookeeper):/.test(log))
-    return withCoordination({ ...flags, coordination: log, timeoutMs: LOG_TIMEOUT_MS }, use)
-  if ((tlsCa ?? tlsCert ?? tlsKey ?? credentialsFile) !== undefined)
+    return withCoordination({ ...flags, url: log, timeoutMs: LOG_TIMEOUT_MS }, use)
+  if (flags.credentialsFile !== undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--tls-… and --credentials-file apply only to a log at fenbu:// or zookeeper://; for a database, put these settings in its URL',
+      '--credentials-file applies only to a log at fenbu:// or zookeeper://; for a database, put the credentials in its URL',
     )
   // The PostgreSQL driver accepts any string and would connect to its default host.
   if (!/^(postgres|postgresql|sqlite):/.test(log))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--log: expected postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
+      'the decision log: expected postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
     )
-  if (log.startsWith('sqlite:')) await checkLogFile(log)
-  await use(log)
+  const url = withDatabaseTls(log, flags)
+  if (url.startsWith('sqlite:')) await checkLogFile(url)
+  await use(url)
 }
 
 async function openDatabase(
@@ -437,6 +439,6 @@ async function checkLogFile(url: string): Promise<void> {
   if (other && !rows.some(({ name }) => name === 'fenbu_coordinator'))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `--log: ${file.path} is not a decision log (it has the table ${other.name} and no decisions); use the file that is passed to connect() as log`,
+      `${file.path} is not a decision log (it has the table ${other.name} and no decisions); use the file that is passed to connect() as log`,
     )
 }

@@ -28,7 +28,7 @@ export function zkCreateCommand(): Command {
     )
     .option('--parents', 'create missing parents')
     .option('--private', 'grant access only to the authenticated user')
-  return withCoordinationFlags(verb, 'the znodes').action(create)
+  return withCoordinationFlags(verb).action(create)
 }
 
 async function create(path: string, text: string, flags: CreateFlags): Promise<void> {

@@ -12,7 +12,7 @@ export function zkGetCommand(): Command {
     .description('Print the data of a znode.')
     .argument('<path>', 'path of the znode')
     .option('--json', 'print JSON with the stat and the data (as text, or as base64 if it is not UTF-8)')
-  return withCoordinationFlags(verb, 'the znodes').action(get)
+  return withCoordinationFlags(verb).action(get)
 }
 
 async function get(path: string, flags: GetFlags): Promise<void> {

@@ -16,7 +16,7 @@ export function zkLsCommand(): Command {
     .argument('[path]', 'path of the znode', '/')
     .option('-r, --recursive', 'list all descendants, with full paths')
     .option('--json', 'print JSON')
-  return withCoordinationFlags(withPageFlags(verb), 'the znodes').action(ls)
+  return withCoordinationFlags(withPageFlags(verb)).action(ls)
 }
 
 async function ls(path: string, flags: LsFlags): Promise<void> {

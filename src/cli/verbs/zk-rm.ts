@@ -23,7 +23,7 @@ export function zkRmCommand(): Command {
     .argument('<path>', 'path of the znode')
     .option('-r, --recursive', 'also delete all descendants; without --yes, only count them')
     .option('--yes', 'confirm a recursive delete')
-  return withCoordinationFlags(verb, 'the znodes').action(rm)
+  return withCoordinationFlags(verb).action(rm)
 }
 
 async function rm(path: string, flags: RmFlags): Promise<void> {

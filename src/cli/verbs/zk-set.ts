@@ -14,7 +14,7 @@ export function zkSetCommand(): Command {
     .argument('<path>', 'path of the znode')
     .argument('[data]', 'data as text (default: standard input)')
     .option('--expect <version>', 'fail unless the data has this version', wholeNumber(0, 2 ** 31 - 1))
-  return withCoordinationFlags(verb, 'the znodes').action(set)
+  return withCoordinationFlags(verb).action(set)
 }
 
 async function set(path: string, text: string | undefined, flags: SetFlags): Promise<void> {

@@ -14,7 +14,7 @@ export function zkStatCommand(): Command {
     .description('Show the stat and ACL of a znode.')
     .argument('<path>', 'path of the znode')
     .option('--json', 'print JSON')
-  return withCoordinationFlags(verb, 'the znodes').action(stat)
+  return withCoordinationFlags(verb).action(stat)
 }
 
 async function stat(path: string, flags: StatFlags): Promise<void> {

@@ -19,7 +19,7 @@ export function zkWatchCommand(): Command {
 Event types: created, deleted, data-changed, children-changed and missed. "missed" means that changes may have
 occurred while the connection was down: read the znode again.`,
     )
-  return withCoordinationFlags(verb, 'the znodes').action(watch)
+  return withCoordinationFlags(verb).action(watch)
 }
 
 async function watch(path: string, flags: WatchFlags): Promise<void> {

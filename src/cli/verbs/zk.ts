@@ -9,12 +9,12 @@ import { zkWatchCommand } from './zk-watch.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu zk ls --coordination fenbu://localhost                        list the children of /
-  fenbu zk ls /shop --recursive --coordination zookeeper://zk1,zk2    list a subtree on ZooKeeper
-  fenbu zk create /shop/prices 12 --parents --coordination fenbu://localhost
-  fenbu zk set /shop/prices --coordination fenbu://localhost < prices.json
-  fenbu zk watch /shop --recursive --coordination fenbu://localhost
-  fenbu zk rm /shop --recursive --yes --coordination fenbu://localhost
+  fenbu zk ls --url fenbu://localhost                        list the children of /
+  fenbu zk ls /shop --recursive --url zookeeper://zk1,zk2    list a subtree on ZooKeeper
+  fenbu zk create /shop/prices 12 --parents --url fenbu://localhost
+  fenbu zk set /shop/prices --url fenbu://localhost < prices.json
+  fenbu zk watch /shop --recursive --url fenbu://localhost
+  fenbu zk rm /shop --recursive --yes --url fenbu://localhost
 
 For znodes with an ACL, put user:password in the file of --credentials-file, or in FENBU_CREDENTIALS.`
 

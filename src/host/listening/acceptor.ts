@@ -134,11 +134,20 @@ export class Acceptor {
   }
 
   #recognise(socket: Socket, pending: PendingConnection): void {
-    recogniseService(socket, this.#options.services, {
+    const { services, socketService } = this.#options
+    recogniseService(socket, socketService ? [...services, socketService] : services, {
       found: (service, firstBytes) => {
         const { reserve } = this.#admission
-        const { protocol, acceptReserved: accept } = service
         if (pending.socket.destroyed) return
+        if ('adopt' in service) {
+          if (reserve.has(pending.socket)) pending.refuse('HOST_TOO_MANY_CONNECTIONS')
+          else if (pending.promote()) {
+            socket.pause().unshift(firstBytes)
+            service.adopt(socket)
+          }
+          return
+        }
+        const { protocol, acceptReserved: accept } = service
         if (!reserve.has(pending.socket)) {
           if (pending.promote()) this.#connect(socket, service, firstBytes)
         } else if (accept === undefined) pending.refuse('HOST_TOO_MANY_CONNECTIONS')

@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https'
 import { Server, type Socket } from 'node:net'
-import { wholeNumberOption, withTimeout } from '../../base/index.ts'
+import { type ByteStream, wholeNumberOption, withTimeout } from '../../base/index.ts'
 import type { Address } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
 import type { PeerCertificate } from '../peer-certificate.ts'
@@ -93,20 +93,7 @@ export class HttpListener {
       1,
     )
     const admission = new Admission(maxConnections, peerShareOf(maxConnections))
-    const serve: RequestListener = (request, response) => {
-      response.once('prefinish', () => limitUnread(request.socket, response))
-      // Node silently drops headers above its limit, and one of them may be a precondition.
-      if (request.rawHeaders.length > 2 * HTTP_LIMITS.headers)
-        response.writeHead(431, { connection: 'close' }).end()
-      else handle(request, response, peerCertificate(request.socket))
-    }
-    const pipelines = new WeakMap<Socket, HttpPipeline>()
-    const server = makeServer(options, (request, response) => {
-      const { socket } = request
-      const pipeline = pipelines.get(socket) ?? new HttpPipeline(socket)
-      pipelines.set(socket, pipeline)
-      if (!pipeline.add(response, () => serve(request, response))) socket.destroy()
-    })
+    const server = makeServer(options, guarded(handle))
     server.on('connection', (socket: Socket) => {
       if (!admission.admit(socket)) socket.destroy()
     })
@@ -164,6 +151,51 @@ export class HttpListener {
   }
 }
 
+/**
+ * Returns a function that serves one HTTP request on a socket that another listener has accepted, and then closes it.
+ * @internal
+ */
+export function httpSocketServer(handle: HttpRequestHandler): (socket: ByteStream) => void {
+  const requests = new WeakMap<Socket, IncomingMessage>()
+  const serve = guarded(handle)
+  const server = makeServer({}, (request, response) => {
+    if (!requests.has(request.socket)) requests.set(request.socket, request)
+    serve(request, response.setHeader('connection', 'close'))
+  })
+  return (stream) => {
+    const socket = stream as Socket
+    if (socket.destroyed) return
+    // Node enforces its timeouts only for a server that listens.
+    const timers = [
+      nodeUnrefTimers.after(HTTP_LIMITS.headersMs, () => requests.has(socket) || socket.destroy()),
+      nodeUnrefTimers.after(HTTP_LIMITS.requestMs, () => requests.get(socket)?.complete || socket.destroy()),
+    ]
+    socket.once('close', () => {
+      for (const timer of timers) timer.cancel()
+    })
+    server.emit('connection', socket)
+    socket.resume()
+  }
+}
+
+/** Adds the limits on headers, pipelining and unread responses to a handler. */
+function guarded(handle: HttpRequestHandler): RequestListener {
+  const serve: RequestListener = (request, response) => {
+    response.once('prefinish', () => limitUnread(request.socket, response))
+    // Node silently drops headers above its limit, and one of them may be a precondition.
+    if (request.rawHeaders.length > 2 * HTTP_LIMITS.headers)
+      response.writeHead(431, { connection: 'close' }).end()
+    else handle(request, response, peerCertificate(request.socket))
+  }
+  const pipelines = new WeakMap<Socket, HttpPipeline>()
+  return (request, response) => {
+    const { socket } = request
+    const pipeline = pipelines.get(socket) ?? new HttpPipeline(socket)
+    pipelines.set(socket, pipeline)
+    if (!pipeline.add(response, () => serve(request, response))) socket.destroy()
+  }
+}
+
 /** Node has no timeout for a client that does not read its response. */
 function limitUnread(socket: Socket, response: ServerResponse): void {
   if (response.writableFinished || socket.destroyed) return
@@ -172,7 +204,7 @@ function limitUnread(socket: Socket, response: ServerResponse): void {
 }
 
 function makeServer(
-  { tls, keepAliveMs = HTTP_LIMITS.keepAliveMs }: HttpListenerOptions,
+  { tls, keepAliveMs = HTTP_LIMITS.keepAliveMs }: Pick<HttpListenerOptions, 'tls' | 'keepAliveMs'>,
   handle: RequestListener,
 ): ReturnType<typeof createServer> {
   const limits = {

@@ -14,7 +14,7 @@ import {
 import { hostError } from '../errors.ts'
 import type { TlsOptions } from '../tls.ts'
 import { peerShareOf } from './admission.ts'
-import type { Service } from './service.ts'
+import type { Service, SocketService } from './service.ts'
 
 export interface ListenerOptions {
   /** Default 127.0.0.1. Anything wider needs client certificates, `authenticated`, or `insecure`. */
@@ -23,6 +23,8 @@ export interface ListenerOptions {
   readonly port: number
   /** Several services share the port if each of them `recognises` its own first bytes. */
   readonly services: readonly Service[]
+  /** One more protocol on the port, whose server reads the socket itself. */
+  readonly socketService?: SocketService
   readonly tls?: TlsOptions
   /** The services authenticate every peer themselves. Default false. */
   readonly authenticated?: boolean
@@ -46,6 +48,7 @@ export interface ResolvedListenerOptions {
   readonly host: string
   readonly port: number
   readonly services: readonly Service[]
+  readonly socketService: SocketService | undefined
   readonly tls: TlsOptions | undefined
   readonly maxConnections: number
   readonly maxConnectionsPerPeer: number
@@ -62,6 +65,7 @@ const NAMES: readonly (keyof ListenerOptions)[] = [
   'host',
   'port',
   'services',
+  'socketService',
   'tls',
   'authenticated',
   'insecure',
@@ -87,6 +91,7 @@ export function resolveListenerOptions(options: ListenerOptions): ResolvedListen
     // There is no default port, so undefined is invalid.
     port: wholeNumberOption(WHERE, 'port', options.port ?? null, 0, 0, 65_535),
     services: servicesOption(options.services),
+    socketService: options.socketService,
     tls: options.tls,
     maxConnections,
     maxConnectionsPerPeer: wholeNumberOption(

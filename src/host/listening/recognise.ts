@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
-import type { Service } from './service.ts'
+import type { Service, SocketService } from './service.ts'
 
 /** Most bytes that are read to identify a protocol. */
 const RECOGNISE_BYTES_MAX = 64
 
 export interface Recognition {
-  found(service: Service, firstBytes: Uint8Array | undefined): void
+  found(service: Service | SocketService, firstBytes: Uint8Array | undefined): void
   /** No service speaks this protocol, or a `recognises` threw. */
   unknown(error?: unknown): void
 }
@@ -14,7 +14,11 @@ export interface Recognition {
  * Protocol detection: reads the first bytes of a connection until one service recognises them, or none can. With a
  * single service it reads nothing.
  */
-export function recogniseService(socket: Socket, services: readonly Service[], answer: Recognition): void {
+export function recogniseService(
+  socket: Socket,
+  services: readonly (Service | SocketService)[],
+  answer: Recognition,
+): void {
   const only = services[0]
   if (services.length === 1 && only) {
     answer.found(only, undefined)
@@ -33,7 +37,11 @@ export function recogniseService(socket: Socket, services: readonly Service[], a
   socket.on('data', onData)
 }
 
-function ask(services: readonly Service[], first: Uint8Array, answer: Recognition): (boolean | undefined)[] {
+function ask(
+  services: readonly (Service | SocketService)[],
+  first: Uint8Array,
+  answer: Recognition,
+): (boolean | undefined)[] {
   try {
     return services.map((service) => service.recognises?.(first))
   } catch (error) {

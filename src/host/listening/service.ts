@@ -1,3 +1,4 @@
+import type { ByteStream } from '../../base/index.ts'
 import type { Connection } from '../connection/connection.ts'
 import type { ConnectionHandler, Protocol } from '../protocol.ts'
 
@@ -15,4 +16,11 @@ export interface Service {
    * which share a small reserve. Until the handler calls `established`, a newer socket may displace the connection.
    */
   acceptReserved?(connection: Connection): ConnectionHandler
+}
+
+/** A protocol whose server reads the socket itself, such as HTTP. The listener's limits and drain timeout still apply. */
+export interface SocketService {
+  recognises(bytes: Uint8Array): boolean | undefined
+  /** Takes over a paused socket, whose first bytes have been put back. */
+  adopt(socket: ByteStream): void
 }
