@@ -10,6 +10,7 @@ export {
   TABLE_SQL,
   TRANSACTION_TABLES,
 } from './resource/definitions.ts'
+export { splitStatements } from './resource/proxy/split-statements.ts'
 export type { TableDatabase } from './resource/resource-manager.ts'
 export { DATABASE_GROUP } from './run/database-group.ts'
 export type { OpenTransaction } from './run/open-transaction.ts'

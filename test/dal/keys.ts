@@ -22,10 +22,16 @@ export function shardKeys(engine) {
     }
 
     beforeAll(async () => {
-      const hashed = ['refused', 'uuids', 'released', 'texts', 'numbers', 'collated'].map((name) => [
-        name,
-        HASHED,
-      ])
+      const hashed = [
+        'refused',
+        'uuids',
+        'released',
+        'texts',
+        'numbers',
+        'collated',
+        'quoted',
+        'existing',
+      ].map((name) => [name, HASHED])
       const tables = { ...Object.fromEntries(hashed), monthly: MONTHLY, days: MONTHLY }
       shared.sources = await made.sources()
       shared.db = made.sharded({ sources: shared.sources, tables, crossSourceWrites: 'best-effort' })
@@ -44,6 +50,13 @@ export function shardKeys(engine) {
         expect(await failure(query), query.compile().sql).toMatchObject({ code: 'DAL_KEY_INVALID' })
       expect(await shared.db.introspection.getTables()).toEqual([])
       await create('refused', 'int8').execute()
+    })
+
+    it('ignores the declared key type of a table that exists', async () => {
+      await create('existing', 'integer').execute()
+      await create('existing', 'double precision').ifNotExists().execute()
+      await shared.db.insertInto('existing').values({ k: 1 }).execute()
+      await expectFindable('existing', 1)
     })
 
     it('routes a UUID to one shard, however it is spelled', async () => {
@@ -113,6 +126,12 @@ export function shardKeys(engine) {
         .execute()
       await shared.db.insertInto('collated').values({ k: 'A' }).execute()
       await expectFindable('collated', 1)
+    })
+
+    it('takes the name of a collation as a string', async () => {
+      await create('quoted', sql`varchar(9) collate 'utf8mb4_bin'`).execute()
+      await shared.db.insertInto('quoted').values({ k: 'A' }).execute()
+      await expectFindable('quoted', 1)
     })
 
     it('routes a key that the server cuts or clamps by what it stores', async () => {

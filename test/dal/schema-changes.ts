@@ -72,6 +72,17 @@ export function schemaChanges(engine) {
       expect(await db.selectFrom('lines').selectAll().execute()).toHaveLength(4 + 4 + 3)
     })
 
+    it('a rerun applies a change to the shard that was repaired by hand after refusing it', async () => {
+      const { db, direct } = await fresh()
+      await create(db).execute()
+      await alter(direct[1], 'lines_1').addColumn('qty', 'text').execute()
+      const add = alter(db).addColumn('qty', 'integer')
+      expect(await failure(add)).toMatchObject({ code: 'DAL_DDL_INCOMPLETE' })
+      await alter(direct[1], 'lines_1').dropColumn('qty').execute()
+      await add.execute()
+      expect(await db.selectFrom('lines').select('qty').execute()).toEqual([])
+    })
+
     it('a rerun does not drop the table that has replaced a dropped one', async () => {
       const { db } = await fresh()
       await create(db, 'local').execute()

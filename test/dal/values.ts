@@ -87,15 +87,42 @@ export function sameValues(engine) {
     if (engine !== 'postgres')
       it('refuses operators that it cannot translate', async () => {
         const expressions = [
-          (eb) => eb('id', '^', 2),
           (eb) => eb('name', '~', 'a'),
           (eb) => eb('name', '?', 'a'),
           (eb) => eb('name', '||', { a: 1 }),
           (eb) => eb(eb('id', '#', 1), '*', 2),
-          ...(isMysql ? [] : [(eb) => eb.cast('code', 'date'), (eb) => eb('name', 'ilike', eb.ref('code'))]),
+          ...(isMysql
+            ? []
+            : [
+                (eb) => eb('id', '^', 2),
+                (eb) => eb.cast('code', 'date'),
+                (eb) => eb('name', 'ilike', eb.ref('code')),
+              ]),
         ]
         for (const expression of expressions)
           expect(await failure(selected(expression))).toMatchObject({ code: 'DAL_UNSUPPORTED' })
+      })
+
+    if (isMysql)
+      it('leaves ^ as XOR, and || as OR where it cannot be a concatenation', async () => {
+        expect(Number(await resultOf((eb) => eb('id', '^', 2)))).toBe(4)
+        expect(await resultOf((eb) => eb(eb('id', '=', 6), '||', eb.ref('missing')))).toBe(1)
+        const either = (eb) => eb(eb('missing', '||', eb.ref('sold')), '||', eb.ref('id'))
+        const ids = db.selectFrom('item').select('id')
+        for (const query of [
+          ids.where(either),
+          ids.where((eb) => eb(eb('code', '||', eb.ref('code')), '=', '1212')),
+        ])
+          expect(await query.execute()).toEqual([{ id: 6 }])
+      })
+
+    if (engine === 'sqlite')
+      it('leaves the casts and patterns that the engine answers correctly', async () => {
+        for (const nothing of [sql.val(null), sql.lit(null), sql`NULL`])
+          expect(await resultOf((eb) => eb.cast(nothing, 'timestamptz'))).toBeNull()
+        expect(await resultOf((eb) => eb.cast(eb.val('5'), 'json'))).toBe(5)
+        expect(await resultOf((eb) => eb(eb.val('C:\\Users\\a'), 'like', 'C:\\Users\\%'))).toBe(1)
+        expect(await resultOf((eb) => eb(eb('code', 'like', eb.ref('code')), '||', '%'))).toBe(1)
       })
 
     it('stores a UUID in lower case, finds it in any case, and leaves text as it is', async () => {
@@ -131,8 +158,23 @@ export function sameValues(engine) {
       expect(await twins.where('id', '!=', UPPER).execute()).toEqual([])
     })
 
+    if (isMysql)
+      it('stores a UUID in lower case beside a comment and a generated column', async () => {
+        await db.schema
+          .createTable('noted')
+          .addColumn('id', 'uuid', (column) => column.modifyEnd(sql`comment ${sql.lit("it's as (given)")}`))
+          .addColumn('copy', 'uuid', (column) => column.modifyEnd(sql`as (id)`))
+          .execute()
+        await db.schema.alterTable('noted').addColumn('next', 'uuid').execute()
+        await db.insertInto('noted').values({ id: UPPER, next: UPPER }).execute()
+        expect(await db.selectFrom('noted').selectAll().execute()).toEqual([
+          { id: LOWER, copy: LOWER, next: LOWER },
+        ])
+      })
+
     if (engine !== 'postgres')
-      it('keeps the spelling of a UUID in a column of a release, and finds both spellings', async () => {
+      it('keeps the spelling of a UUID in a database with a column of a release, so that new columns match it', async () => {
+        const db = made.plain(await made.url())
         const type = isMysql ? sql`char(36) character set ascii collate ascii_bin` : sql`uuid`
         await db.schema
           .createTable('old')
@@ -143,13 +185,14 @@ export function sameValues(engine) {
           .addColumn('id', 'uuid')
           .addForeignKeyConstraint('parent', ['id'], 'old', ['id'])
           .execute()
-        await db
-          .insertInto('old')
-          .values([{ id: UPPER }, { id: LOWER }])
-          .execute()
-        expect(
-          await db.selectFrom('old').selectAll().where('id', '=', UPPER).orderBy('id').execute(),
-        ).toEqual([{ id: UPPER }, { id: LOWER }])
+        for (const table of ['old', 'child']) await db.insertInto(table).values({ id: UPPER }).execute()
+        await db.insertInto('old').values({ id: LOWER }).execute()
+        const old = db.selectFrom('old').select('old.id')
+        expect(await old.innerJoin('child', 'child.id', 'old.id').execute()).toEqual([{ id: UPPER }])
+        expect(await old.where('id', '=', UPPER).orderBy('id').execute()).toEqual([
+          { id: UPPER },
+          { id: LOWER },
+        ])
       })
 
     if (engine === 'postgres')

@@ -3,6 +3,7 @@ import type * as K from 'kysely'
 import { ast, type ColumnInfo, isCapitalUuid, type Node, storedUuid } from '../core/index.ts'
 import type { Statement } from './template.ts'
 import { inUtc, isZoneless } from './time-defaults.ts'
+import { isUuidDefinition } from './uuid-marks.ts'
 
 const { is } = ast
 
@@ -23,10 +24,11 @@ const EQUALITIES: Readonly<Record<string, K.Operator>> = {
 const ORDERINGS = /^(?:[<>]=?|between|is (?:not )?distinct from)$/
 const CAPITAL_UUID_LITERAL = /'(?=[\da-f-]{0,35}[A-F])[\da-fA-F-]{36}'/
 
-/** True for a UUID with capitals on an engine that stores UUIDs as text, and for a changed default that reads PostgreSQL's clock. */
+/** True for a UUID with capitals or a new `uuid` column on an engine that stores UUIDs as text, and for a changed default that reads PostgreSQL's clock. */
 export function needsColumnTypes(engine: string, node: Node, { sql, parameters }: Statement): boolean {
   if (engine === 'postgres') return is(node, 'AlterTableNode') && ast.nodesOf(node).some(setsClockDefault)
-  if (engine === 'mssql' || node.kind === 'RawNode' || ast.isDdl(node)) return false
+  if (engine === 'mssql' || node.kind === 'RawNode') return false
+  if (ast.isDdl(node)) return ast.nodesOf(node).some(isUuidDefinition)
   return parameters.some(isCapitalUuid) || (sql.includes("'") && CAPITAL_UUID_LITERAL.test(sql))
 }
 

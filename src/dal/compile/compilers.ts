@@ -2,22 +2,25 @@
 // needs no translation compiles to the same SQL as with Kysely's own dialect.
 import type * as K from 'kysely'
 import { createQueryId, MysqlQueryCompiler, PostgresQueryCompiler, SqliteQueryCompiler } from 'kysely'
-import { ast, dalError, type Node } from '../core/index.ts'
+import { ast, type Node } from '../core/index.ts'
 import { isTranslatable, ordered, withOnDuplicateKey } from './mysql-upsert.ts'
-import { MYSQL_OPERATORS, SQLITE_OPERATORS, translatedOperation } from './operators.ts'
+import {
+  checkSqliteCast,
+  MYSQL_OPERATORS,
+  type Operators,
+  SQLITE_OPERATORS,
+  translatedOperation,
+} from './operators.ts'
 import type { Compile, CompileOptions, Hole, Template } from './template.ts'
 import { declaredType, inUtc, isNow, isZoneless, withDefault } from './time-defaults.ts'
 
 const { is, raw, literal } = ast
 
-/**
- * Mark a `uuid` column whose values are stored in lower case: a comment on MySQL, and the spelling of the type on SQLite. Neither
- * changes the type, so that foreign keys to columns without the mark stay possible and releases read the column as before.
- */
-export const MYSQL_UUID_COMMENT = 'lower-case uuid'
-export const SQLITE_UUID_TYPE = 'Uuid'
-
-function withTemplates(Base: typeof K.DefaultQueryCompiler, placeholderPrefix?: string) {
+function withTemplates(
+  Base: typeof K.DefaultQueryCompiler,
+  placeholderPrefix?: string,
+  operators?: Operators,
+) {
   return class extends Base {
     #options: CompileOptions = {}
     #holes: Hole[] = []
@@ -32,6 +35,16 @@ function withTemplates(Base: typeof K.DefaultQueryCompiler, placeholderPrefix?: 
         options.queryId ?? createQueryId(),
       )
       return { sql, parameters, holes: this.#holes }
+    }
+
+    protected get asReleased(): boolean {
+      return this.#options.asReleased === true
+    }
+
+    protected override visitBinaryOperation(node: K.BinaryOperationNode): void {
+      const translated = operators && !this.asReleased && translatedOperation(node, this.nodeStack, operators)
+      if (translated) this.visitNode(translated)
+      else super.visitBinaryOperation(node)
     }
 
     protected override visitTable(node: K.TableNode): void {
@@ -104,7 +117,7 @@ class PostgresCompiler extends withTemplates(PostgresQueryCompiler, '$') {
 
   /** A column without a zone is read as UTC, whatever the zone of the session that filled it. */
   protected override visitColumnDefinition(node: K.ColumnDefinitionNode): void {
-    const fallback = isZoneless(declaredType(node)) && node.defaultTo?.defaultValue
+    const fallback = !this.asReleased && isZoneless(declaredType(node)) && node.defaultTo?.defaultValue
     super.visitColumnDefinition(fallback ? withDefault(node, inUtc(fallback)) : node)
   }
 
@@ -113,7 +126,7 @@ class PostgresCompiler extends withTemplates(PostgresQueryCompiler, '$') {
   }
 }
 
-class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
+class MysqlCompiler extends withTemplates(MysqlQueryCompiler, undefined, MYSQL_OPERATORS) {
   protected override visitInsertQuery(node: K.InsertQueryNode): void {
     super.visitInsertQuery(node.onConflict && isTranslatable(node) ? withOnDuplicateKey(node) : node)
   }
@@ -125,23 +138,16 @@ class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
     super.visitUpdateQuery(name && updates && !joins ? { ...node, updates: ordered(name, updates) } : node)
   }
 
-  protected override visitBinaryOperation(node: K.BinaryOperationNode): void {
-    const translated = translatedOperation(node, this.parentNode, MYSQL_OPERATORS)
-    if (translated) this.visitNode(translated)
-    else super.visitBinaryOperation(node)
-  }
-
   /** MySQL refuses `current_timestamp` as a default unless it has the precision of the column. */
   protected override visitColumnDefinition(node: K.ColumnDefinitionNode): void {
     const type = declaredType(node)
     const precision =
       type === 'timestamptz' ? '(3)' : /^(?:datetime|timestamp(?:tz)?)(\(\d\))/i.exec(type)?.[1]
-    const needsPrecision = precision && node.defaultTo && isNow(node.defaultTo.defaultValue)
-    if (needsPrecision) super.visitColumnDefinition(withDefault(node, raw([`current_timestamp${precision}`])))
-    else if (type === 'uuid' && is(node.dataType, 'DataTypeNode') && !node.generated) {
-      const frontModifiers = [...(node.frontModifiers ?? []), raw`comment ${literal(MYSQL_UUID_COMMENT)}`]
-      super.visitColumnDefinition({ ...node, frontModifiers })
-    } else super.visitColumnDefinition(node)
+    const needsPrecision =
+      precision && !this.asReleased && node.defaultTo && isNow(node.defaultTo.defaultValue)
+    super.visitColumnDefinition(
+      needsPrecision ? withDefault(node, raw([`current_timestamp${precision}`])) : node,
+    )
   }
 
   protected override visitOffset(node: K.OffsetNode): void {
@@ -169,31 +175,15 @@ class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
   }
 }
 
-class SqliteCompiler extends withTemplates(SqliteQueryCompiler, '?') {
+class SqliteCompiler extends withTemplates(SqliteQueryCompiler, '?', SQLITE_OPERATORS) {
   /** SQLite's own format has a space for the T, and so sorts before every `Date` parameter of the same day. */
   protected override visitRaw(node: K.RawNode): void {
     if (isNow(node)) this.append("(strftime('%Y-%m-%dT%H:%M:%fZ', 'now'))")
     else super.visitRaw(node)
   }
 
-  protected override visitBinaryOperation(node: K.BinaryOperationNode): void {
-    const translated = translatedOperation(node, this.parentNode, SQLITE_OPERATORS)
-    if (translated) this.visitNode(translated)
-    else super.visitBinaryOperation(node)
-  }
-
-  protected override visitDataType(node: K.DataTypeNode): void {
-    super.visitDataType(translatedType(node, { uuid: SQLITE_UUID_TYPE }))
-  }
-
-  /** SQLite casts to a number if it does not know the type, which turns '2026-01-15' into 2026. */
   protected override visitCast(node: K.CastNode): void {
-    const type = is(node.dataType, 'DataTypeNode') ? node.dataType.dataType : ''
-    if (/^(?:date|time|json|uuid|bytea)/.test(type))
-      throw dalError(
-        'DAL_UNSUPPORTED',
-        `SQLite cannot cast to ${type}; leave out the cast, or convert the value in the application`,
-      )
+    checkSqliteCast(node)
     super.visitCast(node)
   }
 

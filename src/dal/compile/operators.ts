@@ -1,15 +1,17 @@
-// PostgreSQL's binary operators on MySQL and SQLite, which lack some of them and give others a different meaning.
+// PostgreSQL's binary operators and casts on MySQL and SQLite, which lack some of them and give others a different meaning.
 import type * as K from 'kysely'
 import { ast, dalError, type Node } from '../core/index.ts'
 
 const { is, raw, operatorOf } = ast
 
-/** Returns an expression with PostgreSQL's meaning, or undefined if the operation needs no translation. */
+/** Returns an expression with PostgreSQL's meaning, or undefined if the operation stays as it is. */
 type Translate = (left: Node, right: Node) => Node | undefined
 
 export interface Operators {
   readonly engine: string
   readonly translations: ReadonlyMap<string, Translate>
+  /** Translated operators that the engine also has, with nearly the same meaning. */
+  readonly native: readonly string[]
 }
 
 /** PostgreSQL's precedence. Comparisons have 0, and operators that are not listed 1. */
@@ -18,16 +20,17 @@ const COMPARISON = /^(?:[!<>=]?=|<>|[<>]|<=>|[a-z ]+)$/
 
 /** The operators that neither engine has, with an alternative. */
 const MISSING: readonly (readonly [operators: string[], advice: string])[] = [
-  [['^'], "use eb.fn('power', …), or the operator # for a bitwise XOR"],
   [['between symmetric'], 'use between twice'],
   [['~', '~*', '!~', '!~*', '^@'], 'use like or ilike, or the syntax of the engine in raw SQL'],
   [['@>', '<@', '?', '?&', '?|', '@@', '@@@', '!!', '<->'], 'use the functions of the engine in raw SQL'],
 ]
 
-export const MYSQL_OPERATORS: Operators = operatorsOf('MySQL', {
+/** The nodes whose operands are conditions. */
+const TAKES_CONDITIONS = /^(?:Where|Having|On|And|Or)Node$/
+
+/** `^` stays a bitwise XOR: nothing tells that use from PostgreSQL's power. */
+export const MYSQL_OPERATORS: Operators = operatorsOf('MySQL', [], {
   '||'(left, right) {
-    // Between two conditions it is MySQL's OR, and an error on PostgreSQL.
-    if (isCondition(left) && isCondition(right)) return undefined
     checkNotJson('MySQL', left, right)
     return raw`concat(${left}, ${right})`
   },
@@ -39,7 +42,14 @@ export const MYSQL_OPERATORS: Operators = operatorsOf('MySQL', {
   'is not distinct from': (left, right) => raw`((${left}) <=> (${right}))`,
 })
 
-export const SQLITE_OPERATORS: Operators = operatorsOf('SQLite', {
+export const SQLITE_OPERATORS: Operators = operatorsOf('SQLite', ['||', 'like', 'not like'], {
+  '^'() {
+    throw unsupported(
+      'SQLite',
+      'the operator ^',
+      "use eb.fn('power', …), or the operator # for a bitwise XOR",
+    )
+  },
   '||'(left, right) {
     checkNotJson('SQLite', left, right)
     // SQLite concatenates before it adds or multiplies.
@@ -55,20 +65,55 @@ export const SQLITE_OPERATORS: Operators = operatorsOf('SQLite', {
   'not ilike': (left, right) => raw`${left} not glob ${globOf(right)}`,
 })
 
-/** Undefined if the engine reads the operation as PostgreSQL does. Fails with `DAL_UNSUPPORTED`. */
+/** Undefined if the operation stays as it is. `path` leads from the root to the node. Fails with `DAL_UNSUPPORTED`. */
 export function translatedOperation(
   node: K.BinaryOperationNode,
-  parent: Node | undefined,
-  { engine, translations }: Operators,
+  path: readonly Node[],
+  { engine, translations, native }: Operators,
 ): Node | undefined {
   const operator = operatorOf(node) ?? ''
-  const translated = translations.get(operator)?.(node.leftOperand, node.rightOperand)
+  const translate = translations.get(operator)
+  if (!translate || (operator === '||' && engine === 'MySQL' && isOr(path))) return undefined
+  const translated = translate(node.leftOperand, node.rightOperand)
   if (!translated) return undefined
   const isRegrouped =
-    regroups(node, node.leftOperand) || regroups(node, node.rightOperand) || regroups(parent, node)
-  if (isRegrouped)
-    throw unsupported(engine, `${operator} beside this operator`, 'group them with eb.parens()')
-  return translated
+    regroups(node, node.leftOperand) || regroups(node, node.rightOperand) || regroups(path.at(-2), node)
+  if (!isRegrouped) return translated
+  if (native.includes(operator)) return undefined
+  throw unsupported(engine, `${operator} beside this operator`, 'group them with eb.parens()')
+}
+
+/** True for a `||` that can only be MySQL's OR, because it joins conditions or stands where a condition must. */
+function isOr(path: readonly Node[]): boolean {
+  const isPart = (each: Node): boolean => is(each, 'ParensNode') || isPipes(each)
+  const at = path.findLastIndex((each) => !isPart(each))
+  const operands = operandsOf(path[at + 1]!).map(ast.unwrapRaw)
+  if (operands.some((each) => is(each, 'ValueNode') && typeof each.value === 'string')) return false
+  const user = path[at]
+  const isNegated = is(user, 'UnaryOperationNode') && operatorOf(user) === 'not'
+  return operands.some(isCondition) || isNegated || TAKES_CONDITIONS.test(user?.kind ?? '')
+}
+
+function isPipes(node: Node): node is K.BinaryOperationNode {
+  return is(node, 'BinaryOperationNode') && operatorOf(node) === '||'
+}
+
+/** The operands of a chain of `||`. */
+function operandsOf(node: Node): Node[] {
+  if (is(node, 'ParensNode')) return operandsOf(node.node)
+  return isPipes(node) ? [node.leftOperand, node.rightOperand].flatMap(operandsOf) : [node]
+}
+
+/** SQLite casts to a number if it does not know the type, which turns '2026-01-15' into 2026. NULL and numbers survive that. */
+export function checkSqliteCast({ dataType, expression }: K.CastNode): void {
+  const type = is(dataType, 'DataTypeNode') ? dataType.dataType : ''
+  if (!/^(?:date|time|json|uuid|bytea)/.test(type)) return
+  const node = ast.unwrapRaw(expression)
+  const text = is(node, 'RawNode') ? node.sqlFragments.join('?').trim() : is(node, 'ValueNode') && node.value
+  const isNumber =
+    typeof text === 'number' || (type.startsWith('json') && /^-?\d+(?:\.\d+)?$/.test(String(text)))
+  if (text === null || isNumber || (is(node, 'RawNode') && /^null$/i.test(String(text)))) return
+  throw unsupported('SQLite', `a cast to ${type}`, 'leave it out, or convert the value in the application')
 }
 
 /** Kysely writes nested operations without parentheses. True if PostgreSQL would then group them in another way. */
@@ -85,10 +130,11 @@ function precedenceOf(node: K.BinaryOperationNode): number {
 }
 
 function isCondition(node: Node): boolean {
-  if (is(node, 'ParensNode')) return isCondition(node.node)
+  if (is(node, 'ValueNode')) return typeof node.value === 'boolean'
   if (is(node, 'UnaryOperationNode')) return operatorOf(node) !== '-'
-  if (!is(node, 'BinaryOperationNode')) return is(node, 'AndNode') || is(node, 'OrNode')
-  return operatorOf(node) === '||' ? isCondition(node.leftOperand) : precedenceOf(node) === 0
+  return is(node, 'BinaryOperationNode')
+    ? precedenceOf(node) === 0
+    : is(node, 'AndNode') || is(node, 'OrNode')
 }
 
 /** PostgreSQL would merge the objects. */
@@ -103,10 +149,15 @@ function folded(text: Node): Node {
   return raw`lower(convert(${text} using utf8mb4)) collate utf8mb4_bin`
 }
 
-/** SQLite's LIKE has no escape character unless one is named. A fragment may name its own. */
+/**
+ * SQLite's LIKE has no escape character unless one is named. A fragment may name its own, and a pattern with a backslash before
+ * an ordinary character, such as a Windows path, was not written with escapes.
+ */
 function mayEscape(pattern: Node): boolean {
   const node = ast.unwrapRaw(pattern)
-  return is(node, 'ValueNode') ? String(node.value).includes('\\') : !is(node, 'RawNode')
+  if (!is(node, 'ValueNode')) return !is(node, 'RawNode')
+  const text = String(node.value)
+  return text.includes('\\') && !text.replace(/\\[\\%_]/g, '').includes('\\')
 }
 
 /** SQLite's LIKE and `lower` fold only ASCII letters, so the pattern lists both cases of each letter. */
@@ -126,14 +177,18 @@ function globOf(pattern: Node): Node {
   return { ...node, value: glob } as K.ValueNode
 }
 
-function operatorsOf(engine: string, own: Readonly<Record<string, Translate>>): Operators {
+function operatorsOf(
+  engine: string,
+  native: readonly string[],
+  own: Readonly<Record<string, Translate>>,
+): Operators {
   const translations = new Map(Object.entries(own))
   for (const [operators, advice] of MISSING)
     for (const operator of operators)
       translations.set(operator, () => {
         throw unsupported(engine, `PostgreSQL's operator ${operator}`, advice)
       })
-  return { engine, translations }
+  return { engine, translations, native }
 }
 
 function unsupported(engine: string, what: string, advice: string): Error {

@@ -35,7 +35,6 @@ export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-
 export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { Analysis } from './scopes.ts'
-export { SERIALIZABLE, type Setting, settingOf } from './settings.ts'
 export type { RawRow, RawValue, ValueType } from './sort-keys.ts'
 export { parseMs } from './time.ts'
 export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

@@ -43,6 +43,8 @@ export interface ShardingSupport {
   adopt(lent: unknown, label: string, control: Pool): Session
   /** The columns of a table in their order; empty if it does not exist. */
   columnsOf(session: Session, table: string): Promise<ColumnInfo[]>
+  /** Selects 1 if the database has a `uuid` column that keeps the spelling it is given. Undefined with a native type. */
+  readonly unmarkedUuidSql?: string
   /**
    * The kind that a column will have; undefined if only creating it would show. `column` is its type with its modifiers, and
    * `tableOptions` the text after the columns of a new table.

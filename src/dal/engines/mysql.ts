@@ -2,8 +2,9 @@ import type { Readable } from 'node:stream'
 import { MysqlAdapter, MysqlIntrospector } from 'kysely'
 import { Semaphore } from '../../base/index.ts'
 import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
-import { compileMysql, MYSQL_UUID_COMMENT } from '../compile/compilers.ts'
+import { compileMysql } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
+import { MYSQL_UUID_COMMENT } from '../compile/uuid-marks.ts'
 import {
   type ColumnKind,
   type DalErrorCode,
@@ -225,14 +226,18 @@ async function declaredKind(
     return 'other'
   // No character set has a binary collation as its default.
   const collationIn = (text: string): string | undefined =>
-    /\bcollate[\s=`]+(\w+)/i.exec(text)?.[1] ??
+    /\bcollate[\s=`"]+(\w+)/i.exec(text)?.[1] ??
     (/\bbinary\b/i.test(text) ? '_bin' : /\bchar(?:acter )?set\b/i.exec(text)?.[0])
   const collation =
     collationIn(column) ??
     (tableOptions === undefined
       ? '_bin'
       : (collationIn(tableOptions) ?? (await session.scalar('select @@collation_database'))))
-  const kind = kindOf(/^\S*/.exec(column)![0].toLowerCase(), base, String(collation).toLowerCase())
+  const kind = kindOf(
+    /^\S*(?:\s+(?:unsigned|zerofill))?/i.exec(column)![0].toLowerCase(),
+    base,
+    String(collation).toLowerCase(),
+  )
   return kind === 'other' ? undefined : kind
 }
 
@@ -297,7 +302,7 @@ export const mysql: Engine = {
           kind: kindOf(type!, base!, collation!),
           precision: precision === null ? undefined : Number(precision),
           cutsToFit: true,
-          uuid: !isUuid ? undefined : comment === MYSQL_UUID_COMMENT ? 'lower-case' : 'as-given',
+          uuid: !isUuid ? undefined : comment!.endsWith(MYSQL_UUID_COMMENT) ? 'lower-case' : 'as-given',
           isGenerated,
           hasVolatileDefault:
             /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
@@ -308,6 +313,9 @@ export const mysql: Engine = {
         }
       })
     },
+    unmarkedUuidSql: `select 1 from information_schema.columns where table_schema = database() and column_type = 'char(36)'
+  and collation_name = 'ascii_bin' and column_comment not like '%${MYSQL_UUID_COMMENT}' and coalesce(generation_expression, '') = ''
+  and table_name not in (select table_name from information_schema.views where table_schema = database()) limit 1`,
     declaredKind,
   },
 }

@@ -2,8 +2,9 @@ import { SqliteAdapter, SqliteIntrospector } from 'kysely'
 import { Semaphore, sleep } from '../../base/index.ts'
 import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
-import { compileSqlite, SQLITE_UUID_TYPE } from '../compile/compilers.ts'
+import { compileSqlite } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
+import { SQLITE_UUID_TYPE } from '../compile/uuid-marks.ts'
 import {
   type ColumnInfo,
   type ColumnKind,
@@ -376,9 +377,14 @@ export const sqlite: Engine = {
       }
       return columns
     },
+    unmarkedUuidSql: `select 1 from sqlite_schema t cross join pragma_table_xinfo(t.name) c
+  where t.sql like 'create table%uuid%' and c.type like 'uuid' and c.type <> '${SQLITE_UUID_TYPE}' and c.hidden = 0 limit 1`,
     async declaredKind(_, column) {
       const kind = kindOfType(
-        column.replace(/\s(?:check|collate|constraint|default|not|null|primary|unique)\b.*/is, ''),
+        column.replace(
+          /\s(?:as|check|collate|constraint|default|generated|not|null|primary|unique)\b.*/is,
+          '',
+        ),
       )
       return (kind === 'text' || kind === 'uuid') && /\bcollate\s+"?nocase/i.test(column)
         ? 'folded-text'

@@ -1,13 +1,14 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
-import { dalError, settingOf } from '../core/index.ts'
+import { dalError, type Flavor } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { decoded } from '../engines/values.ts'
 import type { Cluster } from './cluster.ts'
 import { COMPILED, type Query } from './query.ts'
 import type { Freshness } from './replicas.ts'
+import { settingOf } from './settings.ts'
 import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
 import { type ColumnTypes, typedQuery } from './typed-query.ts'
 
@@ -203,7 +204,7 @@ export class Connection implements DatabaseConnection, Lender {
   #applySetting(query: Query): Promise<RawResult> | undefined {
     const { transaction } = this
     if (!transaction || this.#cluster.sources.length === 1) return undefined
-    const setting = settingOf(query.query, query.sql, query.parameters)
+    const setting = settingOf(query, this.#cluster.engine.name as Flavor)
     if (!setting || query[COMPILED]?.hint?.source !== undefined) return undefined
     if (!setting.isRepeatable) return void transaction.confine(setting)
     return transaction.set(setting, query).then(([result, sessions]) => {

@@ -19,6 +19,8 @@ export interface Hint {
 
 /** A compiled query with what this module's compiler adds. `CompiledQuery.raw` makes one without. */
 export interface Query extends CompiledQuery {
+  /** The tree before the translations that depend on the types of columns, if any were made. */
+  readonly untyped?: CompiledQuery['query']
   readonly [COMPILED]?: {
     readonly template: Template
     readonly hint: Hint | undefined

@@ -1,6 +1,7 @@
 import { invalidOption } from '../../base/index.ts'
 import { type ColumnInfo, isPlainRead } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
+import type { Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
 import type { Access, Connection, Router } from './connection.ts'
 import { COMPILED, freshnessOf, type Query } from './query.ts'
@@ -19,6 +20,15 @@ export class SingleRouter implements Router {
 
   columnsOf(connection: Connection, _query: Query, table: string): Promise<ColumnInfo[]> {
     return connection.use(0, {}, (session) => this.#cluster.engine.sharding!.columnsOf(session, table))
+  }
+
+  async inSourcesOf<Result>(
+    connection: Connection,
+    _query: Query,
+    _table: string,
+    read: (session: Session) => Promise<Result>,
+  ): Promise<Result[]> {
+    return [await connection.use(0, {}, read)]
   }
 
   execute(connection: Connection, query: Query): Promise<RawResult> {

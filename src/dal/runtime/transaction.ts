@@ -3,10 +3,11 @@ import { shownError } from '../../base/index.ts'
 import type { Transaction as GlobalTransaction, Transactions } from '../../transaction/index.ts'
 import type { OpenTransaction } from '../../transaction/internal.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { dalError, SERIALIZABLE, type Setting } from '../core/index.ts'
+import { dalError } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import { abortedError, type SavepointCommand, type Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
+import { SERIALIZABLE, type Setting } from './settings.ts'
 import { unavailable } from './source.ts'
 
 /** No database can see a deadlock across sources, so lock waits are limited once a transaction spans several. */

@@ -24,11 +24,15 @@ import type { Cluster } from '../runtime/cluster.ts'
 import type { Access, Connection } from '../runtime/connection.ts'
 import { whileEmpty } from './broadcast-guard.ts'
 import { holesForName } from './constraint-names.ts'
+import { mismatch } from './layout-record.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 import { SCHEMA_CHECK_MS } from './schema-watch.ts'
 
 const { raw, value } = ast
+
+/** The version of an entry that has `fills` or `after`. Any other has version 1, and no field for it. */
+const ENTRY_VERSION = 2
 
 /** A schema change on a logical table. */
 export interface Change extends Pick<Template, 'sql' | 'holes'> {
@@ -79,8 +83,8 @@ export class DdlJournal {
     )
   }
 
-  /** Applies a schema change to each shard that lacks it. */
-  async execute(connection: Connection, node: Node): Promise<void> {
+  /** Applies a schema change to each shard that lacks it. `untyped` is the statement as the application built it. */
+  async execute(connection: Connection, node: Node, untyped: Node = node): Promise<void> {
     const entries = await this.entries()
     const change = await this.#compile(node, entries)
     const migration = this.migrations.get(connection)
@@ -99,11 +103,13 @@ export class DdlJournal {
         'DAL_UNSUPPORTED',
         `a schema change of ${access.writes} is not atomic across shards; run it outside the transaction`,
       )
-    if (!migration && (await this.#isCreated(connection, node, change, entries))) return
+    const texts = [change.sql, this.#cluster.engine.compile(untyped, { asReleased: true }).sql]
+    const isSame = (entry: Entry): boolean => texts.includes(entry.change.sql)
+    if (!migration && (await this.#isCreated(connection, node, change, entries.findLast(isSame)))) return
     await connection.use(0, access, async (session) => {
       await session.setMigrationLock!(true, 'change')
       try {
-        await this.#apply(connection, node, change, migration)
+        await this.#apply(connection, node, change, isSame, migration)
       } finally {
         await session.setMigrationLock!(false, 'change')
       }
@@ -180,14 +186,13 @@ export class DdlJournal {
       ?.name
   }
 
-  /** True for a repeated `create … if not exists` that has nothing to do. It needs no lock and no entry. */
+  /** True for a repeated `create … if not exists` that has nothing to do. It needs no lock and no entry. `last` is its latest one. */
   async #isCreated(
     connection: Connection,
     node: Node,
     change: Change,
-    entries: readonly Entry[],
+    last: Entry | undefined,
   ): Promise<boolean> {
-    const last = entries.findLast((entry) => entry.change.sql === change.sql)
     if (!('ifNotExists' in node && node.ifNotExists) || !last || last.state === 'started') return false
     const targets = targetsOf(node, change.table)
     const { part } = targets[change.index === undefined ? 0 : 1]!
@@ -203,6 +208,7 @@ export class DdlJournal {
     connection: Connection,
     node: Node,
     compiled: Change,
+    isSame: (entry: Entry) => boolean,
     migration: MigrationRun | undefined,
   ): Promise<void> {
     const entries = await this.entries()
@@ -213,7 +219,7 @@ export class DdlJournal {
       ({ seq, state }) =>
         state === 'started' || (state === 'applied' && migration && !migration.seen.has(seq)),
     )
-    let resumed = open.find((entry) => entry.change.sql === compiled.sql)
+    let resumed = open.find(isSame)
     if (resumed?.state === 'applied' && migration) {
       const later = open.slice(open.indexOf(resumed) + 1)
       const undone: Shard[] = []
@@ -239,7 +245,7 @@ export class DdlJournal {
     }
     const unfinished = open.find((entry) => entry.state === 'started' && entry !== resumed)
     if (unfinished && resumed?.state !== 'applied') await this.#discard(unfinished)
-    // The names of a change that has reached some shards can no longer be looked up.
+    // A change that has reached some shards keeps its SQL, so that all end equal. Its names can no longer be looked up.
     const change = resumed?.change ?? {
       ...(await this.#withActualNames(node, compiled)),
       fills: await this.#filledColumn(node, compiled),
@@ -261,7 +267,7 @@ export class DdlJournal {
     }
     const after =
       migration && (await use(shards[0]!, (session) => readSnapshot(session, targets, shards[0]!)))
-    const [state, entry] = [migration ? 'applied' : 'done', JSON.stringify({ ...change, after })]
+    const [state, entry] = [migration ? 'applied' : 'done', entryOf({ ...change, after })]
     await this.#inFirstSource(
       raw`update fenbu_ddl set state = ${value(state)}, entry = ${value(entry)} where seq = ${value(seq)}`,
     )
@@ -271,7 +277,7 @@ export class DdlJournal {
     // Time as a lower bound keeps a new entry from inheriting the steps of one that was deleted by hand.
     const seq = Math.max(Date.now(), (entries.at(-1)?.seq ?? 0) + 1)
     await this.#inFirstSource(
-      raw`insert into fenbu_ddl values (${value(seq)}, 'started', ${value(JSON.stringify(change))})`,
+      raw`insert into fenbu_ddl values (${value(seq)}, 'started', ${value(entryOf(change))})`,
     )
     return seq
   }
@@ -301,11 +307,20 @@ function accessOf({ table = 'the schema' }: Change): Access {
 export async function readEntries(session: Session): Promise<Entry[]> {
   if (!(await tableExists(session, 'fenbu_ddl'))) return []
   const { rows } = await session.query(statementOf('select seq, state, entry from fenbu_ddl order by seq'))
-  return rows.map(([seq, state, text]) => ({
-    seq: Number(seq),
-    state: state as State,
-    change: JSON.parse(text as string),
-  }))
+  return rows.map(([seq, state, text]) => {
+    const { version = 1, ...change } = JSON.parse(text as string) as Change & { version?: number }
+    if (version > ENTRY_VERSION)
+      throw mismatch(
+        `row ${seq} of fenbu_ddl has version ${version}, and this fenbu reads up to version ${ENTRY_VERSION}; upgrade fenbu`,
+      )
+    return { seq: Number(seq), state: state as State, change }
+  })
+}
+
+/** Release cb9c403 reads both versions: it ignores the fields that it does not know. */
+function entryOf(change: Change): string {
+  const version = (change.fills ?? change.after) === undefined ? undefined : ENTRY_VERSION
+  return JSON.stringify({ version, ...change })
 }
 
 export function renderChange(change: Change, { suffix }: Shard): Statement {
@@ -330,11 +345,16 @@ export async function applyChange(
     change.fills === undefined ? send() : whileEmpty(session, change.table!, change.fills, send)
   if (session.engine.name === 'mysql') {
     if (!isDone) {
-      await run(
-        session,
-        raw`replace into fenbu_step values (${value(step)}, ${value(await definitionOf(session, change, shard))})`,
-      )
-      await apply()
+      const before = await definitionOf(session, change, shard)
+      await run(session, raw`replace into fenbu_step values (${value(step)}, ${value(before)})`)
+      try {
+        await apply()
+      } catch (error) {
+        // Otherwise a repair of the table by hand would later count as the change. A lost connection leaves the step.
+        if ((await definitionOf(session, change, shard).catch(() => undefined)) === before)
+          await run(session, raw`delete from fenbu_step where step = ${value(step)}`)
+        throw error
+      }
     }
     await run(session, raw`update fenbu_step set state = 'done' where step = ${value(step)}`)
   } else if (!isDone)
@@ -346,7 +366,10 @@ export async function applyChange(
 
 async function isApplied(session: Session, seq: number, change: Change, shard: Shard): Promise<boolean> {
   const state = await stateOfStep(session, stepOf(seq, shard))
-  return state !== undefined && (state === 'done' || state !== (await definitionOf(session, change, shard)))
+  if (state === undefined || state === 'done') return state === 'done'
+  const definition = await definitionOf(session, change, shard)
+  // Release cb9c403 kept the step of a failed CREATE, and the table that was in its way may have been dropped since.
+  return definition !== state && !(definition === 'absent' && change.sql.startsWith('create'))
 }
 
 export function createSteps(session: Session): Promise<void> {

@@ -17,9 +17,14 @@ export async function checkKeyDefinition(
   const definitions = ast.nodesOf(root).filter((node) => ast.is(node, 'ColumnDefinitionNode'))
   const key = definitions.find(({ column }) => column.column.name === table.key)
   if (!key) return
-  const textOf = (nodes: readonly Node[]): string =>
-    codeOf(ast.raw([engine.compile(ast.joined([ast.raw``, ...nodes], ' ')).sql])).trim()
+  const textOf = (nodes: readonly Node[]): string => {
+    const { sql } = engine.compile(ast.joined([ast.raw``, ...nodes], ' '))
+    // MySQL and SQLite also take the name of a collation as a string, which `codeOf` would remove.
+    return codeOf(ast.raw([sql.replace(/\b(collate[\s=]*)'(\w+)'/gi, '$1 $2')])).trim()
+  }
   const column = textOf([key.dataType, ...(key.frontModifiers ?? []), ...(key.endModifiers ?? [])])
+  // That collation may belong to the expression.
+  if (/\b(?:check|default)\s*\(.*\bcollate\b/is.test(column)) return
   const tableOptions = ast.is(root, 'CreateTableNode')
     ? textOf((root as CreateTableNode).endModifiers ?? [])
     : undefined

@@ -283,6 +283,19 @@ export class ShardRouter implements Router {
     }))
   }
 
+  async inSourcesOf<Result>(
+    connection: Connection,
+    query: Query,
+    table: string,
+    read: (session: Session) => Promise<Result>,
+  ): Promise<Result[]> {
+    const configured = this.layout.tables.get(table)
+    const hinted = this.#sourceOf(query[COMPILED]?.hint)
+    if (!configured || hinted !== undefined) return [await connection.use(hinted ?? 0, {}, read)]
+    const sources = new Set(this.layout.shardsOf(configured).map(({ source }) => source))
+    return Promise.all([...sources].map((source) => this.cluster.sources[source]!.control.use(read)))
+  }
+
   statementOf({ query }: Planned, { node, suffixOf }: Unit): Statement {
     const template = query[COMPILED]?.template
     if (node !== query.query)
@@ -386,7 +399,7 @@ export class ShardRouter implements Router {
           session.query(query),
         )
       await checkKeyDefinition(this.cluster, this.layout, query.query)
-      await this.journal.execute(connection, query.query)
+      await this.journal.execute(connection, query.query, query.untyped)
       return { columns: [], rows: [] }
     } finally {
       this.#catalog.clear()

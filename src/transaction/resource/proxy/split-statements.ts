@@ -30,7 +30,12 @@ const ATOMIC_BODY = /^create (?:or replace )?(?:function|procedure) .* begin ato
  * `backslashQuotes` lists the quote characters within which a backslash escapes; that depends on session settings.
  * Never throws: an unterminated string or comment extends to the end of the text.
  */
-export function splitStatements(text: string, syntax: SqlSyntax, backslashQuotes: string): Statement[] {
+export function splitStatements(
+  text: string,
+  syntax: SqlSyntax,
+  backslashQuotes: string,
+  tokensMax: number = TOKENS_MAX,
+): Statement[] {
   const lexer = new Lexer(text, syntax, backslashQuotes)
   const lastSemicolon = text.lastIndexOf(';')
   const statements: Statement[] = []
@@ -39,7 +44,7 @@ export function splitStatements(text: string, syntax: SqlSyntax, backslashQuotes
     const tokens: string[] = []
     let token = lexer.next()
     for (; token !== undefined && token !== ';'; token = lexer.next()) {
-      if (tokens.length < TOKENS_MAX || tokens[0] === 'set' || tokens[0] === 'create') tokens.push(token)
+      if (tokens.length < tokensMax || tokens[0] === 'set' || tokens[0] === 'create') tokens.push(token)
       else if (lexer.at > lastSemicolon) lexer.at = text.length
     }
     if (tokens.length === 0) continue

@@ -1,0 +1,51 @@
+// Statements that change the settings of a transaction, and so concern each of its sources.
+import { splitStatements } from '../../transaction/internal.ts'
+import type { Statement } from '../compile/template.ts'
+import type { Flavor } from '../core/index.ts'
+
+export interface Setting {
+  /** The statement only sets constants, so it has the same effect in every source. */
+  readonly isRepeatable: boolean
+  /** The reason why the transaction must stay in one source from here on, as the subject of a sentence. */
+  readonly confinement: string | undefined
+  readonly setsLockTimeout: boolean
+}
+
+export const SERIALIZABLE = 'a serializable transaction'
+
+/** Spares most statements the lexer. */
+const MAY_SET = /set_config|;|^(?!\s*(?:select|insert|update|delete|with)\s)/i
+
+/** Tokens. They leave out what concerns the server, an account, or a constraint that one source may have alone. */
+const SETS: Readonly<Record<Flavor, RegExp>> = {
+  postgres: /^set (?!constraints (?!all ))|^reset |^(?!create ).* set_config \(/,
+  mysql: /^set (?!(?:@@)?(?:global|persist|persist_only) |password |default role |statement )/,
+  sqlite: /^pragma defer_foreign_keys [=(]/,
+}
+/** Tokens that may have another value in another source: a query, a call, the clock, a sequence or a snapshot. */
+const COMPUTED =
+  / (?:select|from|where|current_\w+|localtime(?:stamp)?|utc_\w+|value for|transaction snapshot)(?: |$)|^(?!pragma).* (?!set_config |cast )(?:[\w$\x80-\uffff]+|') \(/
+/** The body of PostgreSQL's DO is a string to the lexer, so a mention in a comment counts too. */
+const SETS_IN_BODY = /\bset_config\b|\bset\s+(?:local|session|role)\b/i
+
+/** Undefined if the statement changes no setting. Assumes the engine's default rules for backslashes in strings. */
+export function settingOf({ sql, parameters }: Statement, flavor: Flavor): Setting | undefined {
+  if (!MAY_SET.test(sql)) return undefined
+  const statements = splitStatements(sql, flavor, flavor === 'mysql' ? `'"` : '', Infinity)
+  const sets = statements.filter(
+    ({ keywords, start, end }) =>
+      SETS[flavor].test(keywords) ||
+      (flavor === 'postgres' && keywords.startsWith('do ') && SETS_IN_BODY.test(sql.slice(start, end))),
+  )
+  if (sets.length === 0) return undefined
+  const isRepeatable =
+    sets.length === statements.length &&
+    sets.every(({ keywords }) => /^(?:(?:re)?set|select|pragma) /.test(keywords) && !COMPUTED.test(keywords))
+  const text = [sql, ...parameters.filter((each) => typeof each === 'string')].join(' ')
+  const confinement = !isRepeatable
+    ? 'a transaction with a setting that is computed, or sent together with other SQL,'
+    : /isolation.*\bserializable\b/is.test(text)
+      ? SERIALIZABLE
+      : undefined
+  return { isRepeatable, confinement, setsLockTimeout: /\block_timeout\b/i.test(text) }
+}
