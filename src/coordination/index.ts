@@ -1,3 +1,4 @@
+export { isFenbuError } from '../base/index.ts'
 export {
   type Acl,
   acl,

@@ -1,3 +1,4 @@
+export { isFenbuError } from '../base/index.ts'
 export {
   ADAPTIVE_DEFAULTS,
   type AdaptiveOptions,

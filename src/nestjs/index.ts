@@ -1,3 +1,4 @@
+export { isFenbuError } from '../base/index.ts'
 export { Consume, Provide, Subscribe } from './decorators.ts'
 export { FenbuHealthIndicator, type FenbuHealthResult } from './health-indicator.ts'
 export {

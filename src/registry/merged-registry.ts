@@ -45,12 +45,15 @@ export class MergedRegistry implements Registry {
       await Promise.allSettled(made.map((one) => one.deregister()))
       throw failed.reason
     }
+    const deregister = (): Promise<void> => allDone(made.map((one) => one.deregister()))
     return {
       get instance() {
         return made[0]!.instance
       },
       update: (change, wait) => allDone(made.map((one) => one.update(change, wait))),
-      deregister: () => allDone(made.map((one) => one.deregister())),
+      deregister,
+      close: deregister,
+      [Symbol.asyncDispose]: deregister,
     }
   }
 

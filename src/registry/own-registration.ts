@@ -89,6 +89,14 @@ export class OwnRegistration implements Registration {
     return this.#leaving
   }
 
+  close(): Promise<void> {
+    return this.deregister()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   async #confirmedInTime({ signal, timeoutMs }: WaitOptions): Promise<void> {
     const { options, url } = this.#context
     const limitMs = timeoutOption('update', timeoutMs, options.changeTimeoutMs)

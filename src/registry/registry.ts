@@ -41,6 +41,9 @@ export interface Registration {
    * does not answer; the registration is then removed later, or expires with the session.
    */
   deregister(): Promise<void>
+  /** The same as `deregister`. */
+  close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 /** A service that is being watched. */
@@ -53,6 +56,7 @@ export interface ServiceWatch extends AsyncIterable<InstanceList> {
   subscribe(listener: (list: InstanceList) => void): () => void
   /** Ends the iterators and removes the listeners. Other watches of the service continue. */
   close(): void
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 export interface RegistryStatus {

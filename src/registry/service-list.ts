@@ -137,6 +137,10 @@ class Watch implements ServiceWatch {
     this.#onClose()
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
   #wait(signal?: AbortSignal, timeoutMs: number = Number.POSITIVE_INFINITY): Promise<InstanceList> {
     const timedOut = (): Error =>
       registryError('REGISTRY_UNREACHABLE', `there was no list within ${timeoutMs} ms`, {

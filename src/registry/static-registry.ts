@@ -100,6 +100,14 @@ class StaticRegistration implements Registration {
   async deregister(): Promise<void> {
     this.#gone = true
   }
+
+  close(): Promise<void> {
+    return this.deregister()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
 }
 
 function parseStaticUrl(url: string): ReadonlyMap<string, readonly Instance[]> {

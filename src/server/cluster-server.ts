@@ -12,7 +12,7 @@ import {
   type TlsOptions,
 } from '../host/index.ts'
 import { mapService, ReplicatedMap } from '../kv/server/index.ts'
-import { DATA_GROUP } from '../kv/server/internal.ts'
+import { DATA_GROUP, refusingMapService } from '../kv/server/internal.ts'
 import { MQ_STREAM } from '../mq/server/internal.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
 import { BaseServer } from './base-server.ts'
@@ -201,9 +201,8 @@ export class ClusterServer extends BaseServer {
     const { coordination, tls } = this.options
     if (coordination.requireAuth === undefined || tls?.requireClientCertificate)
       return mapService(() => this.#map)
-    return mapService(
-      () => undefined,
-      'a server with requireAuth serves the map only if it requires client certificates',
+    return refusingMapService(
+      'a server with requireAuth serves the map only if it requires client certificates; use connectDataSets',
     )
   }
 

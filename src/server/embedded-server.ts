@@ -32,6 +32,7 @@ export interface EmbeddedServer extends ServerEndpoint {
   onDeath(listener: (error: FenbuError) => void): void
   /** Drains the server and ends its thread. */
   close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 /**
@@ -90,6 +91,10 @@ class EmbeddedThread implements EmbeddedServer {
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   async #close(): Promise<void> {

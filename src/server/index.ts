@@ -1,3 +1,4 @@
+export { isFenbuError } from '../base/index.ts'
 export { createBackup, restoreBackup, verifyBackup } from './backup/api.ts'
 export type {
   BackupOptions,

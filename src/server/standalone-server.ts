@@ -2,6 +2,7 @@ import type { ManagementRequest, ManagementResponse, ManagementServer } from '..
 import type { FenbuError, World } from '../base/index.ts'
 import type { CoordinationServer } from '../coordination/server/index.ts'
 import { Listener, nodeClock, nodeRandom, nodeTimers, type Service, type TlsOptions } from '../host/index.ts'
+import { refusingMapService } from '../kv/server/internal.ts'
 import type { MqServer } from '../mq/server/index.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
 import { BaseServer } from './base-server.ts'
@@ -11,6 +12,9 @@ import { mainPortManagement } from './main-port-management.ts'
 import { openServerLog } from './open-log.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
+
+const NO_MAP =
+  'a standalone server has no byte map; use connectDataSets of fenbu/kv, or app.kv, instead of connect'
 
 /** The setup that all features share. */
 interface FeatureSetup {
@@ -77,7 +81,7 @@ export class StandaloneServer extends BaseServer {
     const services = [this.#coordination, this.#mq, this.#dataSets].flatMap(
       (feature) => feature?.service() ?? [],
     )
-    services.push(this.#backupService())
+    services.push(this.#backupService(), refusingMapService(NO_MAP))
     await this.#openPorts(services)
     this.useReloadedTls()
   }

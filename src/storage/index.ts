@@ -1,3 +1,4 @@
+export { isFenbuError } from '../base/index.ts'
 export type { StreamPriority, StreamWrite, WriteEnd } from './commit-queue.ts'
 export * from './deprecated.ts'
 export { type DiskLog, openDiskLog } from './disk-log.ts'

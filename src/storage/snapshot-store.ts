@@ -27,6 +27,7 @@ export interface OpenSnapshot {
   /** The data in other files that the snapshot refers to, sorted by path and offset. */
   readonly extents: readonly FileExtent[]
   close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 export const SNAPSHOT_STORE_DEFAULTS: Required<SnapshotStoreOptions> = { keep: 2, sliceMs: 1 }
@@ -148,7 +149,8 @@ export class SnapshotStore {
       await file.close()
       throw error
     }
-    return { path, file, extents: [], close: () => file.close() }
+    const close = (): Promise<void> => file.close()
+    return { path, file, extents: [], close, [Symbol.asyncDispose]: close }
   }
 
   /** Starts receiving a snapshot from another node. */

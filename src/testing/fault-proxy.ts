@@ -127,6 +127,10 @@ export class FaultProxy {
     await Promise.all(closed)
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   #serve(server: Server): Server {
     this.#servers.push(server)
     return server.on('connection', (near) => this.#accept(near))

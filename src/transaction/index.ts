@@ -1,3 +1,4 @@
+export { isFenbuError } from '../base/index.ts'
 export type { TransactionOf } from '../orm/internal.ts'
 export { connect } from './connect.ts'
 export {

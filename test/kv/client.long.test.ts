@@ -42,15 +42,21 @@ test('what a map cannot take is refused with what it takes, and the client goes 
   expect(await map.get('colour')).toEqual({ value: red, version: 1 })
 })
 
-test('a standalone server has no map, and the timeout explains that', async ({ expect }) => {
+test('a standalone server refuses the map at once, and the client tries the other servers', async ({
+  expect,
+}) => {
   const server = await startServer({ only: ['coordination'] })
   onTestFinished(() => server.close())
-  const map = connect(server.url, { timeoutMs: 2_000 })
-  onTestFinished(() => map.close())
-  await expect(map.get('colour')).rejects.toMatchObject({
-    code: 'KV_UNAVAILABLE',
-    message: expect.stringContaining('kv is served only by members of a cluster (fenbu server --cluster)'),
-  })
+  await using map = connect(server.url, { timeoutMs: 600_000 })
+  for (const call of [() => map.get('colour'), () => map.put('colour', red)])
+    await expect(call()).rejects.toMatchObject({
+      code: 'KV_REFUSED',
+      outcome: 'not-executed',
+      message: expect.stringContaining('use connectDataSets'),
+    })
+  const member = await openServer(({ id }) => ({ type: 'changed', id, applied: 1, done: 1, version: 7 }))
+  await using both = connect(`${server.url},${member}`, { timeoutMs: 600_000 })
+  expect(await both.put('colour', red)).toEqual({ done: true, version: 7 })
 })
 
 test('a server that hangs is abandoned for the next one, and the outcome of a write is unknown', async ({

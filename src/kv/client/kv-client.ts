@@ -57,11 +57,10 @@ const CONNECT_TIMEOUT_MS = 1_000
 const RETRY_MS = 25
 
 /**
- * Creates a client of a cluster's replicated map. It does no I/O; the first call connects.
+ * Creates a client of a cluster's replicated map of bytes. It does no I/O; the first call connects. On a standalone server,
+ * calls fail with `KV_REFUSED`.
  *
- *     const map = connect('fenbu://a:7430,b:7430,c:7430')
- *     const { version } = await map.put('colour', new TextEncoder().encode('red'))
- *     await map.put('colour', new TextEncoder().encode('blue'), { ifVersion: version })
+ * @deprecated Use `connectDataSets` or `app.kv`, which work on every server. They do not see the keys of this map.
  */
 export function connect(url: string | URL, options: KvClientOptions = {}): KvClient {
   return new KvClient(parseKvUrl(url), resolveKvClientOptions(options))
@@ -126,6 +125,7 @@ export class KvClient implements AsyncClosable {
     const limitMs = resolveTimeout(timeoutMs, this.#options.timeoutMs)
     const deadlineMs = nodeClock.monotonicMs() + limitMs
     let last: FenbuError | undefined
+    let refusals = 0
     for (let leftMs = limitMs; leftMs > 0; leftMs = deadlineMs - nodeClock.monotonicMs()) {
       this.#checkOpen()
       try {
@@ -133,7 +133,8 @@ export class KvClient implements AsyncClosable {
       } catch (error) {
         // The last attempt of a read may have almost no time left, so the previous error is more informative.
         if (request.type === 'get' && last !== undefined && isFenbuError(error, 'KV_TIMEOUT')) break
-        if (!isFenbuError(error) || !isRetryable(request, error)) throw error
+        const hasOtherServers = isFenbuError(error, 'KV_REFUSED') && ++refusals < this.#hosts.length
+        if (!isFenbuError(error) || !(hasOtherServers || isRetryable(request, error))) throw error
         last = error
       }
       await sleep(nodeTimers, RETRY_MS)
@@ -153,7 +154,7 @@ export class KvClient implements AsyncClosable {
     const answer = await connection.ask(request, leftMs)
     if (answer.type === 'failed') {
       // Switch servers: another one may be able to reach the leader.
-      if (this.#hosts.length > 1) connection.drain()
+      if (this.#hosts.length > 1 || answer.code === 'KV_REFUSED') connection.drain()
       throw failureOf(answer)
     }
     if ('applied' in answer) this.#seen = Math.max(this.#seen, answer.applied)

@@ -20,13 +20,13 @@ const NOT_JOINED = 'this server has not joined its cluster yet'
 
 /**
  * The map's protocol for a listener, which may serve other protocols on the same port. While `map` returns undefined,
- * requests fail. With `refusal`, a connection's first requests fail for that reason, and it is closed.
+ * requests fail.
  */
-export function mapService(map: () => ReplicatedMap | undefined, refusal?: string): Service {
+export function mapService(map: () => ReplicatedMap | undefined): Service {
   return {
     protocol: mapProtocol,
     recognises: mapProtocol.recognises,
-    accept: (connection) => new ClientConnection(connection, map, refusal),
+    accept: (connection) => new ClientConnection(connection, map),
   }
 }
 
@@ -34,15 +34,13 @@ export function mapService(map: () => ReplicatedMap | undefined, refusal?: strin
 class ClientConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #map: () => ReplicatedMap | undefined
-  readonly #refusal: string | undefined
   #isGreeted = false
   #waiting = 0
   #isDraining = false
   /** Read responses that are held back by backpressure. */
   readonly #held: MapFrameOf<'value'>[] = []
 
-  constructor(connection: Connection, map: () => ReplicatedMap | undefined, refusal: string | undefined) {
-    this.#refusal = refusal
+  constructor(connection: Connection, map: () => ReplicatedMap | undefined) {
     this.#connection = connection
     this.#map = map
   }
@@ -55,22 +53,17 @@ class ClientConnection implements ConnectionHandler {
           'a connection to the map must begin with the preface FNBKVMP, version 1',
         )
       this.#isGreeted = true
-      if (this.#refusal === undefined) this.#connection.authenticated()
+      this.#connection.authenticated()
       return
     }
     const frame = readMapFrame(bytes, start, end)
-    if (this.#refusal === undefined) this.#connection.established()
+    this.#connection.established()
     const map = this.#map()
     if (++this.#waiting === REQUESTS_MAX) this.#connection.pause()
-    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#refusal ?? NOT_JOINED))
+    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', NOT_JOINED))
     else if (frame.type === 'get') void this.#get(map, frame)
     else if (frame.type === 'put' || frame.type === 'delete') this.#change(map, frame)
     else throw kvError('KV_PROTOCOL_VIOLATION', `a client must not send a "${frame.type}" frame`)
-  }
-
-  batchEnd(): void {
-    // The first frame is the preface.
-    if (this.#refusal !== undefined && this.#connection.statistics.framesReceived > 1) this.#connection.end()
   }
 
   /** Closes the connection once the pending requests are answered. */

@@ -139,6 +139,10 @@ export class Channel {
     await closed.catch(() => undefined)
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /** Handles one complete frame. Throws `MQ_…` or `BYTES_…` on a protocol violation. @internal */
   frame(type: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#content !== undefined) {

@@ -163,7 +163,8 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
     const { close } = snapshot
     locations.sort((a, b) => a.file - b.file || a.at - b.at)
     const extents = locations.map(({ file, ...range }) => ({ path: this.pages.pathOf(file), ...range }))
-    return { ...snapshot, extents, close: () => close().finally(release) }
+    const closeAll = (): Promise<void> => close().finally(release)
+    return { ...snapshot, extents, close: closeAll, [Symbol.asyncDispose]: closeAll }
   }
 
   /** Replaces the current instance by one that has only the durable state: no deliveries and no transient queues. */

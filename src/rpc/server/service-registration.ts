@@ -12,6 +12,9 @@ export interface ServiceRegistration {
   readonly deduplication: DedupeStatus | undefined
   /** Deregisters the service, then rejects further calls. Idempotent. */
   withdraw(): Promise<void>
+  /** The same as `withdraw`. */
+  close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 export class ProvidedServiceRegistration implements ServiceRegistration {
@@ -39,6 +42,14 @@ export class ProvidedServiceRegistration implements ServiceRegistration {
   withdraw(): Promise<void> {
     this.#withdrawing ??= this.#withdraw()
     return this.#withdrawing
+  }
+
+  close(): Promise<void> {
+    return this.withdraw()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   async #withdraw(): Promise<void> {
