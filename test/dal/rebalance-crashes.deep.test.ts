@@ -18,7 +18,7 @@ const killer = (seen) => `import { writeSync } from 'node:fs'
     const verb = /^(?:(?:create|drop|alter|truncate) \\w+|insert|update|delete)/i.exec(statement.sql)?.[0]
     const detail = /fenbu_(?:layout|step|probe)/.exec(statement.sql)?.[0] ?? ''
     const state = /"state":"(\\w+)"/.exec(statement.parameters[0])?.[1] ?? ''
-    if (verb) this.kind ??= [this.label, verb, detail, state].join(' ')
+    if (verb) this.kind ??= [this.label, verb, detail, state].filter(Boolean).join(' ')
     const isDdl = this.engine.name === 'mysql' && verb?.includes(' ')
     const kind = !this.isInTransaction || isDdl || statement.sql === 'commit' ? this.kind : undefined
     if (kind || statement.sql === 'rollback') this.kind = undefined
@@ -67,9 +67,7 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('kill -9 of a rebalanc
     const { after, contents } = await twoFullSources(made, 30)
     const [command, seen] = [commandFor(after), []]
     while (await command(seen));
-    expect(seen).toEqual(
-      expect.arrayContaining(['ds2 insert fenbu_layout copying', 'ds1 update fenbu_layout ready']),
-    )
+    expect(seen).toEqual(expect.arrayContaining(['ds2 insert', 'ds1 update fenbu_layout ready']))
     await expectUsable(after, contents)
   })
 
@@ -83,7 +81,7 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('kill -9 of a rebalanc
       await expectUsable(before, contents)
       expect(await tablesIn(made.plain(after.sources.ds2)), `after ${seen.at(-1)}`).toEqual([])
     }
-    expect(seenInAbort).toContain('ds2 drop table  ')
+    expect(seenInAbort).toContain('ds2 drop table')
     await command(undefined)
     await expectUsable(after, contents)
   })

@@ -83,6 +83,16 @@ export function rebalanceDefinitions(engine) {
         expect(await third.selectFrom('facts_0').select('edits').distinct().execute()).toEqual([{ edits: 1 }])
       })
 
+      it('refuses a table from which the cleanup could not delete', async () => {
+        const { after } = await facts([
+          'create table facts_0 (id integer)',
+          'create publication feed for table facts_0',
+        ])
+        expect((await failure(() => rebalance(after, { dryRun: true }))).message).toMatch(
+          /delete the moved rows of facts_0.*replica identity/,
+        )
+      })
+
       it('refuses a row that no longer passes its check only if that row moves', async () => {
         const allow = (condition) =>
           `create or replace function allowed(id integer) returns boolean language sql as 'select ${condition}'`

@@ -142,7 +142,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
     replace: 'void source',
     why: 'A reader with the old layout would miss the moved rows.',
     tests: ['test/dal/rebalance-safety.deep.test.ts'],
-    title: 'on a server of postgres waits for a read-only transaction',
+    title: 'waits for a read-only transaction',
   },
   {
     id: 'dal: aborts a rebalance during its cleanup',

@@ -140,4 +140,39 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
       action === 'aborts' ? [] : ['accounts_0', 'kinds'],
     )
   })
+
+  // SQLite accepts a foreign key to a column that does not exist.
+  if (engine === 'sqlite') return
+
+  it('aborts, then finishes, a move in which the release could not create a table in an old source', async () => {
+    const sources = await made.sources()
+    const until = (to) => ({
+      sources,
+      tables: {
+        kinds: 'broadcast',
+        events: { key: 'at', interval: { unit: 'month', from: '2026-01-01', to } },
+      },
+      crossSourceWrites: 'best-effort',
+    })
+    const [before, after] = [until('2026-03-01'), until('2026-05-01')]
+    await application(
+      before,
+      `await db.schema.createTable('kinds').addColumn('code', 'integer', (column) => column.primaryKey()).execute()
+      await db.schema.createTable('events').addColumn('at', 'date').addColumn('kind', 'integer')
+        .addForeignKeyConstraint('events_kind', ['kind'], 'kinds', ['code']).execute()
+      await db.schema.alterTable('kinds').renameColumn('code', 'id').execute()`,
+    ).ended
+    const insert = (options, day) =>
+      application(
+        options,
+        `await db.insertInto('events').values({ at: new Date('${day}') }).execute()
+        print((await db.selectFrom('events').selectAll().execute()).length)`,
+      ).read()
+    expect((await releasedRebalance(after)).code).toBe(1)
+    await abortRebalance(after)
+    expect(await insert(before, '2026-01-05')).toBe(1)
+    expect((await releasedRebalance(after)).code).toBe(1)
+    await rebalance(after)
+    expect(await insert(after, '2026-04-05')).toBe(2)
+  })
 })

@@ -22,6 +22,8 @@ export interface MoveEngine {
   preparedTransactions(session: Session): Promise<string[]>
   /** Fails unless the session can list transactions, create tables, and fence `tables`. Leaves nothing behind. */
   checkPrivileges(session: Session, tables: readonly string[]): Promise<void>
+  /** Fails if the cleanup could not delete rows from the table. */
+  checkDelete?(session: Session, table: string): Promise<void>
   /** Makes the table refuse writes, also after this process has ended. Does nothing if it refuses them already. */
   fence(session: Session, table: string): Promise<void>
   /** Removes all fences of the source. Takes no lock if there are none. */

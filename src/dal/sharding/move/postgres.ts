@@ -116,6 +116,12 @@ export const postgresMoves: MoveEngine = {
     )
   },
 
+  /** EXPLAIN checks the privilege, and that a published table has a replica identity. */
+  checkDelete: (session, table) =>
+    checkPrivilege(session, `delete the moved rows of ${table}`, 'change that first', () =>
+      runAll(session, [`explain delete from ${quote(table)}`]),
+    ),
+
   async fence(session, table) {
     const sql = `select 1 from pg_trigger where tgrelid = to_regclass($1) and tgname = '${FENCE}'`
     if (await session.scalar(sql, quote(table))) return

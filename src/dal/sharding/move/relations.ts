@@ -42,6 +42,7 @@ export async function checkRelations(
         const [dependent] = move.removed.includes(shard) ? await engine.dependentsOf(session, table) : []
         if (dependent)
           throw failed(`${dependent} needs ${name}.${table}, which the new layout lacks; drop it`)
+        if (move.loses(shard)) await engine.checkDelete?.(session, table)
       }
     })
   }
