@@ -59,11 +59,24 @@ it.each([
   ['YearMonth', '+10000-12'],
   ['Locale', 'zh_TW_#Hant'],
   ['Locale', ''],
+  ['Locale', 'zh-hant_CN'],
+  ['Locale', 'zh_cn'],
+  ['Locale', 'en_USA'],
   ['BitSet', 0n],
   ['EnumSet<demo.Role>', new Set()],
   ['java.sql.Date', new Date(5)],
 ])('maps the %s %s in both directions', (type, value, normal = value) => {
   expect(fromJava(sent(value, type), 'value', types)).toEqual(normal)
+})
+
+it.each([
+  ['+1000000000-12-31T23:59:59.999999999Z', 31556889864403199n, 999_999_999],
+  ['-1000000000-01-01T00:00:00Z', -31557014167219200n, 0],
+  ['+010000-01-01T00:00:00Z', 253402300800n, 0],
+  ['1969-12-31T23:59:59.000000005Z', -1n, 5],
+])('maps the Instant %s to its seconds and back', (text, seconds, nanos) => {
+  const object = sent(text, 'Instant')
+  expect([object.items, fromJava(object, 'value', types)]).toEqual([[seconds, nanos], text])
 })
 
 it.each([
@@ -76,6 +89,8 @@ it.each([
   ['Period', 'P2147483648D'],
   ['Year', 2024.5],
   ['MonthDay', '--02-30'],
+  ['Instant', '+1000000001-01-01T00:00:00Z'],
+  ['Instant', '2100-02-29T00:00:00Z'],
   ['Locale', 'zh-CN'],
   ['EnumSet', ['ADMIN']],
   ['java.net.URI', { string: 'a:b' }],

@@ -7,6 +7,7 @@ const handle = (name: string): string => `com.alibaba.com.caucho.hessian.io.java
 
 const DATE = /^(\d{4}|[+-]\d{4,9})-(0[1-9]|1[0-2])-(\d\d)$/
 const TIME = /^([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,9}))?)?$/
+const INSTANT = /^(\d{4}|[+-]\d{4,10})(-[^.]+)(?:\.(\d{1,9}))?Z$/
 const OFFSET = /^([+-])(\d\d):([0-5]\d)(?::([0-5]\d))?$/
 /** A local part, an offset, and perhaps a zone in brackets. */
 const WITH_OFFSET = /^([^Z[]{1,50}?)(Z|[+-]\d\d:\d\d(?::\d\d)?)(?:\[(.+)\])?$/
@@ -15,6 +16,9 @@ const DURATION =
 const PERIOD = /^P(?=.)(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?$/
 const OFFSET_SECONDS_MAX: number = 18 * 3600
 const YEAR_MAX = 999_999_999
+/** The calendar repeats after this time, so a `Date` can stand in for a year beyond its range. */
+const CYCLE_YEARS = 400
+const CYCLE_SECONDS: bigint = 146_097n * 86_400n
 const NANOS = 1_000_000_000n
 /** Time zones that were found valid. The look-up is slow. */
 const knownZones = new Set<string>()
@@ -26,15 +30,13 @@ const localDate = {
   read(object: HessianValue | undefined): string | undefined {
     const [year, month, day] = ['year', 'month', 'day'].map((name) => fieldOf(object, name))
     if (!isInt(year) || !isInt(month) || !isInt(day)) return undefined
-    const sign = year < 0 ? '-' : year > 9999 ? '+' : ''
-    return `${sign}${padded(Math.abs(year), 4)}-${padded(month, 2)}-${padded(day, 2)}`
+    return `${signOfYear(year)}${padded(Math.abs(year), 4)}-${padded(month, 2)}-${padded(day, 2)}`
   },
   write(value: unknown): HessianNode | undefined {
     const parts = typeof value === 'string' ? DATE.exec(value) : null
     if (parts === null) return undefined
     const [year, month, day] = parts.slice(1).map(Number) as [number, number, number]
-    // Leap years repeat every 400 years.
-    const exists = new Date(Date.UTC(2000 + (year % 400), month - 1, day)).getUTCDate() === day
+    const exists = new Date(Date.UTC(2000 + (year % CYCLE_YEARS), month - 1, day)).getUTCDate() === day
     return exists ? objectNode(localDate.wire, { year, month, day }) : undefined
   },
 }
@@ -83,17 +85,21 @@ const instant: ValueClass = {
   read(object) {
     const [seconds, nanos] = [fieldOf(object, 'seconds'), fieldOf(object, 'nanos')]
     if (typeof seconds !== 'bigint' || !isInt(nanos)) return undefined
-    return validDate(new Date(Number(seconds) * 1000))
-      ?.toISOString()
-      .replace('.000', fraction(nanos))
+    const date = new Date(Number(seconds % CYCLE_SECONDS) * 1000)
+    const year = date.getUTCFullYear() + Number(seconds / CYCLE_SECONDS) * CYCLE_YEARS
+    // As in `toISOString`, a year with a sign has at least six digits.
+    const sign = signOfYear(year)
+    const rest = date.toISOString().slice(4).replace('.000', fraction(nanos))
+    return sign + padded(Math.abs(year), sign ? 6 : 4) + rest
   },
   write(value) {
-    const text = validDate(value)?.toISOString() ?? value
-    const [, whole, digits = ''] = (typeof text === 'string' && /^([^.]+)(?:\.(\d{1,9}))?Z$/.exec(text)) || []
-    const date = validDate(new Date(`${whole}Z`))
-    if (date?.toISOString() !== `${whole}.000Z`) return undefined
-    const nanos = Number(digits.padEnd(9, '0'))
-    return objectNode(handle('Instant'), { seconds: BigInt(date.getTime() / 1000), nanos })
+    const [, yearText, rest, digits = ''] = partsOf(INSTANT, validDate(value)?.toISOString() ?? value)
+    const year = Number(yearText)
+    const near = 2000 + (year % CYCLE_YEARS)
+    const date = validDate(new Date(`${near}${rest}Z`))
+    if (date?.toISOString() !== `${near}${rest}.000Z` || Math.abs(year) > YEAR_MAX + 1) return undefined
+    const seconds = BigInt(date.getTime() / 1000) + BigInt((year - near) / CYCLE_YEARS) * CYCLE_SECONDS
+    return objectNode(handle('Instant'), { seconds, nanos: Number(digits.padEnd(9, '0')) })
   },
 }
 
@@ -292,6 +298,10 @@ function reshaped(
 /** The match and its groups, or nothing. */
 function partsOf(pattern: RegExp, value: unknown): readonly (string | undefined)[] {
   return (typeof value === 'string' && pattern.exec(value)) || []
+}
+
+function signOfYear(year: number): string {
+  return year < 0 ? '-' : year > 9999 ? '+' : ''
 }
 
 function padded(value: number, digits: number): string {

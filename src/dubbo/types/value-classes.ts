@@ -8,8 +8,8 @@ export const ENUM_SET: string = `${HESSIAN}.EnumSetHandler`
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i
-/** As `Locale.toString()` writes it. */
-const LOCALE = /^[a-z]{0,8}(?:_(?:[A-Z]{2}|\d{3})?(?:_[\w#-]+)?)?$/
+/** As `Locale.toString()` writes it. Java validates no part, but puts the language in lower case, which rules out `zh-CN`. */
+const LOCALE = /^(?:[a-z][^A-Z_]*)?(?:_.*)?$/
 const JDK_ENUMS = [
   'java.math.RoundingMode',
   'java.time.DayOfWeek',
