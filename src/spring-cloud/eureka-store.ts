@@ -28,6 +28,7 @@ const HEARTBEATS_PER_LEASE_MAX = 4
 interface EurekaInstance {
   readonly instanceId?: string
   readonly hostName: string
+  readonly vipAddress?: string
   readonly status: string
   readonly overriddenStatus?: string
   readonly port?: { readonly $: number | string; readonly '@enabled': string }
@@ -100,19 +101,37 @@ export class EurekaStore implements LeaseStore {
     await this.#engine.request({ method: 'DELETE', path: instancePath(instance), expected: [404] }, call)
   }
 
-  /** Eureka keeps names in upper case, and Spring Cloud shows them in lower case. */
+  /** Eureka keeps the names of applications in upper case, and Spring Cloud shows them in lower case. */
   async services(call: EngineCallOptions): Promise<readonly string[]> {
-    const all = await this.#get<{ applications: { application?: readonly Application[] } }>('apps', {
-      ...call,
-      isLarge: true,
-    })
-    return (all?.applications.application ?? []).map(({ name }) => encodeName(name.toLowerCase()))
+    const names = (await this.#applications('apps', { ...call, isLarge: true })).flatMap(
+      ({ name: app, instance }) =>
+        instance
+          .flatMap((one) => namesOf(one, app))
+          .map((name) => encodeName(name.toUpperCase() === app ? name.toLowerCase() : name)),
+    )
+    return [...new Set(names)]
   }
 
+  /**
+   * Feign finds instances by their virtual host name (VIP), which may differ from that of their application. The list of a
+   * VIP only tells which applications to read: it needs the exact case, and stays stale for an instance with several VIPs.
+   */
   follow(service: string): ReadChanges {
+    const wanted = service.toUpperCase()
+    const instancesIn = async (app: string, call: EngineCallOptions): Promise<SpringInstance[]> => {
+      const body = await this.#get<{ application: Application }>(applicationPath(app), call)
+      return (
+        (body?.application.instance ?? [])
+          .filter((one) => namesOf(one, app).some((name) => name.toUpperCase() === wanted))
+          // An id is unique only in its application.
+          .map((one) => springInstanceOf(one, app === wanted ? '' : `${app}/`))
+      )
+    }
     return async (_complete, call) => {
-      const body = await this.#get<{ application: Application }>(applicationPath(service), call)
-      const instances = instancesOf(service, (body?.application.instance ?? []).map(springInstanceOf))
+      const listed = await this.#applications(`vips/${encodeName(service)}`, call)
+      const apps = new Set([wanted, ...listed.map(({ name }) => name)])
+      const found = await Promise.all([...apps].map((app) => instancesIn(app, call)))
+      const instances = instancesOf(service, found.flat())
       const records = new Map(instances.map((one) => [encodeName(one.id), encodeInstance(one)]))
       return { complete: true, records, count: records.size }
     }
@@ -120,6 +139,11 @@ export class EurekaStore implements LeaseStore {
 
   async close(): Promise<void> {
     this.#engine.close()
+  }
+
+  async #applications(path: string, call: EngineCallOptions): Promise<readonly Application[]> {
+    const body = await this.#get<{ applications: { application?: readonly Application[] } }>(path, call)
+    return body?.applications.application ?? []
   }
 
   async #get<Body>(path: string, call: EngineCallOptions): Promise<Body | undefined> {
@@ -158,18 +182,20 @@ function statusOf(instance: Instance): string {
   return takesCalls(instance) ? 'UP' : 'DOWN'
 }
 
+/** The service names of an instance. */
+function namesOf({ vipAddress }: EurekaInstance, app: string): string[] {
+  return vipAddress ? vipAddress.split(',').filter(Boolean) : [app]
+}
+
 /** An instance without a plain HTTP port gets the port 0, so that the registry counts it as ignored. */
-function springInstanceOf({
-  instanceId,
-  hostName,
-  port,
-  status,
-  metadata: all,
-}: EurekaInstance): SpringInstance {
+function springInstanceOf(
+  { instanceId, hostName, port, status, metadata: all }: EurekaInstance,
+  idPrefix: string,
+): SpringInstance {
   // Eureka writes an empty map as its Java class.
   const { '@class': _, ...metadata } = all ?? {}
   return {
-    id: instanceId ?? hostName,
+    id: idPrefix + (instanceId ?? hostName),
     host: hostName,
     port: String(port?.['@enabled']) === 'true' ? Number(port?.$) : 0,
     state: status === 'UP' ? 'up' : 'draining',

@@ -23,6 +23,15 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     hangs: true,
   },
   {
+    id: 'registry calls a Eureka instance of another VIP',
+    file: 'src/spring-cloud/eureka-store.ts',
+    find: '(name) => name.toUpperCase() === wanted',
+    replace: '() => true',
+    why: 'A canary that Feign knows under another name would get ordinary calls.',
+    tests: ['test/spring-cloud/eureka.test.ts'],
+    title: 'by its VIPs',
+  },
+  {
     id: 'registry counts drained instances as lost',
     file: 'src/registry/core/list-guard.ts',
     find: "instance.state === 'up' && !isIn(instance)",

@@ -32,16 +32,40 @@ it('reads from the next server while one refuses reads, and calls only plain por
     port: { $: 8080, '@enabled': enabled },
     metadata: { '@class': 'java.util.Collections$EmptyMap' },
   }))
-  const full = await serve((request) => [
-    200,
-    request === 'GET /eureka/apps/ORDER' && { application: { instance } },
-  ])
+  const full = await serve((request) =>
+    request === 'GET /eureka/apps/ORDER' ? [200, { application: { instance } }] : [200, { applications: {} }],
+  )
   const registry = await open(`${await serve(() => [403])},${full}`)
   const { instances } = await registry.watch('order').ready()
   expect(instances.map(({ state, metadata }) => [state, metadata])).toEqual([
     ['up', {}],
     ['draining', {}],
   ])
+})
+
+it('names an instance by its VIPs as Feign does, and by its application only without one', async () => {
+  const applicationOf = (name, vips) => ({
+    name,
+    instance: Object.entries(vips).map(([port, vipAddress]) => ({
+      instanceId: `id-${port % 10}`,
+      hostName: 'host',
+      status: 'UP',
+      port: { $: port, '@enabled': 'true' },
+      vipAddress,
+    })),
+  })
+  const order = applicationOf('ORDER', { 1: 'Order', 2: undefined, 3: 'order-canary' })
+  const shop = applicationOf('SHOP', { 11: 'Cart,order', 12: 'Cart' })
+  const bodies = {
+    apps: { applications: { application: [order, shop] } },
+    'apps/ORDER': { application: order },
+    'apps/SHOP': { application: shop },
+    'vips/order': { applications: { application: [applicationOf('SHOP', { 19: 'gone,order' })] } },
+  }
+  const registry = await open(await serve((request) => [200, bodies[request.replace('GET /eureka/', '')]]))
+  const { instances } = await registry.watch('order').ready()
+  expect(instances.map(({ port }) => port).sort((a, b) => a - b)).toEqual([1, 2, 11])
+  expect([...(await registry.services())].sort()).toEqual(['Cart', 'order', 'order-canary'])
 })
 
 it.each([
