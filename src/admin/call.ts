@@ -1,4 +1,3 @@
-import type { JsonSender } from '../base/index.ts'
 import { type Broker, type Changed, hostsOf, mqError, type User, type VirtualHost } from '../mq/core/index.ts'
 import { type Fields, parseBody, toJson } from './json.ts'
 import type { ManagedBroker, ManagedConnection } from './managed-broker.ts'
@@ -59,8 +58,8 @@ export class Call {
   }
 
   /** Returns the fields of the body, overridden by the parameters of the path. */
-  fields(sender: JsonSender = 'exact'): Fields {
-    return { ...parseBody(this.#body, sender), ...this.path }
+  fields(): Fields {
+    return { ...parseBody(this.#body), ...this.path }
   }
 
   hasRole(role: Role): boolean {

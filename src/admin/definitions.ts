@@ -15,7 +15,17 @@ import {
 import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
 import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route } from './call.ts'
 import { readExchange, readPermissions, readQueue, readUser } from './entries.ts'
-import { choice, type Fields, fieldsOf, invalid, nameIn, shortText, table, toJson } from './json.ts'
+import {
+  choice,
+  type Fields,
+  fieldsOf,
+  invalid,
+  nameIn,
+  shortText,
+  table,
+  toExactJson,
+  toJson,
+} from './json.ts'
 import {
   bindingDefinition,
   bindingsOf,
@@ -45,7 +55,7 @@ function exportDefinitions(call: Call): ManagementResponse {
   const isExported = (one: object): boolean =>
     !(one instanceof Queue && (one.isExclusive || one.name.startsWith('amq.')))
   const scoped = (entry: Fields): Fields => (isWhole ? entry : { ...entry, vhost: undefined })
-  return ok({
+  const body = toExactJson({
     rabbit_version: RABBITMQ_VERSION,
     rabbitmq_version: RABBITMQ_VERSION,
     product_name: 'fenbu',
@@ -69,6 +79,7 @@ function exportDefinitions(call: Call): ManagementResponse {
       .map(bindingDefinition)
       .map(scoped),
   })
+  return { status: 200, body }
 }
 
 /** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
@@ -114,8 +125,7 @@ class ImportPlan {
 
   constructor(call: Call) {
     this.#call = call
-    // The document may be an export of fenbu.
-    this.#document = call.fields('javascript')
+    this.#document = call.fields()
     for (const host of call.hosts()) this.#addHost(host)
     if (call.path.vhost === undefined) {
       this.#each('vhosts', (entry, label) => this.#host(entry, label))

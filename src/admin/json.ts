@@ -1,5 +1,5 @@
 // JSON of the management API: AMQP tables as objects, and the checks of request bodies.
-import { type JsonSender, parseExactJson } from '../base/index.ts'
+import { parseExactJson, stringifyExactJson } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
 import { type FieldTable, type FieldValue, mqError, writeTable } from '../mq/core/index.ts'
 
@@ -12,12 +12,20 @@ const DEPTH_MAX = 15
 
 /** Serialises a reply. Values of AMQP tables that JSON lacks become strings. */
 export function toJson(value: unknown): string {
-  return JSON.stringify(value, function (this: Fields, name, converted) {
-    const inner = this[name]
-    if (typeof inner === 'bigint') return inner.toString()
-    if (inner instanceof Uint8Array) return Buffer.from(inner).toString('base64')
-    return inner instanceof Map ? Object.fromEntries(inner) : converted
+  return JSON.stringify(value, function (this: unknown, name, converted) {
+    return typeof converted === 'bigint' ? `${converted}` : tableReplacer.call(this, name, converted)
   })
+}
+
+/** Like `toJson`, but a 64-bit integer stays an integer, so that the reply can be imported. */
+export function toExactJson(value: object): string {
+  return stringifyExactJson(value, { replacer: tableReplacer })!.text
+}
+
+function tableReplacer(this: unknown, name: string, converted: unknown): unknown {
+  const inner = (this as Fields)[name]
+  if (inner instanceof Uint8Array) return Buffer.from(inner).toString('base64')
+  return inner instanceof Map ? Object.fromEntries(inner) : converted
 }
 
 /** Returns the error for status 400. */
@@ -25,10 +33,10 @@ export function invalid(reason: string): Error {
   return mqError('MQ_PRECONDITION_FAILED', reason)
 }
 
-export function parseBody(body: string, sender: JsonSender): Fields {
+export function parseBody(body: string): Fields {
   let value: unknown
   try {
-    value = body.trim() === '' ? {} : parseExactJson(body.replace(/^\uFEFF/, ''), sender)
+    value = body.trim() === '' ? {} : parseExactJson(body.replace(/^\uFEFF/, ''), 'exact')
   } catch {
     // The parser's message would quote the body, which may hold a password.
     throw invalid('the body is not valid JSON')
@@ -100,8 +108,11 @@ export function table(fields: Fields, key: string): FieldTable {
 }
 
 function fieldValue(value: unknown, key: string, depth: number): FieldValue {
-  if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)
+  if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value) {
+    // JavaScript prints a double such as 2 ** 63 as digits.
+    if (`${Number(value)}` === `${value}`) return Number(value)
     throw invalid(`'${key}' has an integer beyond 64 bits; send it as a string`)
+  }
   if (typeof value !== 'object' || value === null) return value as FieldValue
   if (depth > DEPTH_MAX) throw invalid(`'${key}' is nested more than ${DEPTH_MAX} deep`)
   if (Array.isArray(value)) return value.map((inner) => fieldValue(inner, key, depth + 1))

@@ -89,7 +89,7 @@ async function read(definitions: object | string | URL): Promise<Definitions> {
   let content: unknown = definitions
   if (typeof definitions === 'string' || definitions instanceof URL)
     try {
-      content = parseExactJson((await readFile(definitions, 'utf8')).replace(/^\uFEFF/, ''), 'javascript')
+      content = parseExactJson((await readFile(definitions, 'utf8')).replace(/^\uFEFF/, ''), 'exact')
     } catch (error) {
       throw invalidOption(
         WHERE,

@@ -32,6 +32,19 @@ describe('a CP data set on etcd', () => {
     await expect(take(changes, 1)).rejects.toMatchObject({ code: 'KV_WATCH_BEHIND' })
   })
 
+  it("reads a 64-bit integer of another program's value as a bigint", async () => {
+    const name = randomUUID()
+    const set = apps[0]!.kv(name)
+    await set.put('a', 2 ** 60)
+    await using engine = openEtcd(etcd.url)
+    await engine.call('kv/put', {
+      key: btoa(`/fenbu/kv/1/${name}/b`),
+      value: btoa('{"id":1234567890123456789}'),
+    })
+    expect((await set.get('a')).value).toBe(2 ** 60)
+    expect((await set.get('b')).value).toEqual({ id: 1234567890123456789n })
+  })
+
   async function compact(revision) {
     await using engine = openEtcd(etcd.url)
     await engine.call('kv/compaction', { revision, physical: true })

@@ -4,9 +4,9 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { connect } from '../../src/mq/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
-import { createRpcClient, createRpcServer, defineService } from '../../src/rpc/index.ts'
+import { createRpcClient, createRpcServer, defineError, defineService } from '../../src/rpc/index.ts'
 import { createSpringClient } from '../../src/spring-cloud/index.ts'
-import { startManaged } from '../admin/api.ts'
+import { channelAt, startManaged } from '../admin/api.ts'
 import { fenbu } from '../cli/command-line.ts'
 import { listening } from '../dubbo/recording.ts'
 
@@ -14,6 +14,7 @@ const ID = 1234567890123456789n
 /** Also the digits that JavaScript prints for 2 ** 60. */
 const AMBIGUOUS = 1152921504606847000n
 const JAVA = { 'user-agent': 'Java/17.0.12' }
+const UnknownId = defineError('SHOP_UNKNOWN_ID', { data: z.object({ id: z.bigint() }) })
 const shown = (value) => `${typeof value} ${value}`
 
 let [server, java, registry, client, url] = []
@@ -30,8 +31,15 @@ beforeAll(async () => {
   const methods = {
     long: { input: [z.coerce.bigint()], output: z.bigint() },
     double: { input: [z.number()], output: z.number() },
+    find: { input: [z.bigint()], output: z.string(), errors: [UnknownId] },
   }
-  await server.provide(defineService('typed', { methods }), { long: (id) => id, double: (value) => value })
+  await server.provide(defineService('typed', { methods }), {
+    long: (id) => id,
+    double: (value) => value,
+    find(id) {
+      throw UnknownId('no such id', { id })
+    },
+  })
   java = await listening(createServer((_, response) => response.end(`[${ID},${AMBIGUOUS},7]`)))
   url = `static:http=127.0.0.1:${server.httpAddress.port};java=127.0.0.1:${java.port};any=127.0.0.1:${server.address.port}`
   registry = await openRegistry(url)
@@ -112,4 +120,43 @@ it("keeps the integers of another program's message, and the numbers of fenbu's"
       [[2 ** 60, 1e20], undefined],
       [[ID, AMBIGUOUS], AMBIGUOUS],
     ])
+})
+
+it('keeps an integer in the details of an error', async () => {
+  const response = await post('/typed/find', `[${AMBIGUOUS}]`, JAVA)
+  expect(await response.json()).toMatchObject({ code: 'SHOP_UNKNOWN_ID', details: { id: AMBIGUOUS } })
+})
+
+it("keeps the integers of another program's reply", async () => {
+  const { server: broker } = await startManaged()
+  const mq = connect(`amqp://127.0.0.1:${broker.port}`)
+  onTestFinished(() => mq.close())
+  const queue = mq.queue('next-id')
+  await queue.send('declares the queue')
+  const reply = queue.request('next', { timeoutMs: 60_000 })
+  const channel = await channelAt(broker.port)
+  let request: { replyTo?: string; correlationId?: string } | undefined
+  while (request?.replyTo === undefined) request = (await channel.get('next-id'))?.properties
+  channel.publish('', request.replyTo, `[${ID},${AMBIGUOUS}]`, { correlationId: request.correlationId })
+  expect(await reply).toEqual([ID, AMBIGUOUS])
+})
+
+it('imports definitions with 64-bit arguments, and its own export of them', async () => {
+  const args = (double) => `{"double":${double},"id":${AMBIGUOUS},"max":${2n ** 63n - 1n}}`
+  let definitions = `{"queues":[{"name":"ids","vhost":"/","durable":true,"arguments":${args(2 ** 64)}}]}`
+  for (const { server: broker, api } of [await startManaged(), await startManaged()]) {
+    expect((await api('POST definitions', definitions)).status).toBeLessThan(300)
+    const headers = { authorization: `Basic ${btoa('guest:guest')}`, connection: 'close' }
+    const response = await fetch(`http://127.0.0.1:${broker.managementPort}/api/definitions`, { headers })
+    definitions = await response.text()
+    expect(definitions).toContain(args((2 ** 64).toExponential()))
+  }
+})
+
+it("prints the integers of another broker's list", async () => {
+  const list = `[{"name":"ids","vhost":"/","arguments":{"id":${ID}}}]`
+  const broker = await listening(createServer((_, response) => response.end(list)))
+  onTestFinished(broker.close)
+  const { stdout } = await fenbu('mq', 'queues', '--json', '--management', `http://127.0.0.1:${broker.port}`)
+  expect(stdout.replace(/\s/g, '')).toBe(list)
 })
