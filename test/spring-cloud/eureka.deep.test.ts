@@ -1,4 +1,6 @@
 // The registry on a real Eureka server, with its default self-preservation.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { createServer } from 'node:https'
@@ -120,4 +122,27 @@ it('keeps its list while a restarted server is empty, and registers again', LONG
   await expect.poll(() => statusOf(registration), SLOW).toBe('UP')
   await expect.poll(await listOf(registry, 'quick'), SLOW).toHaveLength(1)
   expect(watch.current).toMatchObject({ source: 'kept', instances: [{ port: 7001 }] })
+})
+
+it('loses the lease of a frozen provider, which registers again when it resumes', LONG, async () => {
+  await eureka.kill()
+  eureka = await startEurekaServer({
+    'eureka.server.enable-self-preservation': false,
+    'eureka.server.eviction-interval-timer-in-ms': 1_000,
+  })
+  const registry = await open({ sessionTimeoutMs: 6_000 })
+  const { instance } = await registry.register({ service: 'order', host: HOST, port: 1 })
+  const registeredMs = async () =>
+    (await (await api('GET', `ORDER/${instance.id}`)).json()).instance.leaseInfo.registrationTimestamp
+  const [list, first] = [await listOf(registry, 'order'), await registeredMs()]
+  const child = spawn('node', ['test/spring-cloud/dying-provider.mjs', eureka.url])
+  onTestFinished(() => void child.kill('SIGKILL'))
+  await once(child.stdout, 'data')
+  await expect.poll(list, SLOW).toHaveLength(2)
+  child.kill('SIGSTOP')
+  await expect.poll(list, SLOW).toMatchObject([{ id: instance.id }])
+  child.kill('SIGCONT')
+  await expect.poll(list, SLOW).toHaveLength(2)
+  // Heartbeats alone have kept the older lease.
+  expect(await registeredMs()).toBe(first)
 })

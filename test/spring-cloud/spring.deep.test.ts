@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { expect, it, onTestFinished } from 'vitest'
 import { startEurekaServer, startSpringPeer } from '../../examples/java-interop/peers.js'
@@ -10,6 +12,10 @@ import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
 const SLOW = { timeout: 60_000, interval: 200 }
 /** The second is also what JavaScript prints for 2 ** 60. */
 const IDS = [1234567890123456789n, 1152921504606847000n]
+const EVICTING = {
+  'eureka.server.enable-self-preservation': false,
+  'eureka.server.eviction-interval-timer-in-ms': 1_000,
+}
 
 function kept(resource, end = 'close') {
   onTestFinished(() => resource[end](), 30_000)
@@ -19,7 +25,7 @@ function kept(resource, end = 'close') {
 it.each([
   ['zookeeper', async () => kept(await startRealZooKeeper({ tickMs: 2_000 }), 'stop')],
   ['consul', async () => kept(await startRealConsul(), 'stop')],
-  ['eureka', async () => kept(await startEurekaServer(), 'kill')],
+  ['eureka', async () => kept(await startEurekaServer(EVICTING), 'kill')],
 ])(
   'calls, and is called by, a real Spring Cloud service on %s',
   { timeout: 600_000 },
@@ -43,7 +49,9 @@ it.each([
     const properties = {
       'spring.cloud.zookeeper.discovery.metadata.weight': 2,
       'spring.cloud.consul.discovery.metadata.weight': 2,
+      'spring.cloud.consul.discovery.query-passing': true,
       'eureka.instance.metadata-map.weight': 2,
+      'eureka.instance.appname': 'another-name',
     }
     const spring = kept(await startSpringPeer(discovery, address, properties), 'kill')
 
@@ -59,6 +67,18 @@ it.each([
     await heavy.update({ weight: 100 })
     await expect.poll(lightOfEight, SLOW).toBe(4)
     for (const id of IDS) expect(await spring.ask(`${id}`)).toBe(`${id + 1n}`)
+
+    // Feign does not retry a POST, so its calls to a killed provider fail until the lease expires. The others keep theirs.
+    const child = spawn('node', ['test/spring-cloud/dying-provider.mjs', url], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const exit = once(child, 'exit')
+    await once(child.stdout, 'data')
+    const load = () => spring.ask('load')
+    await expect.poll(load, SLOW).toMatch(/^{RetryableException=\d+, (dying=\d+, )?heavy=\d+, light=\d+}$/)
+    expect(await exit).toEqual([null, 'SIGKILL'])
+    await expect.poll(load, SLOW).toMatch(/^{heavy=\d+, light=\d+}$/)
 
     const listed = async (count) => {
       for await (const { instances } of registry.watch('inventory'))
