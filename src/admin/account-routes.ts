@@ -8,7 +8,16 @@ import {
   type StoredUser,
   type VirtualHost,
 } from '../mq/core/index.ts'
-import { type Call, CREATED, found, type ManagementResponse, NO_CONTENT, ok, type Route } from './call.ts'
+import {
+  type Call,
+  CREATED,
+  found,
+  type ManagementResponse,
+  NO_CONTENT,
+  ok,
+  type Route,
+  ServerCall,
+} from './call.ts'
 import { readPermissions, readUser } from './entries.ts'
 import { type Fields, invalid, nameIn } from './json.ts'
 import { list } from './listing.ts'
@@ -58,11 +67,10 @@ export function userChanges({ broker }: Call, user: StoredUser): AccountChange[]
 }
 
 /** Returns the changes that create a virtual host. As in RabbitMQ, its creator gets all permissions in it. */
-export function hostChanges({ user }: Call, host: string): AccountChange[] {
-  return [
-    { type: 'put-host', host },
-    { type: 'put-permissions', user: user.name, host, permissions: ALL_PERMISSIONS },
-  ]
+export function hostChanges(call: Call, host: string): AccountChange[] {
+  const put = { type: 'put-host', host } as const
+  if (call instanceof ServerCall) return [put]
+  return [put, { type: 'put-permissions', user: call.user.name, host, permissions: ALL_PERMISSIONS }]
 }
 
 function hostRecord({ server }: Call, host: VirtualHost): Fields {

@@ -1,4 +1,4 @@
-import { type Broker, type Changed, hostsOf, mqError, type User, type VirtualHost } from '../mq/core/index.ts'
+import { type Broker, type Changed, hostsOf, mqError, User, type VirtualHost } from '../mq/core/index.ts'
 import { type Fields, parseBody, toJson } from './json.ts'
 import type { ManagedBroker, ManagedConnection } from './managed-broker.ts'
 
@@ -114,5 +114,16 @@ export class Call {
         }
       })
     })
+  }
+}
+
+/** A request of the server itself, which has every role and is no user. */
+export class ServerCall extends Call {
+  constructor(server: ManagedBroker, body: string) {
+    super(server, new User('', server.broker.users), {}, {}, body)
+  }
+
+  override hasRole(): boolean {
+    return true
   }
 }

@@ -83,7 +83,7 @@ function exportDefinitions(call: Call): ManagementResponse {
 }
 
 /** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
-async function importDefinitions(call: Call): Promise<ManagementResponse> {
+export async function importDefinitions(call: Call): Promise<ManagementResponse> {
   const plan = await call.change((track) => {
     const checked = new ImportPlan(call)
     for (const change of checked.accounts) call.broker.changes.changeAccount(change, track())

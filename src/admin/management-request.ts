@@ -1,8 +1,8 @@
 import { INITIAL_USER, mqError, type ReplyErrorCode, replyError } from '../mq/core/index.ts'
 import { log } from '../telemetry/index.ts'
 import { ACCOUNT_ROUTES } from './account-routes.ts'
-import { Call, type ManagementResponse, type Route, refused } from './call.ts'
-import { DEFINITION_ROUTES } from './definitions.ts'
+import { Call, type ManagementResponse, type Route, refused, ServerCall } from './call.ts'
+import { DEFINITION_ROUTES, importDefinitions } from './definitions.ts'
 import type { ManagedBroker } from './managed-broker.ts'
 import { MESSAGE_ROUTES } from './message-routes.ts'
 import { STATUS_ROUTES } from './status-routes.ts'
@@ -19,6 +19,8 @@ export interface ManagementRequest {
   /** True if the request came to a loopback listener, and names no proxy. */
   readonly isLoopback: boolean
   readonly body: string
+  /** Marks the import of a server's own definitions, which needs no user. No HTTP request can set it. */
+  readonly isStartImport?: true
 }
 
 const ROUTES = [
@@ -60,9 +62,11 @@ export async function answer(
 }
 
 async function dispatch(server: ManagedBroker, request: ManagementRequest): Promise<ManagementResponse> {
+  if (request.isStartImport) return await importDefinitions(new ServerCall(server, request.body))
   const [, encoded = ''] = /^Basic ([\w+/=-]+)$/i.exec(request.authorization) ?? []
   const [name = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
-  const user = server.broker.users.byPassword(name, password.join(':'), request.isLoopback)
+  const peer = { address: request.client, isLoopback: request.isLoopback }
+  const user = await server.broker.users.byPassword(name, password.join(':'), peer)
   if (user === undefined) {
     const isRemoteGuest = name === INITIAL_USER.name && !request.isLoopback
     throw loginRefused(

@@ -49,6 +49,7 @@ export {
   type OptionErrorCode,
   oneOfOption,
   optionError,
+  PASSWORD_HASH,
   shown,
   stringOption,
   textsOption,

@@ -138,3 +138,7 @@ export function oneOfOption<Value extends string>(
   if (!allowed.includes(value as Value)) throw invalidOption(where, name, value, allowed.join(', '))
   return value as Value
 }
+
+/** A password hash in an option: scrypt in the PHC string format. The groups are log2 of the cost, the salt and the key. */
+export const PASSWORD_HASH: RegExp =
+  /^\$scrypt\$ln=(1[0-7]),r=8,p=1\$([A-Za-z0-9+/]{22})\$([A-Za-z0-9+/]{43})$/

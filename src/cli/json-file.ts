@@ -3,9 +3,13 @@ import { parseJsonText } from '../config/index.ts'
 import { cliError } from './errors.ts'
 
 /** Reads a JSON file that may have comments, trailing commas and a byte order mark. Throws `CLI_ARGUMENT_INVALID`. */
-export async function readJsonFile(flag: string, file: string): Promise<unknown> {
+export async function readJsonFile(
+  flag: string,
+  file: string,
+  options?: Parameters<typeof parseJsonText>[1],
+): Promise<unknown> {
   try {
-    return await parseJsonText(await readFile(file))
+    return await parseJsonText(await readFile(file), options)
   } catch (cause) {
     throw cliError('CLI_ARGUMENT_INVALID', `${flag} ${file} cannot be read as JSON`, { cause })
   }

@@ -10,6 +10,8 @@ export interface ServerFlags extends TlsFlags, LogFlags {
   readonly port: number
   readonly host: string
   readonly data: string
+  readonly users?: string
+  readonly definitions?: string
   readonly insecure?: true
   readonly tlsOptionalCa?: string
   readonly maxConnections: number
@@ -49,6 +51,8 @@ Examples:
   fenbu server --amqp 5672                  also listen on the standard AMQP port
   fenbu server --monitoring 9430            serve /metrics, /healthz and /readyz
   fenbu server --config server.json         read the options from a file
+  fenbu server --host 0.0.0.0 --users users.json
+                                            accept clients from the network with their passwords
   fenbu server --host 0.0.0.0 --insecure    accept clients from the network without authentication
   fenbu server --host 0.0.0.0 --tls-ca ca.crt --tls-cert server.crt --tls-key server.key
                                             accept only clients with a certificate signed by that CA
@@ -70,6 +74,11 @@ export function withServerFlags(verb: Command): Command {
     .option('--port <port>', 'port to listen on; 0 picks a free port', wholeNumber(0, 65_535), 7430)
     .option('--host <host>', 'address to listen on', '127.0.0.1')
     .option('--data <folder>', 'data directory', './fenbu-data')
+    .option('--users <file>', 'admit only these users, on all protocols; fenbu user add creates the file')
+    .option(
+      '--definitions <file>',
+      "import queues, exchanges and bindings at each start, from RabbitMQ's definitions.json",
+    )
   withSettings(verb).helpOption('-h, --help', 'display help for command')
   verb
     .optionsGroup('Network access:')
@@ -167,7 +176,7 @@ export function withServerFlags(verb: Command): Command {
       '--amqp-strict',
       'refuse the AMQP requests that RabbitMQ refuses (default: accept them with a warning)',
     )
-    .optionsGroup('Credentials for one protocol:')
+    .optionsGroup('Credentials for one protocol, instead of --users or beside it:')
     .option(
       '--require-auth <user:hash,…>',
       'accept only these users as clients of coordination and data sets; hashes as for --super-digest',
@@ -186,7 +195,7 @@ export function withServerFlags(verb: Command): Command {
     )
     .option(
       '--cluster-secret-file <file>',
-      'file with the shared secret of the cluster; required for a cluster on several machines',
+      'file with the shared secret of the cluster; several machines need it or --users',
     )
     .addHelpText('after', EXAMPLES)
 }

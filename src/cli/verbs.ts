@@ -32,6 +32,7 @@ const GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     { name: 'dal', load: async () => (await import('./verbs/dal.ts')).dalCommand() },
   ],
   'Operate servers:': [
+    { name: 'user', load: async () => (await import('./verbs/user.ts')).userCommand() },
     { name: 'cluster', load: async () => (await import('./verbs/cluster.ts')).clusterCommand() },
     { name: 'backup', load: async () => (await import('./verbs/backup.ts')).backupCommand() },
     { name: 'restore', load: async () => (await import('./verbs/restore.ts')).restoreCommand() },

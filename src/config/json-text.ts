@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ValueNode } from '@humanwhocodes/momoa'
+import { parseExactJson } from '../base/index.ts'
 
 interface Position {
   readonly line: number
@@ -9,8 +10,12 @@ interface Position {
 /**
  * Parses JSON that may have comments, trailing commas and a byte order mark, in UTF-8 or UTF-16. A key with two different
  * values is refused. Rejects with a `SyntaxError` that gives the position but quotes no value, because files hold passwords.
+ * With `hasBigints`, an integer that a number would change becomes a bigint.
  */
-export async function parseJsonText(bytes: Uint8Array): Promise<unknown> {
+export async function parseJsonText(
+  bytes: Uint8Array,
+  { hasBigints = false }: { readonly hasBigints?: boolean } = {},
+): Promise<unknown> {
   const { parse } = await import('@humanwhocodes/momoa')
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes)
   if (text.trim() === '') throw new SyntaxError('the file is empty')
@@ -24,7 +29,7 @@ export async function parseJsonText(bytes: Uint8Array): Promise<unknown> {
     if (/end of input/.test((error as Error).message)) throw new SyntaxError('the file ends too early')
     throw invalid(error as Position, 'unexpected text; check the commas, double quotes and backslashes')
   }
-  return valueOfNode(root)
+  return valueOfNode(root, hasBigints ? text : undefined)
 }
 
 /** Windows PowerShell writes UTF-16 with a byte order mark. */
@@ -33,15 +38,18 @@ function encodingOf([first, second]: Uint8Array): string {
   return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8'
 }
 
-function valueOfNode(node: ValueNode): unknown {
+/** With `source`, numbers are read exactly from it. */
+function valueOfNode(node: ValueNode, source?: string): unknown {
+  if (node.type === 'Number' && source !== undefined)
+    return parseExactJson(source.slice(node.loc.start.offset, node.loc.end.offset), 'exact')
   if (node.type === 'String' && node.value.includes('\ufffd'))
     throw invalid(node.loc.start, 'the string is not valid UTF-8; save the file as UTF-8')
-  if (node.type === 'Array') return node.elements.map(({ value }) => valueOfNode(value))
+  if (node.type === 'Array') return node.elements.map(({ value }) => valueOfNode(value, source))
   if (node.type !== 'Object') return 'value' in node ? node.value : null
   const entries = new Map<unknown, unknown>()
   for (const { name, value, loc } of node.members) {
     const key = valueOfNode(name as ValueNode)
-    const given = valueOfNode(value)
+    const given = valueOfNode(value, source)
     if (entries.has(key) && !isDeepStrictEqual(entries.get(key), given))
       throw invalid(
         loc.start,

@@ -21,6 +21,7 @@ export { HttpListener, type HttpListenerOptions } from './listening/http-listene
 export { Listener, type ListenerCloseOptions } from './listening/listener.ts'
 export { checkExposure, LISTENER_DEFAULTS, type ListenerOptions } from './listening/listener-options.ts'
 export type { Service } from './listening/service.ts'
+export { hashPassword, verifyPasswordHash } from './password-hashes.ts'
 export type { PeerCertificate } from './peer-certificate.ts'
 export { type PrefacedProtocol, prefacedProtocol } from './prefaced-protocol.ts'
 export type { ConnectionHandler, Protocol } from './protocol.ts'

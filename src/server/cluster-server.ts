@@ -1,4 +1,5 @@
-import type { FenbuError, World } from '../base/index.ts'
+import { type ManagementRequest, refusedManagementRequest } from '../admin/index.ts'
+import { type FenbuError, isFenbuError, sleep, type World } from '../base/index.ts'
 import { ClusterNode, membersOf } from '../cluster/peers/index.ts'
 import type { LogOptions, Members, NodeId } from '../consensus/index.ts'
 import { CoordinationServer, type EnsembleMember } from '../coordination/server/index.ts'
@@ -30,6 +31,11 @@ import { openServerLog } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
+import { checkImported, definitionsRequest } from './start-definitions.ts'
+
+const IMPORT_RETRY_MS = 250
+/** Interval of the report that the import of definitions is waiting, in ms. */
+const IMPORT_REPORT_MS = 10_000
 
 /** A cluster member. Bootstraps or joins its cluster, then runs replicas of the coordination tree and of the map. */
 export class ClusterServer extends BaseServer {
@@ -109,6 +115,7 @@ export class ClusterServer extends BaseServer {
         'SERVER_CONSENSUS_DIFFERS',
         `${path} belongs to a cluster that runs ${recorded}, not ${consensus}; start it with --consensus ${recorded}`,
       )
+    const definitions = this.options.definitions && definitionsRequest(this.options.definitions)
     await this.#olderCopy.check(path)
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
     const onFailure = (error: FenbuError): void => {
@@ -170,6 +177,24 @@ export class ClusterServer extends BaseServer {
     await this.#dataSets?.join({ node, agreementOf, members, onProblem: this.#cluster.onProblem })
     this.#hasJoined = true
     if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
+    if (definitions) await this.#import(definitions)
+  }
+
+  /** Repeats the import until a leader of the broker has answered. A new cluster has none until all its members are up. */
+  async #import(request: ManagementRequest): Promise<void> {
+    let reportAtMs = nodeClock.monotonicMs() + IMPORT_REPORT_MS
+    while (!this.isClosing) {
+      const response = await this.#mq!.manage(request).catch((error: unknown) => {
+        if (!isFenbuError(error, 'MQ_CONNECTION_FORCED')) throw error
+        return refusedManagementRequest(503, 'service_unavailable', error.message)
+      })
+      if (response.status !== 503) return checkImported(response)
+      if (nodeClock.monotonicMs() >= reportAtMs) {
+        reportAtMs = nodeClock.monotonicMs() + IMPORT_REPORT_MS
+        this.#cluster.onProblem(`the definitions are not imported yet: ${JSON.parse(response.body).reason}`)
+      }
+      await sleep(nodeTimers, IMPORT_RETRY_MS)
+    }
   }
 
   /** Disconnects at once, but reports the failure only after the marker is stored, because the process may then exit. */

@@ -56,7 +56,8 @@ export class MemberBroker {
       manage: async (broker, request) =>
         JSON.stringify(await answerManagementRequest(broker, JSON.parse(request))),
       ...(isLocked && {
-        lockedBecause: 'a cluster with --require-auth has no user guest; define users with --amqp-users',
+        lockedBecause:
+          'a cluster with --require-auth has no user guest; define users with --amqp-users or --users',
       }),
     })
   }

@@ -60,6 +60,11 @@ export interface ServerOptions {
   readonly cluster?: ClusterOptions
   /** Users, virtual hosts and limits of the message broker. */
   readonly mq?: MqServerOptions
+  /**
+   * Definitions in the format of RabbitMQ's `definitions.json`, imported at each start before the server is ready. Invalid
+   * ones fail the start and change nothing. A cluster member waits for the broker's leader.
+   */
+  readonly definitions?: object
   /** Limits of the data sets. Their clients authenticate as the users of `coordination.requireAuth`. */
   readonly kv?: {
     /**
@@ -116,6 +121,7 @@ export interface ResolvedServerOptions {
   /** Checked by `resolveClusterOptions`, which only servers of a cluster load. */
   readonly cluster: ClusterOptions | undefined
   readonly mq: MqServerOptions
+  readonly definitions: object | undefined
   readonly kv: { readonly maxBytes: number }
   readonly zookeeperPort: number | undefined
   readonly amqpPort: number | undefined
@@ -140,6 +146,7 @@ export const SERVER_DEFAULTS: ResolvedServerOptions = {
   coordination: {},
   cluster: undefined,
   mq: {},
+  definitions: undefined,
   kv: { maxBytes: 2 ** 30 },
   zookeeperPort: undefined,
   amqpPort: undefined,
@@ -184,6 +191,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
     coordination: options.coordination ?? d.coordination,
     cluster: options.cluster,
     mq: options.mq ?? d.mq,
+    definitions: definitionsOption(options, only),
     kv: kvOption(options.kv),
     monitoringPort: portOption('monitoringPort', options.monitoringPort),
     monitoringHost: stringOption(where, 'monitoringHost', options.monitoringHost, d.monitoringHost),
@@ -208,6 +216,23 @@ function adminSecretOption({ adminSecret, cluster }: ServerOptions): string | un
   if (typeof adminSecret !== 'string' || adminSecret.length < 16)
     throw invalid('16 characters or more; generate one with: openssl rand -hex 32')
   return adminSecret
+}
+
+function definitionsOption(
+  { definitions, cluster }: ServerOptions,
+  only: readonly ServerFeature[],
+): object | undefined {
+  if (definitions === undefined) return undefined
+  const invalid = (expected: string): Error =>
+    invalidOption('startServer', 'definitions', '(not shown)', expected)
+  if (typeof definitions !== 'object' || definitions === null || Array.isArray(definitions))
+    throw invalid('an object with lists such as "queues"')
+  if (!only.includes('mq')) throw invalid('none for a server without mq')
+  if (cluster?.waitForMajority === false)
+    throw invalid(
+      'none with waitForMajority: false (--ready-without-majority), because their import needs a majority',
+    )
+  return definitions
 }
 
 function kvOption(kv: ServerOptions['kv'] = {}): ResolvedServerOptions['kv'] {

@@ -78,6 +78,10 @@ export class StandaloneServer extends BaseServer {
     await Promise.all([this.#openCoordination(setup), this.#openMq(setup)])
     if (this.options.only.includes('kv')) this.#dataSets = new ServerDataSets(this.options, setup)
     await this.#dataSets?.openStored()
+    if (this.options.definitions) {
+      const { checkImported, definitionsRequest } = await import('./start-definitions.ts')
+      checkImported(await this.#manage(definitionsRequest(this.options.definitions)))
+    }
     const services = [this.#coordination, this.#mq, this.#dataSets].flatMap(
       (feature) => feature?.service() ?? [],
     )

@@ -47,6 +47,7 @@ const REPEATING_TIMERS = {
     'coordination/server/replica-access.ts',
     'mq/server/page-files.ts',
     'mq/server/replica-adapter.ts',
+    'server/cluster-server.ts',
     'storage/segment-set.ts',
     'transaction/coordinator/decision-writer.ts',
     'transaction/coordinator/last-agent-writer.ts',

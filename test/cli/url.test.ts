@@ -19,6 +19,7 @@ const WITHOUT_SERVER = [
   'dal rebalance',
   'cluster restore',
   'restore',
+  ...['add', 'password', 'remove', 'list'].map((name) => `user ${name}`),
 ]
 const ALIASES = [
   '--registry',

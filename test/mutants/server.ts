@@ -2,6 +2,24 @@ import type { Mutant } from './mutant.ts'
 
 export const SERVER_MUTANTS: readonly Mutant[] = [
   {
+    id: 'server accepts any password of a user with a slow hash',
+    file: 'src/coordination/core/serving/authentication.ts',
+    find: 'results.includes(true) ? name : undefined',
+    replace: 'results.length > 0 ? name : undefined',
+    why: 'A name from the users file would be enough to use coordination.',
+    tests: ['test/cli/users.test.ts'],
+    title: 'admits only its users',
+  },
+  {
+    id: 'server accepts any password once the right one was given',
+    file: 'src/host/password-hashes.ts',
+    find: 'right && timingSafeEqual(right, this.#digest(password))',
+    replace: 'right && password !== undefined',
+    why: "After a user's first login, its password would not be checked again.",
+    tests: ['test/host/password-hashes.test.ts'],
+    title: 'accepts only the right password',
+  },
+  {
     id: 'server with passwords offers the management API to guest',
     file: 'src/server/main-port-management.ts',
     find: ' || wouldBypassCredentials(options)',

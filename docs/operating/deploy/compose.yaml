@@ -1,10 +1,8 @@
 # Three members on one host. They survive the loss of a container, but not of the host.
-# The files cluster-secret and users.json must be readable by user id 1000.
+# The file users.json must be readable by user id 1000.
 x-settings: &settings
   FENBU_SERVER_CLUSTER: fenbu1:7430,fenbu2:7430,fenbu3:7430
-  FENBU_SERVER_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
-  FENBU_SERVER_AMQP_USERS: /run/secrets/users
-  FENBU_SERVER_REQUIRE_AUTH: ${FENBU_USERS:?set FENBU_USERS to user:hash}
+  FENBU_SERVER_USERS: /run/secrets/users
   FENBU_SERVER_LOG_FORMAT: json
 
 x-member: &member
@@ -12,7 +10,7 @@ x-member: &member
   init: true
   restart: unless-stopped
   stop_grace_period: 30s
-  secrets: [cluster-secret, users]
+  secrets: [users]
   ulimits:
     nofile: 65536
 
@@ -40,8 +38,6 @@ services:
     volumes: ["data3:/var/lib/fenbu"]
 
 secrets:
-  cluster-secret:
-    file: ./cluster-secret
   users:
     file: ./users.json
 

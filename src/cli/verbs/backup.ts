@@ -73,7 +73,7 @@ async function backUp(file: string, flags: BackupFlags): Promise<void> {
     throw cliError('CLI_ARGUMENT_INVALID', '--scratch and --checksums-only need --verify')
   const servers = serverAddresses(flags.url ?? URL_DEFAULT)
   const credentials = {
-    ...readCredentials(flags),
+    ...(await readCredentials(flags)),
     ...(adminSecretFile !== undefined && { secret: readSecret('--admin-secret-file', adminSecretFile) }),
   }
   const backup = await withBackupProgress((progress) =>

@@ -152,7 +152,7 @@ function requestCommand(name: string, description: string, timeoutMs: number): C
 async function survey(flags: ClusterFlags, asked: Request): Promise<[NodeReport, MemberReports]> {
   const { askServer, collectReports } = await import('../../cluster/peers/index.ts')
   const { timeoutMs } = flags
-  const credentials = readCredentials(flags)
+  const credentials = await readCredentials(flags)
   const others = { credentials, timeoutMs: asked.ask === 'report' ? timeoutMs : REPORT_TIMEOUT_MS }
   const addresses = serverAddresses(flags.url)
   // A change is sent only once, to a member that has just responded.

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
@@ -7,6 +6,7 @@ import { isFenbuError, shownError } from '../../base/index.ts'
 import type { ShardedOptions } from '../../dal/index.ts'
 import type { RebalanceProgress } from '../../dal/internal.ts'
 import { cliError } from '../errors.ts'
+import { readJsonFile } from '../json-file.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage } from '../output.ts'
 import { showStatusLine } from '../progress.ts'
@@ -167,17 +167,15 @@ async function loadDal() {
 }
 
 async function readConfig(file: string): Promise<ShardedOptions> {
-  try {
-    const config = file.endsWith('.json')
-      ? JSON.parse(readFileSync(file, 'utf8'))
-      : (await import(pathToFileURL(resolve(file)).href)).default
-    if (config?.sources) return config
-  } catch (cause) {
-    // The message of a JSON error quotes the file, which may hold passwords.
-    const reason =
-      cause instanceof SyntaxError && file.endsWith('.json') ? 'it is not valid JSON' : shownError(cause)
-    throw cliError('CLI_ARGUMENT_INVALID', `--config ${file} cannot be read: ${reason}`)
-  }
+  const config = /\.jsonc?$/i.test(file)
+    ? await readJsonFile('--config', file)
+    : await import(pathToFileURL(resolve(file)).href).then(
+        (module) => module.default,
+        (cause: unknown) => {
+          throw cliError('CLI_ARGUMENT_INVALID', `--config ${file} cannot be read: ${shownError(cause)}`)
+        },
+      )
+  if (config?.sources) return config
   throw cliError(
     'CLI_ARGUMENT_INVALID',
     `--config ${file} has no sources; write export default { sources, tables }`,

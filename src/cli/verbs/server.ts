@@ -6,7 +6,7 @@ import type { TlsOptions } from '../../host/index.ts'
 import { nodeUnrefTimers } from '../../host/internal.ts'
 import { mainModule } from '../../installation/index.ts'
 import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
-import type { ClusterOptions, FenbuServer } from '../../server/index.ts'
+import type { ClusterOptions, FenbuServer, ServerOptions } from '../../server/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { cliError } from '../errors.ts'
 import { EXIT } from '../exit.ts'
@@ -52,35 +52,39 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
   const tls = serverTls(flags)
   const cluster = clusterOptions(flags)
   const mq = await mqOptions(flags)
+  const options: ServerOptions = {
+    ...(flags.definitions !== undefined && { definitions: await readDefinitions(flags.definitions) }),
+    port,
+    host,
+    data,
+    insecure,
+    maxConnections,
+    ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),
+    coordination: coordinationOptions(flags),
+    monitoringHost: flags.monitoringHost,
+    ...(flags.monitoring !== undefined && { monitoringPort: flags.monitoring }),
+    ...(flags.minFreeBytes !== undefined && { minFreeBytes: flags.minFreeBytes }),
+    ...(tls && { tls }),
+    ...(cluster && { cluster }),
+    ...(zookeeper !== undefined && { zookeeperPort: zookeeper }),
+    ...(amqp !== undefined && { amqpPort: amqp }),
+    ...(management !== undefined && { managementPort: management }),
+    ...(flags.managementHost !== undefined && { managementHost: flags.managementHost }),
+    ...(mq && { mq }),
+    ...(flags.adminSecretFile !== undefined && {
+      adminSecret: readSecret('--admin-secret-file', flags.adminSecretFile),
+    }),
+    ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
+  }
   const starting = startServer(
-    {
-      port,
-      host,
-      data,
-      insecure,
-      maxConnections,
-      ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),
-      coordination: coordinationOptions(flags),
-      monitoringHost: flags.monitoringHost,
-      ...(flags.monitoring !== undefined && { monitoringPort: flags.monitoring }),
-      ...(flags.minFreeBytes !== undefined && { minFreeBytes: flags.minFreeBytes }),
-      ...(tls && { tls }),
-      ...(cluster && { cluster }),
-      ...(zookeeper !== undefined && { zookeeperPort: zookeeper }),
-      ...(amqp !== undefined && { amqpPort: amqp }),
-      ...(management !== undefined && { managementPort: management }),
-      ...(flags.managementHost !== undefined && { managementHost: flags.managementHost }),
-      ...(mq && { mq }),
-      ...(flags.adminSecretFile !== undefined && {
-        adminSecret: readSecret('--admin-secret-file', flags.adminSecretFile),
-      }),
-      ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
-    },
+    flags.users === undefined
+      ? options
+      : await (await import('../server-users.ts')).withUsers(options, flags.users),
     { signal: stopping, onStarting },
   )
   const server = await starting.catch((error: unknown) => {
     if (stopping.aborted && error === stopping.reason) return undefined
-    throw withUsersFile(error, flags.amqpUsers)
+    throw withFileName(error, flags)
   })
   stopping.removeEventListener('abort', exitSoon)
   if (server === undefined) return
@@ -161,7 +165,14 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
   }
 }
 
-const USER_KEYS: readonly (keyof UserDefinition)[] = ['name', 'password', 'permissions', 'tags', 'isLocal']
+const USER_KEYS: readonly (keyof UserDefinition)[] = [
+  'name',
+  'password',
+  'passwordHash',
+  'permissions',
+  'tags',
+  'isLocal',
+]
 
 /** Parses the file, and warns of unknown keys, which release 0733f47 accepted. The server validates the definitions. */
 async function readUsers(file: string): Promise<UserDefinition[]> {
@@ -176,11 +187,21 @@ async function readUsers(file: string): Promise<UserDefinition[]> {
   return users
 }
 
-/** Adds the name of the users file to the server's error about its content. */
-function withUsersFile(error: unknown, file: string | undefined): unknown {
-  if (file === undefined || !isFenbuError(error, 'OPTION_INVALID') || !/: users\b/.test(error.message))
-    return error
-  return new FenbuError(error.code, error.outcome, `--amqp-users ${file}: ${error.message}`)
+/** The server validates the definitions. */
+async function readDefinitions(file: string): Promise<object> {
+  const { readJsonFile } = await import('../json-file.ts')
+  return (await readJsonFile('--definitions', file, { hasBigints: true })) as object
+}
+
+/** Adds the name of a file to the server's error about its content. */
+function withFileName(error: unknown, { amqpUsers, definitions }: ServerFlags): unknown {
+  if (!isFenbuError(error, 'OPTION_INVALID')) return error
+  const named = (file: string): Error =>
+    new FenbuError(error.code, error.outcome, `${file}: ${error.message}`)
+  if (error.message.startsWith('startServer: definitions')) return named(`--definitions ${definitions}`)
+  return amqpUsers !== undefined && /: users\b/.test(error.message)
+    ? named(`--amqp-users ${amqpUsers}`)
+    : error
 }
 
 function readCertificates(flags: ServerFlags): TlsOptions | undefined {

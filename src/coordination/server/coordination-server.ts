@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { FenbuError, World } from '../../base/index.ts'
 import { Replica, type ReplicaOptions, type ReplicaPeers, type StoredGroup } from '../../cluster/index.ts'
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../consensus/index.ts'
-import type { Service } from '../../host/index.ts'
+import { type Service, verifyPasswordHash } from '../../host/index.ts'
 import { PACKAGE_VERSION } from '../../installation/index.ts'
 import { SnapshotStore, WriteAheadLog } from '../../storage/index.ts'
 import { LocalLog } from '../../storage/internal.ts'
@@ -195,5 +195,6 @@ function coordinatorWorld({ clock, timers, random }: World): CoordinatorWorld {
     random,
     soon: (action) => void setImmediate(action),
     sha1: (bytes) => createHash('sha1').update(bytes).digest('base64'),
+    verifyPassword: verifyPasswordHash,
   }
 }

@@ -77,7 +77,7 @@ export const KV_ERRORS: ErrorTable<KvErrorCode> = {
   KV_AUTH_FAILED: {
     outcome: 'not-executed',
     meaning: 'The server requires a password, and the URL has none or a wrong one.',
-    remedy: 'Write fenbu://user:password@host, with a user that the server lists in requireAuth.',
+    remedy: 'Write fenbu://user:password@host, with a user that the server has in --users or requireAuth.',
   },
   KV_WATCH_BEHIND: {
     outcome: 'not-executed',

@@ -42,7 +42,7 @@ export class DataConnection implements ConnectionHandler {
   frame(bytes: Uint8Array, start: number, end: number): void {
     const request = readDataFrame(bytes, start, end)
     if (++this.#waiting === REQUESTS_MAX) this.#connection.pause()
-    if (!this.#isGreeted) this.#greet(request)
+    if (!this.#isGreeted) void this.#greet(request)
     else if (request.type === 'ping') this.#answer({ type: 'ok', id: request.id })
     else void this.#serve(request)
   }
@@ -64,10 +64,11 @@ export class DataConnection implements ConnectionHandler {
     this.#held.length = 0
   }
 
-  #greet(request: DataFrame): void {
+  async #greet(request: DataFrame): Promise<void> {
+    this.#connection.pause()
     try {
       if (request.type !== 'hello') throw kvError('KV_PROTOCOL_VIOLATION', 'the first request must be hello')
-      this.#passwords.check(this.#connection.remoteHost, request.credentials)
+      await this.#passwords.check(this.#connection, request.credentials)
     } catch (error) {
       if (request.type === 'hello')
         log('login.refused', {
@@ -82,6 +83,7 @@ export class DataConnection implements ConnectionHandler {
     this.#isGreeted = true
     this.#connection.established()
     this.#answer({ type: 'ok', id: request.id })
+    this.#connection.resume()
   }
 
   async #serve(request: DataFrame): Promise<void> {

@@ -1,12 +1,13 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../../base/index.ts'
+import { type Connection, verifyPasswordHash } from '../../host/index.ts'
 import { kvError } from '../core/index.ts'
 
 /** Limit on wrong passwords from one address within `WINDOW_MS`. Above it, a correct one is refused too. */
 const FAILURES_MAX = 1_000
 const WINDOW_MS = 40_000
 
-/** Checks passwords against the users of `requireAuth`, which are `user:` and the Base64 SHA-1 of `user:password`. */
+/** Checks passwords against the users of `requireAuth`, which are `user:` and a slow hash, or the Base64 SHA-1 of `user:password`. */
 export class PasswordCheck {
   readonly #clock: Clock
   readonly #users: readonly Buffer[] | undefined
@@ -19,8 +20,8 @@ export class PasswordCheck {
     this.#users = users?.map((user) => Buffer.from(user))
   }
 
-  /** Throws `KV_AUTH_FAILED`. */
-  check(address: string, credentials: string): void {
+  /** Rejects with `KV_AUTH_FAILED`. */
+  async check({ remoteHost: address, remoteAddress }: Connection, credentials: string): Promise<void> {
     if (this.#users === undefined) return
     if (credentials === '')
       throw kvError('KV_AUTH_FAILED', 'the server has requireAuth; write fenbu://user:password@host')
@@ -33,9 +34,12 @@ export class PasswordCheck {
     if (failures >= FAILURES_MAX)
       throw kvError('KV_AUTH_FAILED', `too many wrong passwords from ${address}; retry in a minute`)
     const hash = createHash('sha1').update(credentials).digest('base64')
-    const given = Buffer.from(`${credentials.split(':', 1)[0]}:${hash}`)
+    const [name = '', ...password] = credentials.split(':')
+    const given = Buffer.from(`${name}:${hash}`)
     if (this.#users.some((user) => user.length === given.length && timingSafeEqual(user, given))) return
-    this.#failures.set(address, failures + 1)
+    for (const user of this.#users.map(String).filter((one) => one.startsWith(`${name}:$`)))
+      if (await verifyPasswordHash(password.join(':'), user.slice(name.length + 1), remoteAddress)) return
+    this.#failures.set(address, (this.#failures.get(address) ?? 0) + 1)
     throw kvError('KV_AUTH_FAILED', 'the server does not accept this user and password')
   }
 }

@@ -19,7 +19,7 @@ import { DirectReplies } from './topology/direct-replies.ts'
 import { routesIn } from './topology/extra-routes.ts'
 import { route } from './topology/router.ts'
 import { TopologyChanges } from './topology/topology-changes.ts'
-import { type PasswordVerifier, UserTable } from './users.ts'
+import { type PasswordVerifier, type SlowPasswordVerifier, UserTable } from './users.ts'
 
 /** The broker's environment: log, page store, randomness and scheduling. */
 export interface BrokerWorld {
@@ -41,6 +41,7 @@ export interface BrokerWorld {
   warn?(message: string): void
   /** Checks the password of a user in the log. Default: such users cannot log in with a password. */
   readonly verifyPassword?: PasswordVerifier
+  readonly verifyPasswordHash?: SlowPasswordVerifier
 }
 
 /** Consumers that compete for one limit: a channel's prefetch, or a connection's write buffer. */
@@ -132,6 +133,7 @@ export class Broker implements QueueContext {
       options.users,
       () => this.state.accounts,
       world.verifyPassword ?? (() => false),
+      world.verifyPasswordHash,
     )
     this.strictness = new Strictness(options.strict, (message) => world.warn?.(message))
     this.replies = new DirectReplies(world.random)

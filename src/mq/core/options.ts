@@ -1,4 +1,10 @@
-import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  invalidOption,
+  PASSWORD_HASH,
+  wholeNumberOption,
+} from '../../base/index.ts'
 import { GUEST, type UserDefinition } from './users.ts'
 
 /** Options of the message broker. Sizes are in bytes. */
@@ -105,6 +111,14 @@ function checkUser(user: Partial<UserDefinition> | null): void {
       `users: password of ${name}`,
       typeof password,
       'a non-empty string, or no password',
+    )
+  const hash = user?.passwordHash
+  if (hash !== undefined && (password !== undefined || !PASSWORD_HASH.test(hash)))
+    throw invalidOption(
+      WHERE,
+      `users: passwordHash of ${name}`,
+      '(not shown)',
+      'a hash of fenbu user add, without a password',
     )
   const tags: unknown = user?.tags ?? []
   if (!Array.isArray(tags) || tags.some((tag) => typeof tag !== 'string'))

@@ -5,12 +5,15 @@ import {
   type PasswordHash,
   type Permissions,
 } from './accounts.ts'
+import type { Peer } from './connection/client-link.ts'
 
 /** A user of the message broker. */
 export interface UserDefinition {
   readonly name: string
   /** Without a password, the user can log in only with a client certificate of the same name. */
   readonly password?: string
+  /** Instead of `password`, the `passwordHash` that `fenbu user add` writes. */
+  readonly passwordHash?: string
   /** The permissions by virtual host. The user cannot access other virtual hosts. */
   readonly permissions: Readonly<Record<string, Permissions>>
   /** Allows password logins only from localhost. */
@@ -31,6 +34,12 @@ export const GUEST: UserDefinition = {
 
 /** Returns true if the password has this hash. */
 export type PasswordVerifier = (password: string, stored: PasswordHash) => boolean
+
+/** Checks a password against the `passwordHash` of a configured user, for the client at `host:port`. Never rejects. */
+export type SlowPasswordVerifier = (password: string, hash: string, client: string) => Promise<boolean>
+
+/** The result of a login: undefined if it is refused, and a promise if the user has a slow hash. */
+export type Login = User | undefined | Promise<User | undefined>
 
 /** An authenticated user. A change of its permissions or tags takes effect at once. */
 export class User {
@@ -60,22 +69,37 @@ export class UserTable {
   readonly #configured: ReadonlyMap<string, UserDefinition>
   readonly #accounts: () => Accounts
   readonly #verify: PasswordVerifier
+  readonly #verifySlowly: SlowPasswordVerifier | undefined
 
-  constructor(definitions: readonly UserDefinition[], accounts: () => Accounts, verify: PasswordVerifier) {
+  constructor(
+    definitions: readonly UserDefinition[],
+    accounts: () => Accounts,
+    verify: PasswordVerifier,
+    verifySlowly?: SlowPasswordVerifier,
+  ) {
     const configured = definitions.length === 1 && definitions[0] === GUEST ? [] : definitions
     this.#configured = new Map(configured.map((definition) => [definition.name, definition]))
     this.#accounts = accounts
     this.#verify = verify
+    this.#verifySlowly = verifySlowly
   }
 
   /** Returns undefined if the name or password is wrong, or if a local user connects from another host. */
-  byPassword(name: string, password: string, isLoopback: boolean): User | undefined {
+  byPassword(
+    name: string,
+    password: string,
+    { address, isLoopback }: Pick<Peer, 'address' | 'isLoopback'>,
+  ): Login {
     const found = this.#find(name)
+    const userIf = (isRight: boolean): User | undefined =>
+      found === undefined || !isRight || (found.definition.isLocal && !isLoopback)
+        ? undefined
+        : new User(name, this)
+    const hash = found?.definition.passwordHash
+    if (hash !== undefined) return this.#verifySlowly?.(password, hash, address).then(userIf)
     // Hash and compare even for an unknown user, so that timing does not reveal which users exist.
     const hasHash = this.#verify(password, found?.stored ?? INITIAL_USER)
-    const isRight = isSame(password, found?.definition.password ?? `${password}.`) || hasHash
-    if (found === undefined || !isRight || (found.definition.isLocal && !isLoopback)) return undefined
-    return new User(name, this)
+    return userIf(isSame(password, found?.definition.password ?? `${password}.`) || hasHash)
   }
 
   byCertificate(name: string): User | undefined {

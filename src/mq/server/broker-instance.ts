@@ -1,5 +1,5 @@
 import type { FenbuError, Timer, World } from '../../base/index.ts'
-import type { Connection } from '../../host/index.ts'
+import { type Connection, verifyPasswordHash } from '../../host/index.ts'
 import { PACKAGE_VERSION } from '../../installation/index.ts'
 import {
   Broker,
@@ -61,6 +61,7 @@ export class BrokerInstance {
       holdsLease: () => this.holdsLease(),
       warn,
       verifyPassword,
+      verifyPasswordHash,
     }
     this.broker = new Broker(environment, options, PACKAGE_VERSION)
     this.machine = new BrokerMachine(this.broker)

@@ -17,6 +17,7 @@ interface Authority {
   readonly options: ResolvedServerOptions
   readonly logins: Logins
   readonly sha1: CoordinatorWorld['sha1']
+  readonly verifyPassword: CoordinatorWorld['verifyPassword']
 }
 
 /** The identities of one connection: its address, followed by its authenticated users. */
@@ -39,27 +40,42 @@ export class Authentication {
     this.isAdmitted = coordinator.options.requireAuth.length === 0
   }
 
-  /** Handles an auth packet. Returns false if the credentials are rejected. */
-  prove(scheme: string, credentials: Uint8Array | null): boolean {
-    const { options, sha1 } = this.#coordinator
+  /**
+   * Handles an auth packet of the client at `host:port`. The result is false if the credentials are rejected, and a promise
+   * if the user has a slow hash.
+   */
+  prove(scheme: string, credentials: Uint8Array | null, client: string): boolean | Promise<boolean> {
+    const { options, sha1, logins, verifyPassword } = this.#coordinator
     const proved = identitiesOf(scheme, credentials, this.#address, options.superDigest, sha1)
-    if (proved === undefined || !this.#admit(proved)) return false
+    // The first attempt was counted with the session. Above the limit, a correct password is rejected like a wrong one.
+    if (proved === undefined || (this.isAdmitted && !logins.begin(this.#remoteHost))) return false
+    if (scheme !== 'digest') return this.#accept(proved, undefined)
+    const [name = '', ...password] = new TextDecoder().decode(credentials!).split(':')
+    if (proved.some((identity) => identity === SUPER || options.requireAuth.includes(identity.id)))
+      return this.#accept(proved, name)
+    const hashes = options.requireAuth.flatMap((user) =>
+      user.startsWith(`${name}:$`) ? user.slice(name.length + 1) : [],
+    )
+    if (hashes.length === 0 || verifyPassword === undefined) return this.#accept(proved, undefined)
+    return Promise.all(hashes.map((hash) => verifyPassword(password.join(':'), hash, client))).then(
+      (results) => this.#accept(proved, results.includes(true) ? name : undefined),
+    )
+  }
+
+  /** `user` is the name of the configured user whose password was right. */
+  #accept(identities: Identities, user: string | undefined): boolean {
+    const { options, logins } = this.#coordinator
+    if (user !== undefined) logins.proved(this.#remoteHost)
+    this.isAdmitted ||= user !== undefined
+    if (!this.isAdmitted) return false
+    const isSuper = user !== undefined && options.superUsers.includes(user) && !identities.includes(SUPER)
+    const proved = isSuper ? [SUPER, ...identities] : identities
     const added = proved.filter(
       ({ scheme, id }) => !this.identities.some((known) => known.scheme === scheme && known.id === id),
     )
     if (this.identities.length + added.length > IDENTITIES_MAX) return false
     this.identities = [...this.identities, ...added]
     return true
-  }
-
-  #admit(proved: Identities): boolean {
-    const { options, logins } = this.#coordinator
-    // The first attempt was counted with the session. Above the limit, a correct password is rejected like a wrong one.
-    if (this.isAdmitted && !logins.begin(this.#remoteHost)) return false
-    const isUser = proved.some((identity) => identity === SUPER || options.requireAuth.includes(identity.id))
-    if (isUser) logins.proved(this.#remoteHost)
-    this.isAdmitted ||= isUser
-    return this.isAdmitted
   }
 }
 

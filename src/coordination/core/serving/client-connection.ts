@@ -67,6 +67,8 @@ export class ClientConnection implements Proposing, SessionOwner {
   #isIdentified = false
   #paused = false
   #isHeldBack = false
+  /** True while a password is being hashed. The next request is not read, because it may need that identity. */
+  #isVerifying = false
   /** True if the watches may have missed events, so no further reply may be sent. */
   #isDismissed = false
   /** Numbers of unanswered syncs, of unanswered reads, and of those reads that precede a proposed write. */
@@ -156,7 +158,7 @@ export class ClientConnection implements Proposing, SessionOwner {
   }
 
   resumeReading(): void {
-    if (!this.#paused || this.#isHeldBack || this.#heldChange !== undefined) return
+    if (!this.#paused || this.#isHeldBack || this.#isVerifying || this.#heldChange !== undefined) return
     this.#paused = false
     this.#connection.resume()
   }
@@ -240,7 +242,23 @@ export class ClientConnection implements Proposing, SessionOwner {
   /** Answered ahead of pending requests, as in ZooKeeper, because the identity must apply to the next request. */
   #authenticate(xid: number, request: ByteReader): void {
     const { scheme, credentials } = operations.auth.request.read(request)
-    if (!this.#authentication.prove(scheme, credentials)) {
+    const result = this.#authentication.prove(scheme, credentials, this.#connection.remoteAddress)
+    if (typeof result === 'boolean') {
+      this.#authenticated(xid, result)
+      return
+    }
+    this.#isVerifying = true
+    this.#pause()
+    void result.then((isAccepted) => {
+      this.#isVerifying = false
+      if (this.#state !== 'open') return
+      this.#authenticated(xid, isAccepted)
+      if (isAccepted) this.#settle()
+    })
+  }
+
+  #authenticated(xid: number, isAccepted: boolean): void {
+    if (!isAccepted) {
       this.#refuse(xid, ZXID_ZERO, ERROR_CODE.AUTH_FAILED, 'credentials')
       return
     }

@@ -57,6 +57,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   loginRefused: (client: string, reason: string) => void = () => undefined
   readonly soon: CoordinatorWorld['soon']
   readonly sha1: CoordinatorWorld['sha1']
+  readonly verifyPassword: CoordinatorWorld['verifyPassword']
   readonly #world: CoordinatorWorld
   readonly #log: LogAccess
   readonly #random: Random
@@ -84,6 +85,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     this.watches = new Watches(this.events)
     this.soon = world.soon
     this.sha1 = world.sha1
+    this.verifyPassword = world.verifyPassword
     this.#world = world
     this.#startedMs = this.nowMs()
     this.#log = log

@@ -3,6 +3,7 @@ import {
   checkKnownOptions,
   invalidOption,
   optionError,
+  PASSWORD_HASH,
   wholeNumberOption,
 } from '../../../base/index.ts'
 
@@ -47,11 +48,14 @@ export interface CoordinationServerOptions {
    */
   readonly superDigest?: string
   /**
-   * The users that may connect, each as `user:hash`. The superuser may always connect. A connection that does not
+   * The users that may connect, each as `user:hash`, with a hash as for `superDigest` or the `passwordHash` of
+   * `fenbu user add`. The superuser may always connect. A connection that does not
    * authenticate first is closed, so the server may listen on a non-loopback address. Default: no authentication is
    * required.
    */
   readonly requireAuth?: readonly string[]
+  /** Names of the users in `requireAuth` that bypass all ACLs, like the superuser. Default none. */
+  readonly superUsers?: readonly string[]
   /**
    * The allowed four-letter words, as in ZooKeeper's `4lw.commands.whitelist`; `*` allows all. Default: `ruok`, `isro`,
    * `srvr`, `stat`, `mntr`, `envi`, `conf`, `wchs`. They need no authentication. `cons`, `dump`, `wchc` and `wchp`
@@ -85,6 +89,7 @@ export const COORDINATION_SERVER_DEFAULTS: ResolvedServerOptions = {
   maxTreeBytes: 1024 * 1024 * 1024,
   superDigest: '',
   requireAuth: [],
+  superUsers: [],
   fourLetterWords: ['ruok', 'isro', 'srvr', 'stat', 'mntr', 'envi', 'conf', 'wchs'],
   reapIntervalMs: 60_000,
   endSessionsAtStart: false,
@@ -100,11 +105,12 @@ export function resolveServerOptions(options: CoordinationServerOptions = {}): R
   const number = (
     name: Exclude<
       keyof CoordinationServerOptions,
-      'superDigest' | 'requireAuth' | 'fourLetterWords' | 'endSessionsAtStart'
+      'superDigest' | 'requireAuth' | 'superUsers' | 'fourLetterWords' | 'endSessionsAtStart'
     >,
     min: number,
     max = 2 ** 31 - 1,
   ): number => wholeNumberOption(where, name, options[name], d[name], min, max)
+  const requireAuth = options.requireAuth === undefined ? d.requireAuth : users(options.requireAuth)
   return {
     tickMs: wholeNumberOption(where, 'tickMs', options.tickMs, d.tickMs, 10, 60_000),
     maxOutstanding: number('maxOutstanding', 1),
@@ -118,14 +124,20 @@ export function resolveServerOptions(options: CoordinationServerOptions = {}): R
     reapIntervalMs: number('reapIntervalMs', 10),
     endSessionsAtStart: booleanOption(where, 'endSessionsAtStart', options.endSessionsAtStart, false),
     superDigest: options.superDigest === undefined ? d.superDigest : superUser(options.superDigest),
-    requireAuth: options.requireAuth === undefined ? d.requireAuth : users(options.requireAuth),
+    requireAuth,
+    superUsers: superUsers(options.superUsers ?? d.superUsers, requireAuth),
     fourLetterWords: words(options.fourLetterWords ?? d.fourLetterWords),
   }
 }
 
 /** An empty list is rejected because it would admit every client. */
 function users(given: readonly string[]): readonly string[] {
-  if (Array.isArray(given) && given.length > 0 && given.every(isUser)) return [...given]
+  if (
+    Array.isArray(given) &&
+    given.length > 0 &&
+    given.every((user) => isUser(user) || hasPasswordHash(user))
+  )
+    return [...given]
   throw noUser('requireAuth takes a list of one or more')
 }
 
@@ -133,6 +145,19 @@ function users(given: readonly string[]): readonly string[] {
 function superUser(given: string): string {
   if (isUser(given)) return given
   throw noUser('superDigest takes')
+}
+
+function superUsers(given: readonly string[], users: readonly string[]): readonly string[] {
+  const names = users.map((user) => user.split(':')[0])
+  if (Array.isArray(given) && given.every((name) => names.includes(name))) return [...given]
+  throw optionError(
+    'OPTION_INVALID',
+    'coordination server: superUsers takes a list of names of users in requireAuth',
+  )
+}
+
+function hasPasswordHash(user: unknown): boolean {
+  return PASSWORD_HASH.test(/^[^:]+:(.*)$/.exec(String(user))?.[1] ?? '')
 }
 
 function isUser(user: string): boolean {

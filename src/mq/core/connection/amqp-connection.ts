@@ -220,10 +220,20 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
     this.#handshake.checkFrameSize(end - start)
     const method = readMethod(bytes, start, end)
     if (method.name === 'connection.close') this.#close()
-    else if (!this.#handshake.isDone) this.#handshake.take(method)
+    else if (!this.#handshake.isDone) this.#finishLater(this.#handshake.take(method))
     else if (method.name === 'connection.update-secret') this.#send('connection.update-secret-ok', {})
     else if (method.name !== 'connection.close-ok')
       throw mqError('MQ_COMMAND_INVALID', `${method.name} on channel 0`)
+  }
+
+  /** Pauses reading until the rest of a handshake step has run. */
+  #finishLater(rest: Promise<() => void> | undefined): void {
+    if (rest === undefined) return
+    const resume = this.hold()
+    void rest
+      .then((finish) => this.#isClosed || finish())
+      .catch((error: unknown) => this.refuse(error))
+      .finally(resume)
   }
 
   #openChannel(type: number, number: number, bytes: Uint8Array, start: number): void {

@@ -1,41 +1,40 @@
 import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
 import { mqError } from '../errors.ts'
-import type { User, UserTable } from '../users.ts'
+import type { Login, UserTable } from '../users.ts'
 import { type FieldTable, type FieldValue, readTable } from '../wire/field-table.ts'
 import type { Peer } from './client-link.ts'
 
 /** A SASL mechanism. */
 interface Mechanism {
   readonly name: string
-  /** Returns undefined if authentication fails. */
-  authenticate(users: UserTable, response: Uint8Array, peer: Peer): User | undefined
+  authenticate(users: UserTable, response: Uint8Array, peer: Peer): Login
 }
 
 const PLAIN: Mechanism = {
   name: 'PLAIN',
-  authenticate(users, response, { isLoopback }) {
+  authenticate(users, response, peer) {
     // RFC 4616: authorization identity (ignored), user name and password, separated by NUL.
     const [, name, password] = new ByteReader(response).utf8(response.length).split('\0')
     if (name === undefined || password === undefined) return undefined
-    return users.byPassword(name, password, isLoopback)
+    return users.byPassword(name, password, peer)
   },
 }
 
 const AMQPLAIN: Mechanism = {
   name: 'AMQPLAIN',
-  authenticate(users, response, { isLoopback }) {
+  authenticate(users, response, peer) {
     const table = readBareTable(response)
     const name = table.get('LOGIN')
     const password = table.get('PASSWORD')
     if (typeof name !== 'string' || typeof password !== 'string') return undefined
-    return users.byPassword(name, password, isLoopback)
+    return users.byPassword(name, password, peer)
   },
 }
 
 /** Equivalent to PLAIN with the default credentials, as in RabbitMQ 4: it fails once `guest` is removed or has another password. */
 const ANONYMOUS: Mechanism = {
   name: 'ANONYMOUS',
-  authenticate: (users, _response, { isLoopback }) => users.byPassword('guest', 'guest', isLoopback),
+  authenticate: (users, _response, peer) => users.byPassword('guest', 'guest', peer),
 }
 
 const EXTERNAL: Mechanism = {
@@ -57,17 +56,12 @@ function offeredTo({ certificateName }: Peer): readonly Mechanism[] {
   return MECHANISMS.filter((one) => one !== EXTERNAL || certificateName !== undefined)
 }
 
-/**
- * Throws `MQ_ACCESS_REFUSED` for invalid credentials, and `MQ_COMMAND_INVALID` for a mechanism that was not offered.
- */
-export function authenticate(users: UserTable, name: string, response: Uint8Array, peer: Peer): User {
+/** Throws `MQ_COMMAND_INVALID` for a mechanism that was not offered. */
+export function authenticate(users: UserTable, name: string, response: Uint8Array, peer: Peer): Login {
   const mechanism = offeredTo(peer).find((one) => one.name === name)
   if (mechanism === undefined)
     throw mqError('MQ_COMMAND_INVALID', `the authentication mechanism '${name}' was not offered`)
-  const user = mechanism.authenticate(users, response, peer)
-  if (user === undefined)
-    throw mqError('MQ_ACCESS_REFUSED', `Login was refused using authentication mechanism ${name}.`)
-  return user
+  return mechanism.authenticate(users, response, peer)
 }
 
 /** AMQPLAIN sends a table without its length. */

@@ -1,7 +1,7 @@
 import type { Broker } from '../broker.ts'
 import { mqError } from '../errors.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
-import type { User } from '../users.ts'
+import type { Login, User } from '../users.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, FRAME_HEAD_BYTES, PROTOCOL_HEADER } from '../wire/frame.ts'
 import { writeMethod } from '../wire/method-codec.ts'
@@ -85,25 +85,45 @@ export class Handshake {
       )
   }
 
-  /** Handles a handshake method. Throws `MQ_COMMAND_INVALID` if it is out of order. */
-  take({ name, fields }: AnyMethod): void {
+  /**
+   * Handles a handshake method. Throws `MQ_COMMAND_INVALID` if it is out of order. If a password must be hashed first, it
+   * returns a promise of the rest of the step, which the caller runs before the next frame.
+   */
+  take({ name, fields }: AnyMethod): Promise<() => void> | undefined {
     if (name !== `connection.${this.#stage}`)
       throw mqError('MQ_COMMAND_INVALID', `expected connection.${this.#stage}, got ${name}`)
-    if (name === 'connection.start-ok') this.#authenticate(fields)
-    else if (name === 'connection.tune-ok') this.#tune(fields)
+    if (name === 'connection.start-ok') return this.#authenticate(fields)
+    if (name === 'connection.tune-ok') this.#tune(fields)
     else if (name === 'connection.open') this.#open(fields)
+    return undefined
   }
 
-  #authenticate({ clientProperties, mechanism, response }: MethodFields<'connection.start-ok'>): void {
+  #authenticate({
+    clientProperties,
+    mechanism,
+    response,
+  }: MethodFields<'connection.start-ok'>): Promise<() => void> | undefined {
     this.clientProperties = clientProperties
     const capabilities = clientProperties.get('capabilities')
     if (capabilities instanceof Map) this.#capabilities = capabilities
+    let login: Login
     try {
-      this.user = authenticate(this.#broker.users, mechanism, response, this.#link.peer)
+      login = authenticate(this.#broker.users, mechanism, response, this.#link.peer)
     } catch (error) {
       this.#link.loginRefused?.()
       throw error
     }
+    if (login instanceof Promise) return login.then((user) => () => this.#logIn(user, mechanism))
+    this.#logIn(login, mechanism)
+    return undefined
+  }
+
+  #logIn(user: User | undefined, mechanism: string): void {
+    if (user === undefined) {
+      this.#link.loginRefused?.()
+      throw mqError('MQ_ACCESS_REFUSED', `Login was refused using authentication mechanism ${mechanism}.`)
+    }
+    this.user = user
     this.#stage = 'tune-ok'
     const { heartbeatSeconds: heartbeat, maxChannels: channelMax } = this.#broker.options
     this.#send('connection.tune', { channelMax, frameMax: FRAME_BYTES_MAX, heartbeat })
