@@ -5,7 +5,7 @@ import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Lease, Locks } from '../lock/index.ts'
 import type { MqClient } from '../mq/client/index.ts'
-import type { Registry } from '../registry/index.ts'
+import type { OpenedRegistry } from '../registry/index.ts'
 import type { Certificates, MetricSource, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
 import type { Transactions } from '../transaction/index.ts'
@@ -68,7 +68,7 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly sessions: <Data extends object = SessionData>(
     options?: SessionsOptions<Data>,
   ) => Promise<Sessions<Data>>
-  readonly registry: Registry
+  readonly registry: OpenedRegistry
   /**
    * The store of cluster-wide rate limits, for `govern({ limitStore })`; services and rules use it by themselves. Throws
    * `APP_NOT_CONNECTED` if the application has neither Redis nor a fenbu server for it.

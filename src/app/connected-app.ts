@@ -7,7 +7,7 @@ import { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks, LocksTarget } from '../lock/index.ts'
 import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
-import type { Registry } from '../registry/index.ts'
+import type { OpenedRegistry } from '../registry/index.ts'
 import {
   createRpcClient,
   createRpcServer,
@@ -42,7 +42,7 @@ import type { AppTransactions } from './transactions.ts'
 /** The engines that connect() opened. */
 export interface Engines {
   readonly coordination: ZooKeeperEngine | undefined
-  readonly registry: Registry
+  readonly registry: OpenedRegistry
   /** The rules in the registry's engine, if the application has no coordination. */
   readonly registryRules: RuleSource | undefined
   readonly limitStore: LimitStore | undefined
@@ -65,7 +65,7 @@ export interface AppParts extends Engines {
 
 /** Implements `App`: wires the modules' clients together, opens the RPC server on demand and orders the shutdown. */
 export class ConnectedApp implements App {
-  readonly registry: Registry
+  readonly registry: OpenedRegistry
   readonly provide: RpcServer['provide']
   readonly service: RpcClient['service']
   readonly invoke: RpcClient['invoke']

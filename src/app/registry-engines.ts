@@ -1,6 +1,6 @@
 import type { TlsOptions } from '../engines/index.ts'
 import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
-import type { Registry } from '../registry/index.ts'
+import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import type { ResolvedConnectOptions } from './options.ts'
@@ -12,7 +12,7 @@ export async function openAppRegistry(
   { registries }: ResolvedTargets,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
-): Promise<Registry> {
+): Promise<OpenedRegistry> {
   const parts = []
   for (const target of registries) {
     const url = await embedded.resolve(target)

@@ -8,7 +8,7 @@ import { timeoutOption } from './options.ts'
 import { OrphanedRecords } from './orphaned-records.ts'
 import { checkServiceName, newInstance } from './own-instance.ts'
 import { OwnRegistration } from './own-registration.ts'
-import type { Registration, RegistryStatus, ServiceWatch, WaitOptions } from './registry.ts'
+import type { RegistrationHandle, RegistryStatus, WaitOptions, WatchHandle } from './registry.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { ServiceSubscription } from './service-subscription.ts'
 
@@ -35,12 +35,12 @@ export class EngineRegistry implements RegistryPart {
     this.#cacheTimer = cache && nodeTimers.after(context.options.cacheTimeoutMs, () => this.#onCacheTimeout())
   }
 
-  async register(description: InstanceDescription, options: WaitOptions = {}): Promise<Registration> {
+  async register(description: InstanceDescription, options: WaitOptions = {}): Promise<RegistrationHandle> {
     this.#checkOpen()
     return await this.registerInstance(newInstance(description), options)
   }
 
-  async registerInstance(instance: Instance, options: WaitOptions): Promise<Registration> {
+  async registerInstance(instance: Instance, options: WaitOptions): Promise<RegistrationHandle> {
     this.#checkOpen()
     checkWaitOptions('register', options)
     const { options: own, url } = this.#context
@@ -65,7 +65,7 @@ export class EngineRegistry implements RegistryPart {
     }
   }
 
-  watch(service: string): ServiceWatch {
+  watch(service: string): WatchHandle {
     this.#checkOpen()
     checkServiceName('watch', service)
     const subscription = this.#subscriptions.get(service) ?? this.#subscribe(service)

@@ -12,9 +12,12 @@ export type {
   InstanceList,
   InstanceState,
   ListSource,
+  OpenedRegistry,
   Registration,
+  RegistrationHandle,
   Registry,
   RegistryStatus,
   ServiceWatch,
   WaitOptions,
+  WatchHandle,
 } from './registry.ts'

@@ -10,21 +10,27 @@ import {
   sameList,
 } from './core/index.ts'
 import { newInstance } from './own-instance.ts'
-import type { Registration, Registry, RegistryStatus, ServiceWatch, WaitOptions } from './registry.ts'
+import type {
+  OpenedRegistry,
+  RegistrationHandle,
+  RegistryStatus,
+  WaitOptions,
+  WatchHandle,
+} from './registry.ts'
 import { ServiceList } from './service-list.ts'
 import { noneIgnored } from './status.ts'
 
 /** A registry that can be one of several. */
-export interface RegistryPart extends Registry {
+export interface RegistryPart extends OpenedRegistry {
   /** Like `register`, for an instance that has its id already. */
-  registerInstance(instance: Instance, options: WaitOptions): Promise<Registration>
+  registerInstance(instance: Instance, options: WaitOptions): Promise<RegistrationHandle>
 }
 
 /**
  * Several registries as one, for a migration. An instance registers in all of them under one id, and fails to register
  * unless all confirm it: some consumers may read only one. Each part heals itself and protects its own list.
  */
-export class MergedRegistry implements Registry {
+export class MergedRegistry implements OpenedRegistry {
   readonly #parts: readonly RegistryPart[]
   readonly #firstListTimeoutMs: number
   readonly #watched = new Map<string, { readonly list: ServiceList; readonly stop: () => void }>()
@@ -35,7 +41,7 @@ export class MergedRegistry implements Registry {
     this.#firstListTimeoutMs = firstListTimeoutMs
   }
 
-  async register(description: InstanceDescription, options: WaitOptions = {}): Promise<Registration> {
+  async register(description: InstanceDescription, options: WaitOptions = {}): Promise<RegistrationHandle> {
     const instance = newInstance(description)
     const attempts = this.#parts.map((part) => part.registerInstance(instance, options))
     const results = await Promise.allSettled(attempts)
@@ -57,7 +63,7 @@ export class MergedRegistry implements Registry {
     }
   }
 
-  watch(service: string): ServiceWatch {
+  watch(service: string): WatchHandle {
     const watched = this.#watched.get(service) ?? this.#subscribe(service)
     return watched.list.watch(() => {
       this.#watched.delete(service)

@@ -8,7 +8,7 @@ import type { ForeignLayout } from './foreign/layout.ts'
 import type { LeaseStore } from './leased/lease-store.ts'
 import type { RegistryPart } from './merged-registry.ts'
 import { type RegistryOptions, type ResolvedRegistryOptions, resolveRegistryOptions } from './options.ts'
-import type { Registry } from './registry.ts'
+import type { OpenedRegistry } from './registry.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { registryUrls } from './registry-urls.ts'
 
@@ -26,7 +26,7 @@ import { registryUrls } from './registry-urls.ts'
 export async function openRegistry(
   given: string | URL | readonly (string | URL)[],
   options: RegistryOptions = {},
-): Promise<Registry> {
+): Promise<OpenedRegistry> {
   return await openRegistries(registryUrls(given).map((url) => ({ url, options })))
 }
 
@@ -38,7 +38,7 @@ export async function openRegistries(
     readonly layout?: ForeignLayout
   }[],
   layout?: ForeignLayout,
-): Promise<Registry> {
+): Promise<OpenedRegistry> {
   const parts: RegistryPart[] = []
   const all = wanted.map((one) => ({ ...one, options: resolveRegistryOptions(one.options) }))
   try {

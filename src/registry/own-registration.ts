@@ -6,7 +6,7 @@ import { registryError } from './errors.ts'
 import { timeoutOption } from './options.ts'
 import type { OrphanedRecords } from './orphaned-records.ts'
 import { changedInstance } from './own-instance.ts'
-import type { Registration, WaitOptions } from './registry.ts'
+import type { RegistrationHandle, WaitOptions } from './registry.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { BACKOFF_MS, BACKOFF_MS_MAX, registryTask } from './registry-task.ts'
 
@@ -24,7 +24,7 @@ interface Confirmation {
  * A self-healing registration. It has its record checked and repaired on every connection, new session and change, and
  * periodically.
  */
-export class OwnRegistration implements Registration {
+export class OwnRegistration implements RegistrationHandle {
   instance: Instance
   readonly #context: RegistryContext
   readonly #record: OwnRecord

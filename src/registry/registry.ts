@@ -41,9 +41,6 @@ export interface Registration {
    * does not answer; the registration is then removed later, or expires with the session.
    */
   deregister(): Promise<void>
-  /** The same as `deregister`. */
-  close(): Promise<void>
-  [Symbol.asyncDispose](): Promise<void>
 }
 
 /** A service that is being watched. */
@@ -56,7 +53,6 @@ export interface ServiceWatch extends AsyncIterable<InstanceList> {
   subscribe(listener: (list: InstanceList) => void): () => void
   /** Ends the iterators and removes the listeners. Other watches of the service continue. */
   close(): void
-  [Symbol.asyncDispose](): Promise<void>
 }
 
 export interface RegistryStatus {
@@ -93,4 +89,18 @@ export interface Registry extends AsyncClosable {
   ready(options?: WaitOptions): Promise<void>
   /** Removes all registrations of this registry and closes its connection. */
   close(): Promise<void>
+}
+
+/** A registry that fenbu has opened. Unlike those of an application's own `Registry`, its handles work with `await using`. */
+export interface OpenedRegistry extends Registry {
+  register(description: InstanceDescription, options?: WaitOptions): Promise<RegistrationHandle>
+  watch(service: string): WatchHandle
+}
+
+/** A registration whose `close` is the same as `deregister`. */
+export interface RegistrationHandle extends Registration, AsyncClosable {}
+
+/** A watch that closes when it is disposed of. */
+export interface WatchHandle extends ServiceWatch {
+  [Symbol.asyncDispose](): Promise<void>
 }

@@ -4,7 +4,7 @@ import { nodeTimers } from '../engines/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'
 import { timeoutOption } from './options.ts'
-import type { ServiceWatch, WaitOptions } from './registry.ts'
+import type { WaitOptions, WatchHandle } from './registry.ts'
 
 /**
  * The newest list of one service, and its watches. Lists are complete, so a slow iterator skips to the newest one and
@@ -41,7 +41,7 @@ export class ServiceList {
     if (this.#current === undefined) for (const watch of [...this.#watches]) watch.refuse(error)
   }
 
-  watch(lastClosed: () => void): ServiceWatch {
+  watch(lastClosed: () => void): WatchHandle {
     const watch = new Watch(this, () => {
       this.#watches.delete(watch)
       if (this.#watches.size === 0) lastClosed()
@@ -56,7 +56,7 @@ export class ServiceList {
   }
 }
 
-class Watch implements ServiceWatch {
+class Watch implements WatchHandle {
   readonly #list: ServiceList
   readonly #onClose: () => void
   readonly #listeners = new Set<(list: InstanceList) => void>()

@@ -4,7 +4,7 @@ import { byId, type Instance, type InstanceChange, type InstanceDescription, pic
 import { registryError } from './errors.ts'
 import type { RegistryPart } from './merged-registry.ts'
 import { changedInstance, checkServiceName, newInstance } from './own-instance.ts'
-import type { Registration, RegistryStatus, ServiceWatch, WaitOptions } from './registry.ts'
+import type { RegistrationHandle, RegistryStatus, WaitOptions, WatchHandle } from './registry.ts'
 import { ServiceList } from './service-list.ts'
 import { noneIgnored } from './status.ts'
 
@@ -28,18 +28,18 @@ class StaticRegistry implements RegistryPart {
     this.#instances = instances
   }
 
-  async register(description: InstanceDescription, options: WaitOptions = {}): Promise<Registration> {
+  async register(description: InstanceDescription, options: WaitOptions = {}): Promise<RegistrationHandle> {
     this.#checkOpen()
     return await this.registerInstance(newInstance(description), options)
   }
 
-  async registerInstance(instance: Instance, options: WaitOptions): Promise<Registration> {
+  async registerInstance(instance: Instance, options: WaitOptions): Promise<RegistrationHandle> {
     checkWaitOptions('register', options)
     options.signal?.throwIfAborted()
     return new StaticRegistration(instance)
   }
 
-  watch(service: string): ServiceWatch {
+  watch(service: string): WatchHandle {
     this.#checkOpen()
     checkServiceName('watch', service)
     const list = new ServiceList(service)
@@ -83,7 +83,7 @@ class StaticRegistry implements RegistryPart {
   }
 }
 
-class StaticRegistration implements Registration {
+class StaticRegistration implements RegistrationHandle {
   instance: Instance
   #gone = false
 

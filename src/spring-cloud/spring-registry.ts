@@ -1,4 +1,4 @@
-import type { Registry, RegistryOptions } from '../registry/index.ts'
+import type { OpenedRegistry, RegistryOptions } from '../registry/index.ts'
 import { openRegistries, registryUrls } from '../registry/internal.ts'
 import { springConsulLayout } from './consul-layout.ts'
 import { EurekaStore } from './eureka-store.ts'
@@ -20,7 +20,7 @@ const EUREKA_LEASE_MS = 90_000
 export async function openSpringRegistry(
   url: string | URL,
   options: SpringRegistryOptions = {},
-): Promise<Registry> {
+): Promise<OpenedRegistry> {
   return await openRegistries(
     registryUrls(url).map((one) => ({
       url: one,

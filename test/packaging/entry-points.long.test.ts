@@ -23,6 +23,7 @@ const NO_HANDLES = [
     'HttpEndpoint',
     'OpenFile',
     'Semaphore',
+    'Registration',
     'SqliteWriter',
     'Timer',
     'RedisClient',

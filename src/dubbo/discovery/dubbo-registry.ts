@@ -1,5 +1,5 @@
 import { checkKnownOptions, invalidOption } from '../../base/index.ts'
-import { REGISTRY_DEFAULTS, type Registry, type RegistryOptions } from '../../registry/index.ts'
+import { type OpenedRegistry, REGISTRY_DEFAULTS, type RegistryOptions } from '../../registry/index.ts'
 import { type ForeignLayout, openRegistries, registryUrls } from '../../registry/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { DubboLayout } from './layout.ts'
@@ -20,7 +20,7 @@ const GROUP = /^\/?\w[\w.-]*(?:\/\w[\w.-]*)*$/
 export async function openDubboRegistry(
   url: string | URL,
   options: DubboRegistryOptions = {},
-): Promise<Registry> {
+): Promise<OpenedRegistry> {
   checkKnownOptions(WHERE, options, [...Object.keys(REGISTRY_DEFAULTS), 'group'])
   const { group, ...shared } = options
   const { root = REGISTRY_DEFAULTS.root } = shared as RegistryOptions

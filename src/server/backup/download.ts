@@ -114,7 +114,7 @@ function explained(cause: FenbuError, address: string): Error {
   switch (cause.code) {
     case 'CLUSTER_UNAUTHENTICATED':
       return failed(
-        `authentication with ${address} failed; give the server's --users file, the --admin-secret-file of a standalone server, or the secret or certificate of a cluster's members`,
+        `authentication with ${address} failed; give the --admin-secret-file of a standalone server, the secret or certificate of a cluster's members, or their --users file`,
       )
     case 'HOST_FRAME_INVALID':
       return failed(`${address} does not use the backup protocol; give the --port of a fenbu server`)
