@@ -10,7 +10,7 @@ import type {
 } from 'kysely'
 import { checkKnownOptions, invalidOption } from '../base/index.ts'
 import { DATABASE_GROUP } from '../transaction/internal.ts'
-import { withMigrationLock, withPoolerSafeLock } from './migration-lock.ts'
+import { withMigrationLock, withPolledLock } from './migration-lock.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
 import { Cluster } from './runtime/cluster.ts'
 import type { Router } from './runtime/connection.ts'
@@ -120,7 +120,7 @@ class FenbuDialect implements DalDialect {
     const adapter = engine.createAdapter()
     // Kysely's adapter for SQLite has no lock, because its own driver has one connection.
     if (this.#shards || engine.name === 'sqlite') return withMigrationLock(adapter, this.#shards?.journal)
-    return engine.name === 'postgres' ? withPoolerSafeLock(adapter) : adapter
+    return engine.name === 'postgres' ? withPolledLock(adapter) : adapter
   }
 
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {

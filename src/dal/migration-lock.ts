@@ -22,15 +22,18 @@ export function withMigrationLock(adapter: DialectAdapter, journal: DdlJournal |
   })
 }
 
-/** Kysely's lock on PostgreSQL belongs to a session, so behind a pooler it would stay on a server connection. */
-export function withPoolerSafeLock(adapter: DialectAdapter): DialectAdapter {
+/**
+ * Takes Kysely's lock on PostgreSQL as `AdvisoryLocks` does. Kysely's own would stay on a server connection of a pooler, and its
+ * waiters hold a snapshot, with which `create index concurrently` in the running migration deadlocks.
+ */
+export function withPolledLock(adapter: DialectAdapter): DialectAdapter {
   const step =
     (which: 'acquire' | 'release') => async (db: Kysely<unknown>, options: MigrationLockOptions) => {
       let isDone = false
       const query = command(`-- ${which} the migration lock`, (connection) =>
         connection.use(0, { isSticky: true }, async (session) => {
-          // A transaction keeps its server connection.
-          isDone = session.isBehindPooler && !session.isInTransaction
+          // A transaction keeps its server connection, and cannot create an index concurrently.
+          isDone = !session.isInTransaction
           if (isDone) await session.setMigrationLock!(which === 'acquire', 'kysely')
         }),
       )

@@ -80,6 +80,27 @@ describe('behind PgBouncer', () => {
     })
   }
 
+  it('without the pooler too, a migrator that waits does not block create index concurrently', async () => {
+    const url = await made.url()
+    const first = { up: (db) => createOrders(db).then(() => index(db)) }
+    const start = (db) =>
+      new Migrator({
+        db,
+        provider: { getMigrations: async () => ({ first }) },
+        disableTransactions: true,
+      }).migrateToLatest()
+    let waiter: ReturnType<typeof start> | undefined
+    const index = async (db) => {
+      waiter ??= start(made.plain(url))
+      const waiting = sql`select 1 from pg_stat_activity
+        where datname = current_database() and pid <> pg_backend_pid() and query like '%advisory_lock(%'`
+      while ((await waiting.execute(db)).rows.length === 0) await sleep(nodeTimers, 10)
+      await sql`create index concurrently on orders (id)`.execute(db)
+    }
+    expect((await start(made.plain(url))).error).toBeUndefined()
+    expect(await waiter).toEqual({ results: [] })
+  })
+
   it('the migration lock and the session lock of release cb9c403 exclude each other', async () => {
     const { url, admin } = await database()
     await admin.connection().execute(async (released) => {
