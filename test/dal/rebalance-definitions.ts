@@ -110,6 +110,22 @@ export function rebalanceDefinitions(engine) {
     }
 
     if (engine === 'mysql' || engine === 'mariadb')
+      it('keeps an invalid enum and an empty set apart from the empty label', async () => {
+        const { after, third } = await facts([
+          `create table facts_0 (id integer, grade enum('', '2', '1'), tags set('', 'a'))`,
+        ])
+        for (const url of [after.sources.ds0, after.sources.ds1])
+          await runSql(made, url, 'update ignore facts_0 set grade = id % 4, tags = id % 4 where id % 5 > 0')
+        await rebalance(after)
+        const { rows } = await sql`select id, grade + 0 as grade, tags + 0 as tags from facts_0`.execute(
+          third,
+        )
+        const numberOf = (id) => (id % 5 > 0 ? id % 4 : null)
+        expect(rows.map(({ id }) => numberOf(id))).toContain(0)
+        expect(rows).toEqual(rows.map(({ id }) => ({ id, grade: numberOf(id), tags: numberOf(id) })))
+      })
+
+    if (engine === 'mysql' || engine === 'mariadb')
       it('keeps emoji and bytes in defaults, labels, expressions and checks', async () => {
         const { after, third } = await facts([
           `create table facts_0 (id integer, plain varchar(9) not null default 'a😀?\\\\''', bytes varbinary(4) default x'ff00fe',

@@ -25,13 +25,15 @@ const SQL_MODE = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTI
 const SET = `set sql_mode = '${SQL_MODE}', autocommit = 1, foreign_key_checks = 0, sql_safe_updates = 0, sql_quote_show_create = 1,
   sql_select_limit = 18446744073709551615, max_join_size = 18446744073709551615, net_write_timeout = 3600, wait_timeout = 31536000,
   lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}, innodb_lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}, @fenbu_rebalance = 1
-  /*M! , max_statement_time = 0, check_constraint_checks = 0 */ /*!50708 , max_execution_time = 0 */`
+  /*M! , max_statement_time = 0, check_constraint_checks = 0, idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0,
+  idle_write_transaction_timeout = 0 */ /*!50708 , max_execution_time = 0 */`
 
 /** InnoDB refreshes `innodb_trx` only if no session has read it for 100 ms. */
 const REFRESH_MS = 110
 const REFRESH_ATTEMPTS_MAX = 100
 /** A longer value is sent in pieces, because its hexadecimal form could exceed `max_allowed_packet`. */
 const LITERAL_BYTES_MAX = 256 << 10
+const LABELED = /^(?:enum|set)\b/
 
 const OPEN = `concat(p.id, '/', t.trx_started), concat('connection ', p.id, ' of ', p.user, '@', p.host, ', open since ', t.trx_started),
   p.id = connection_id(), t.trx_query
@@ -62,8 +64,12 @@ export const mysqlMoves: MoveEngine = {
   selectedKey: ({ name }) => quote(name),
   keyOf: (selected) => selected,
 
-  /** MySQL prints a FLOAT with six digits, and a DOUBLE exactly. Not all text survives a conversion to UTF-8 and back. */
+  /**
+   * MySQL prints a FLOAT with six digits, and a DOUBLE exactly. Not all text survives a conversion to UTF-8 and back.
+   * An invalid ENUM and an empty SET read like the label '', so `insert` uses the number. The label is for the checksum.
+   */
   selected({ name, type }) {
+    if (LABELED.test(type)) return `concat(cast(${quote(name)} as unsigned), ' ', ${quote(name)})`
     if (type.startsWith('float')) return `${quote(name)} * 1e0`
     return /^\w*(?:char|text)\b/.test(type) ? `cast(${quote(name)} as binary)` : quote(name)
   },
@@ -159,7 +165,10 @@ export const mysqlMoves: MoveEngine = {
     for (const row of rows) {
       const values = []
       for (const [at, value] of row.entries()) {
-        if (value === null || (value as string).length <= LITERAL_BYTES_MAX) values.push(literalOf(value))
+        if (value !== null && LABELED.test(columns[at]!.type))
+          values.push(BigInt(String(value).split(' ')[0]!))
+        else if (value === null || (value as string).length <= LITERAL_BYTES_MAX)
+          values.push(literalOf(value))
         else {
           const variable = `@fenbu_${variables.length}`
           variables.push(variable)
