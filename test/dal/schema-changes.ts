@@ -335,6 +335,30 @@ export function schemaChanges(engine) {
       })
 
     if (engine === 'postgres')
+      it('takes a long name that the server has chosen, and refuses one that it has shortened', async () => {
+        const { db } = await fresh()
+        const [long, longer] = ['a'.repeat(43), 'b'.repeat(60)]
+        await db.schema
+          .createTable('lines')
+          .addColumn('user_id', 'integer')
+          .addColumn(long, 'integer', (column) => column.check(sql`${sql.ref(long)} > 0`))
+          .addColumn(longer, 'integer', (column) => column.check(sql`${sql.ref(longer)} > 0`))
+          .execute()
+        await alter(db).dropConstraint(`lines_${long}_check`).execute()
+        const insert = db.insertInto('lines').values(KEYS.map((user_id) => ({ user_id, [long]: 0 })))
+        await insert.execute()
+        const shortened = `lines_${longer.slice(0, 51)}_check`
+        for (const statement of [
+          alter(db).dropConstraint(shortened).ifExists(),
+          insert.onConflict((conflict) => conflict.constraint(shortened).doNothing()),
+        ])
+          expect(await failure(statement)).toMatchObject({
+            code: 'DAL_UNSUPPORTED',
+            message: expect.stringContaining('the server has shortened'),
+          })
+      })
+
+    if (engine === 'postgres')
       it('takes declared and derived constraint names in an upsert, and reports them in errors', async () => {
         const { db } = await fresh()
         await db.schema

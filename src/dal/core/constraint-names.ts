@@ -7,6 +7,14 @@ export type NameForm = 'declared' | 'derived' | 'same'
 
 export const NAME_FORMS: readonly NameForm[] = ['declared', 'derived', 'same']
 
+/** PostgreSQL truncates names to 63 bytes, which would cut off the suffix. */
+export const NAME_BYTES_MAX = 54
+
+/** True if a suffix may not fit into the name. */
+export function isLongName(name: string): boolean {
+  return new TextEncoder().encode(name).length > NAME_BYTES_MAX
+}
+
 /** Undefined if the name cannot have that form. */
 export function actualConstraintName(
   name: string,

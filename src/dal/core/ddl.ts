@@ -1,5 +1,6 @@
 import type * as K from 'kysely'
 import { columnOf, is, type Node, nodesOf, tableName } from './ast.ts'
+import { isLongName, NAME_BYTES_MAX } from './constraint-names.ts'
 import { createdNameOf, existingNameOf } from './ddl-effect.ts'
 import { dalError } from './errors.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
@@ -15,9 +16,6 @@ export interface DdlPlan {
   /** The tables that its foreign keys refer to. */
   readonly references: readonly string[]
 }
-
-/** PostgreSQL truncates names to 63 bytes, which would cut off the suffix. */
-const NAME_BYTES_MAX = 54
 
 /**
  * Decides where a schema change runs, and refuses constraints that shards cannot enforce. `tableOfIndex` names the table of
@@ -48,8 +46,8 @@ export function planDdl(
   checkOtherTables(root, table, layout)
   if (table.type === 'sharded') for (const node of nodes) checkShardedDefinition(node, table)
   const suffixed = table.type === 'sharded' ? nodes.flatMap(namesOf) : []
-  for (const each of suffixed)
-    if (new TextEncoder().encode(each.name).length > NAME_BYTES_MAX)
+  for (const each of table.type === 'sharded' ? nodes.flatMap((node) => createdNameOf(node) ?? []) : [])
+    if (isLongName(each.name))
       throw unsupported(
         `the name ${each.name} on ${table.name} is longer than ${NAME_BYTES_MAX} bytes; shorten it`,
       )

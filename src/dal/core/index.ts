@@ -10,7 +10,13 @@ export {
 export type { Node } from './ast.ts'
 export * as ast from './ast.ts'
 export type { Catalog, ColumnInfo, ColumnKind, Flavor } from './catalog.ts'
-export { actualConstraintName, logicalConstraintName, NAME_FORMS, type NameForm } from './constraint-names.ts'
+export {
+  actualConstraintName,
+  isLongName,
+  logicalConstraintName,
+  NAME_FORMS,
+  type NameForm,
+} from './constraint-names.ts'
 export { type DdlPlan, planDdl } from './ddl.ts'
 export {
   type Definition,

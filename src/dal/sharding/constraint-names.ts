@@ -7,6 +7,7 @@ import {
   actualName,
   ast,
   dalError,
+  isLongName,
   type Layout,
   logicalConstraintName,
   NAME_FORMS,
@@ -44,6 +45,7 @@ export async function holesForName(
     forms.add(
       await cluster.sources[shard.source]!.control.use((session) => formOfName(session, table, shard, name)),
     )
+  if (forms.has(undefined) && isLongName(name)) throw shortened(table, name)
   if (!forms.has('derived') && !forms.has('same')) return holes
   if (forms.size > 1)
     throw dalError(
@@ -56,12 +58,15 @@ export async function holesForName(
   return holes.flatMap((hole) => (hole === own ? moved : [hole]))
 }
 
-/** Names the constraint of `on conflict on constraint` as the actual table does. Only a name like a derived one is looked up. */
+/** Names the constraint of `on conflict on constraint` as the actual table does. Only a long or derived name is looked up. */
 export async function withActualConstraint(session: Session, table: string, unit: Unit): Promise<Unit> {
   const node = unit.node as InsertQueryNode
   const { name } = node.onConflict!.constraint!
   const shard = { source: unit.source, suffix: unit.suffixOf(table) }
-  const form = name.startsWith(`${table}_`) ? await formOfName(session, table, shard, name) : undefined
+  const isLong = isLongName(name)
+  const form =
+    isLong || name.startsWith(`${table}_`) ? await formOfName(session, table, shard, name) : undefined
+  if (isLong && !form) throw shortened(table, name)
   const constraint = ast.identifier(actualConstraintName(name, form ?? 'declared', table, shard.suffix)!)
   return { ...unit, node: { ...node, onConflict: { ...node.onConflict!, constraint } } as InsertQueryNode }
 }
@@ -78,4 +83,12 @@ export function nameConstraintIn(error: unknown, layout: Layout): void {
   fields.table = table.name
   if (typeof fields.constraint === 'string')
     fields.constraint = logicalConstraintName(fields.constraint, table.name, shard.suffix)
+}
+
+/** The server shortens a long name of its choice, and differently in each actual table. */
+function shortened(table: string, name: string): Error {
+  return dalError(
+    'DAL_UNSUPPORTED',
+    `an actual table of ${table} has no ${name}, perhaps because the server has shortened the name; give onConflict a list of columns, or change each actual table with raw SQL and the hint route({ source })`,
+  )
 }
