@@ -46,6 +46,39 @@ export function transactionSettings(engine) {
       }
     })
 
+    const runRaw = async (on, ...texts) => {
+      for (const text of texts) await sql.raw(text).execute(on)
+    }
+
+    it('gives the savepoints of raw SQL to every source', async () => {
+      const before = await seen(shared.db, sql.ref('n'))
+      await inTransaction(async (trx) => {
+        await runRaw(trx, 'SAVEPOINT Point;')
+        await increment(trx, 1)
+        await runRaw(trx, 'rollback to savepoint point', 'release savepoint point')
+        await increment(trx, 1)
+      })
+      expect(await seen(shared.db, sql.ref('n'))).toEqual([before[0], before[1] + 1])
+    })
+
+    it('refuses a write that other transaction control in raw SQL would not cover', async () => {
+      const before = await seen(shared.db, sql.ref('n'))
+      const refused = { code: 'DAL_UNSUPPORTED' }
+      for (const text of ['commit', '/* nested */ savepoint point']) {
+        const work = (trx) => seen(trx, sql.ref('n'), [1]).then(() => runRaw(trx, text))
+        expect(await failure(() => inTransaction(work))).toMatchObject(refused)
+      }
+      await shared.db.connection().execute(async (own) => {
+        await runRaw(own, 'begin')
+        await increment(own, 0)
+        expect(await failure(() => increment(own, 1))).toMatchObject(refused)
+        expect(await failure(own.updateTable('counters').set({ n: -1 }))).toMatchObject(refused)
+        await runRaw(own, 'rollback')
+        await increment(own, 1)
+      })
+      expect(await seen(shared.db, sql.ref('n'))).toEqual([before[0], before[1] + 1])
+    })
+
     if (engine === 'sqlite') return
 
     it.each([

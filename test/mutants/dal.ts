@@ -91,6 +91,15 @@ export const DAL_MUTANTS: readonly Mutant[] = [
     title: 'refuses a second source after a setting',
   },
   {
+    id: 'dal: writes beside a transaction that raw SQL has begun',
+    file: 'src/dal/runtime/connection.ts',
+    find: 'if (this.#isInRawTransaction)',
+    replace: 'if (false)',
+    why: 'A rollback would leave the writes to the other sources in place.',
+    tests: ['test/dal/postgres.interop.test.ts'],
+    title: 'other transaction control in raw SQL',
+  },
+  {
     id: 'dal: converts the UUIDs in a column of a release',
     file: 'src/dal/core/keys.ts',
     find: "uuid === 'lower-case' &&",

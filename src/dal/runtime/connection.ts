@@ -7,8 +7,9 @@ import type { Session } from '../engines/session.ts'
 import { decoded } from '../engines/values.ts'
 import type { Cluster } from './cluster.ts'
 import { COMPILED, type Query } from './query.ts'
+import { rawControlOf } from './raw-control.ts'
 import type { Freshness } from './replicas.ts'
-import { settingOf } from './settings.ts'
+import { RAW_CONTROL, settingOf } from './settings.ts'
 import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
 import { type ColumnTypes, typedQuery } from './typed-query.ts'
 
@@ -50,6 +51,8 @@ export class Connection implements DatabaseConnection, Lender {
   readonly #sticky: (Session | undefined)[] = []
   /** The sessions on which a statement is in flight, with their sources. */
   #active: (readonly [number, Session])[] = []
+  /** Raw SQL has begun a transaction, which covers the first source only. */
+  #isInRawTransaction = false
 
   constructor(cluster: Cluster, router: Router) {
     this.#cluster = cluster
@@ -104,6 +107,7 @@ export class Connection implements DatabaseConnection, Lender {
   /** A session of the source until `end` is called. */
   async lease(source: number, { writes, freshness, isSticky }: Access): Promise<Lease> {
     const { transaction } = this
+    if (writes !== undefined && source !== 0) this.#checkNoRawTransaction(writes)
     if (writes !== undefined) transaction?.willWrite([source], writes)
     const replicas =
       freshness && !transaction && !this.#sticky[source] ? this.#cluster.replicas[source] : undefined
@@ -133,6 +137,7 @@ export class Connection implements DatabaseConnection, Lender {
     tables: string,
     action: () => Promise<Result>,
   ): Promise<Result> {
+    this.#checkNoRawTransaction(tables)
     const outer = this.transaction
     const transaction = outer ?? (await this.#newTransaction({}, sources.length > 1))
     this.transaction = transaction
@@ -190,6 +195,7 @@ export class Connection implements DatabaseConnection, Lender {
 
   #execute(query: Query): Promise<RawResult> {
     return (
+      this.#applyRawControl(query) ??
       this.#applySetting(query) ??
       this.#typed(query)?.then((typed) => this.#router.execute(this, typed)) ??
       this.#router.execute(this, query)
@@ -198,6 +204,28 @@ export class Connection implements DatabaseConnection, Lender {
 
   #typed(query: Query): Promise<Query> | undefined {
     return typedQuery(query, this.#cluster.engine, this.#router, this)
+  }
+
+  /** Gives a savepoint statement to every source of the transaction. Undefined if the router is to run the statement. */
+  #applyRawControl(query: Query): Promise<RawResult> | undefined {
+    if (query.query.kind !== 'RawNode' || this.#cluster.sources.length === 1) return undefined
+    const control = rawControlOf(query.sql, this.#cluster.engine.name as Flavor)
+    if (!control || query[COMPILED]?.hint?.source !== undefined) return undefined
+    const { transaction } = this
+    if (transaction && control.kind === 'savepoint')
+      return transaction.savepoint(control.command, control.name).then(() => ({ columns: [], rows: [] }))
+    if (transaction) transaction.confine(RAW_CONTROL)
+    else if (control.kind === 'begin' || control.kind === 'end')
+      this.#isInRawTransaction = control.kind === 'begin'
+    return undefined
+  }
+
+  #checkNoRawTransaction(tables: string): void {
+    if (this.#isInRawTransaction)
+      throw dalError(
+        'DAL_UNSUPPORTED',
+        `a transaction that raw SQL has begun would not cover the write to ${tables}; use db.transaction()`,
+      )
   }
 
   /** Gives a setting to every source of the transaction. Undefined if the router is to run the statement. */

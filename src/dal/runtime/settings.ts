@@ -13,6 +13,13 @@ export interface Setting {
 
 export const SERIALIZABLE = 'a serializable transaction'
 
+/** Like a setting that cannot be repeated, such a statement reaches one source only. */
+export const RAW_CONTROL: Setting = {
+  isRepeatable: false,
+  confinement: 'a transaction that raw SQL controls',
+  setsLockTimeout: false,
+}
+
 /** Spares most statements the lexer. */
 const MAY_SET = /set_config|;|^(?!\s*(?:select|insert|update|delete|with)\s)/i
 

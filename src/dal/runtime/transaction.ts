@@ -7,7 +7,7 @@ import { dalError } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import { abortedError, type SavepointCommand, type Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
-import { SERIALIZABLE, type Setting } from './settings.ts'
+import { RAW_CONTROL, SERIALIZABLE, type Setting } from './settings.ts'
 import { unavailable } from './source.ts'
 
 /** No database can see a deadlock across sources, so lock waits are limited once a transaction spans several. */
@@ -295,7 +295,9 @@ function checkNotConfined(confinement: string | undefined): void {
   const advice =
     confinement === SERIALIZABLE
       ? 'lock the rows with forUpdate()'
-      : 'send the setting alone, with constant values'
+      : confinement === RAW_CONTROL.confinement
+        ? "use Kysely's transactions and savepoints"
+        : 'send the setting alone, with constant values'
   throw dalError(
     'DAL_UNSUPPORTED',
     `${confinement} cannot span several sources; filter by one shard key, or ${advice}`,

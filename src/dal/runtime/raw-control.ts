@@ -1,0 +1,33 @@
+// Transaction control in raw SQL, which the router would send to the first source only.
+import { classify, splitStatements } from '../../transaction/internal.ts'
+import type { Flavor } from '../core/index.ts'
+import type { SavepointCommand } from '../engines/session.ts'
+
+export type RawControl =
+  | { readonly kind: 'savepoint'; readonly command: SavepointCommand; readonly name: string }
+  /** `other` is a savepoint statement that cannot be repeated in another source, such as one within a longer text. */
+  | { readonly kind: 'begin' | 'end' | 'other' }
+
+/** Spares most statements the lexer. */
+const MAY_CONTROL = /\b(?:savepoint|release|rollback|commit|begin|start|end|abort)\b/i
+const SAVEPOINT = /^(?:savepoint|release|rollback (?:work |transaction )?to) /
+const PLAIN_SAVEPOINT =
+  /^\s*(?:(savepoint)|(?:(release)|rollback(?:\s+work|\s+transaction)?\s+to)(?:\s+savepoint)?)\s+(?:(\w+)|"([^"]+)"|`([^`]+)`)\s*;?\s*$/i
+
+/** Undefined if the text neither begins nor ends a transaction, and has no savepoint statement. */
+export function rawControlOf(sql: string, flavor: Flavor): RawControl | undefined {
+  if (!MAY_CONTROL.test(sql)) return undefined
+  const plain = PLAIN_SAVEPOINT.exec(sql)
+  if (plain) {
+    const [, creates, releases, word, doubleQuoted, backQuoted] = plain
+    const command = creates ? 'create' : releases ? 'release' : 'rollback'
+    return { kind: 'savepoint', command, name: word?.toLowerCase() ?? doubleQuoted ?? backQuoted! }
+  }
+  const escapes = flavor === 'mysql' ? `'"` : ''
+  const last = classify(sql, flavor, escapes).controls.findLast(
+    ({ kind }) => kind === 'begin' || kind === 'commit' || kind === 'rollback',
+  )
+  if (last) return { kind: last.kind === 'begin' ? 'begin' : 'end' }
+  const hasSavepoint = splitStatements(sql, flavor, escapes).some(({ keywords }) => SAVEPOINT.test(keywords))
+  return hasSavepoint ? { kind: 'other' } : undefined
+}
