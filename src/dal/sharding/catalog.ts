@@ -90,10 +90,13 @@ export class CatalogCache {
 
   async isDefaultCollationBinary(sources: readonly number[]): Promise<boolean> {
     if (this.#cluster.engine.name !== 'postgres') return false
-    for (const source of sources)
+    for (const source of sources) {
+      // Each answer is used at once, because a schema change clears the cache.
       this.#isBinary[source] ??=
         (await this.#cluster.sources[source]!.control.use((session) => session.scalar(IS_BINARY))) === '1'
-    return sources.every((source) => this.#isBinary[source])
+      if (!this.#isBinary[source]) return false
+    }
+    return true
   }
 
   /** Asks the next source if one is down. */
