@@ -16,7 +16,7 @@ it.each([
       },
     })
     const cluster = { engine: { name: 'postgres' }, sources: ['1', last].map(sourceOf) }
-    const catalog = new CatalogCache(cluster, { tables: new Map() }, 0)
+    const catalog = new CatalogCache(cluster, { sources: [], tables: new Map() }, 0)
     expect(await catalog.isDefaultCollationBinary([0, 1])).toBe(isBinary)
   },
 )
