@@ -1,5 +1,6 @@
 // 64-bit integers at the entry points that other languages use.
 import { createServer } from 'node:http'
+import { deflateSync, gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { connect } from '../../src/mq/index.ts'
@@ -53,6 +54,21 @@ const post = (path, body, headers = {}) =>
   client
     .service('http')
     .fetch(path, { method: 'POST', body, headers: { 'content-type': 'application/json', ...headers } })
+
+it('reads a body that Feign has compressed or only marked as compressed, up to maxBodyBytes', async () => {
+  const answer = async (body) => {
+    const response = await post('/any/show', body, { ...JAVA, 'content-encoding': 'gzip, deflate' })
+    return [response.status, await response.json()]
+  }
+  const text = `[${ID}]`
+  for (const body of [gzipSync(text), deflateSync(text), text, gzipSync(text.padEnd(2 ** 20))])
+    expect(await answer(body)).toEqual([200, [`bigint ${ID}`]])
+  expect(await answer(gzipSync(text.padEnd(2 ** 20 + 1)))).toMatchObject([
+    413,
+    { code: 'RPC_PAYLOAD_TOO_LARGE' },
+  ])
+  expect(await answer(gzipSync(text).subarray(0, -4))).toMatchObject([400, { code: 'RPC_BODY_INVALID' }])
+})
 
 it('passes a Long to an HTTP handler unchanged, and a number of JavaScript as a number', async () => {
   const body = `[${ID},${AMBIGUOUS},${1e20}]`

@@ -1,8 +1,12 @@
 import type { IncomingMessage } from 'node:http'
+import { unzipSync } from 'node:zlib'
 import { fromJson, rpcError } from '../core/index.ts'
 import type { BodyBudget } from './body-budget.ts'
 import { senderOf } from './json.ts'
 import { requestInvalid } from './request-invalid.ts'
+
+/** The first bytes of gzip and of zlib's deflate. No JSON text starts with either. */
+const COMPRESSED_STARTS = [0x1f, 0x78]
 
 /**
  * Requires JSON, against cross-site request forgery. Browsers send forms and plain text cross-origin without a
@@ -18,7 +22,10 @@ function isEmpty(headers: IncomingMessage['headers']): boolean {
   return headers['transfer-encoding'] === undefined && (headers['content-length'] ?? '0') === '0'
 }
 
-/** Reads a request body. Rejects with `RPC_PAYLOAD_TOO_LARGE` or `RPC_OVERLOADED`, or if the peer disconnects. */
+/**
+ * Reads and decompresses a request body. Rejects with `RPC_PAYLOAD_TOO_LARGE`, `RPC_OVERLOADED` or `RPC_BODY_INVALID`, or if
+ * the peer disconnects.
+ */
 export async function readBody(
   request: IncomingMessage,
   bytesMax: number,
@@ -36,9 +43,21 @@ export async function readBody(
       if (bytes > bytesMax) throw tooLarge(bytes, bytesMax)
       chunks.push(chunk)
     }
-    return Buffer.concat(chunks, bytes)
+    return decompressed(request, Buffer.concat(chunks, bytes), bytesMax)
   } finally {
     budget.release(bytes)
+  }
+}
+
+/** The first byte decides, because Feign names both `gzip` and `deflate` and applies at most one of them. */
+function decompressed({ headers }: IncomingMessage, body: Uint8Array, bytesMax: number): Uint8Array {
+  if (headers['content-encoding'] === undefined || !COMPRESSED_STARTS.includes(body[0]!)) return body
+  try {
+    return unzipSync(body, { maxOutputLength: bytesMax })
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE')
+      throw tooLarge(`over ${bytesMax} decompressed`, bytesMax)
+    throw rpcError('RPC_BODY_INVALID', 'the request body is not valid gzip or deflate data', { cause })
   }
 }
 
@@ -49,6 +68,6 @@ export function argumentsOf({ headers }: IncomingMessage, body: Uint8Array): rea
   return Array.isArray(value) ? value : [value]
 }
 
-function tooLarge(bytes: number, bytesMax: number): Error {
+function tooLarge(bytes: number | string, bytesMax: number): Error {
   return rpcError('RPC_PAYLOAD_TOO_LARGE', `the request body has ${bytes} bytes; maxBodyBytes is ${bytesMax}`)
 }
