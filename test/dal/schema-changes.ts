@@ -302,6 +302,54 @@ export function schemaChanges(engine) {
         expect(await source.selectFrom('plans').selectAll().execute()).toEqual([{ user_id: 1, seats: 5 }])
     })
 
+    it('a write to a broadcast table cannot depend on how each copy stores its rows', async () => {
+      const { db, direct } = await fresh()
+      await create(db, 'plans').addColumn('seats', 'integer').execute()
+      for (const [at, source] of direct.entries())
+        await source
+          .insertInto('plans')
+          .values((at ? [3, 2, 1] : [1, 2, 3]).map((user_id) => ({ user_id })))
+          .execute()
+      const ids = db.selectFrom('plans').select('user_id')
+      const remove = (picked) =>
+        db.deleteFrom('plans').where('user_id', 'in', db.selectFrom(picked.as('picked')).select('user_id'))
+      const update = db.updateTable('plans').set({ seats: 1 })
+      const system = { postgres: ['xmin', 'ctid'], sqlite: ['rowid'] }[engine] ?? []
+      for (const query of [
+        remove(ids.limit(1)),
+        remove(ids.offset(2)),
+        remove(ids.where('user_id', '>', 0).limit(2)),
+        ...system.flatMap((name) => [update.where(name, '=', '1'), update.where(sql.raw(`${name} = '1'`))]),
+      ])
+        expect((await failure(query)).code).toBe('DAL_BROADCAST_WRITE')
+
+      await remove(ids.orderBy('user_id').limit(1)).execute()
+      await remove(ids.where('user_id', '=', 2).limit(1)).execute()
+      for (const name of system.slice(-1)) {
+        await update.where(name, 'in', db.selectFrom('plans').select(name)).returning(name).execute()
+        await update.where(sql.raw(`${name} in (select ${name} from plans)`)).execute()
+        await update.where((eb) => eb.exists(ids.limit(1))).execute()
+      }
+      for (const source of direct)
+        expect(await source.selectFrom('plans').select('user_id').execute()).toEqual([{ user_id: 3 }])
+    })
+
+    if (engine === 'sqlite')
+      it('a write to a broadcast table can name its integer primary key as rowid', async () => {
+        const { db, direct } = await fresh()
+        await db.schema
+          .createTable('plans')
+          .addColumn('id', 'integer', (column) => column.primaryKey())
+          .execute()
+        await db
+          .insertInto('plans')
+          .values([{ id: 7 }, { id: 8 }])
+          .execute()
+        await db.deleteFrom('plans').where('rowid', '=', 7).execute()
+        for (const source of direct)
+          expect(await source.selectFrom('plans').selectAll().execute()).toEqual([{ id: 8 }])
+      })
+
     if (engine !== 'postgres')
       it('refuses NULL for the counter of a broadcast table', async () => {
         const { db } = await fresh()

@@ -203,14 +203,14 @@ function planInsert(
   return { type: 'split', units }
 }
 
-function planBroadcast(analysis: Analysis, { name }: Table, { layout, catalog }: PlanContext): Plan {
+function planBroadcast(analysis: Analysis, { name }: Table, { layout, catalog, flavor }: PlanContext): Plan {
   const other = analysis.tables.find(({ type }) => type !== 'broadcast')
   if (other)
     throw dalError(
       'DAL_CROSS_SHARD_QUERY',
       `the write to the broadcast table ${name} reads ${other.name}, which differs between sources; select the values first`,
     )
-  checkBroadcastWrite(analysis.root, name, catalog.get(name)?.values() ?? [])
+  checkBroadcastWrite(analysis.root, name, [...(catalog.get(name)?.values() ?? [])], flavor)
   const units = layout.sources.map((_, source) => unitOf({ source, suffix: '' }, analysis.root))
   return { type: 'broadcast', units }
 }

@@ -1,10 +1,11 @@
 import type * as K from 'kysely'
 import { columnOf, is, type Node, nodesOf, rowNodes, unwrapRaw } from './ast.ts'
-import type { ColumnInfo } from './catalog.ts'
+import type { ColumnInfo, Flavor } from './catalog.ts'
 import { dalError } from './errors.ts'
 import { columnIndex, countDefaults } from './insert.ts'
 import type { ShardedTable } from './layout.ts'
 import { codeOf, isVolatileDefault, volatileCallIn } from './raw-sql.ts'
+import { hasUnorderedLimit, systemColumnIn } from './row-storage.ts'
 
 /** Refuses a write that could change the shard key, or that relies on a unique index without it. */
 export function checkShardedWrite(node: Node, { name, key }: ShardedTable): void {
@@ -30,12 +31,21 @@ export function checkShardedWrite(node: Node, { name, key }: ShardedTable): void
 }
 
 /** Refuses a write whose effect could differ between the copies of a broadcast table. */
-export function checkBroadcastWrite(node: Node, table: string, columns: Iterable<ColumnInfo>): void {
+export function checkBroadcastWrite(
+  node: Node,
+  table: string,
+  columns: readonly ColumnInfo[],
+  flavor: Flavor,
+): void {
   const call = volatileCallIn(node)
   if (call) throw diverges(table, `the result of ${call}`, 'compute the value in the application')
   if ((node as K.DeleteQueryNode).limit)
     throw diverges(table, 'the rows that LIMIT picks', 'select their keys first')
-  checkBroadcastCopies(node, table, [[...columns]])
+  if (hasUnorderedLimit(node))
+    throw diverges(table, 'the rows that a subquery with LIMIT or OFFSET picks', 'order it by a unique key')
+  const system = systemColumnIn(node, columns, flavor)
+  if (system) throw diverges(table, `the system column ${system}`, 'use a column of your own')
+  checkBroadcastCopies(node, table, [columns])
 }
 
 /** Refuses a write that leaves a value to a default which is volatile, or which is not the same in all copies. */
