@@ -52,7 +52,7 @@ interface Connection {
 
 /** By the type byte of the protocol. */
 const TYPES = new Map<number, readonly [ValueType, Decode?]>([
-  ...[1, 2, 3, 9, 13].map((type) => [type, ['integer', Number]] as const),
+  ...[1, 2, 3, 9, 13].map((type) => [type, ['integer', decodeShortInteger]] as const),
   ...[7, 10, 12, 14].map((type) => [type, ['ordered', decodeTime]] as const),
   [0, ['decimal']],
   // The text of a FLOAT has six digits, so different values may look the same.
@@ -189,6 +189,15 @@ function converterOf(fields: readonly Field[]): (row: ByteRow) => RawRow {
     row.map((bytes, at): RawValue => bytes && (areBytes[at] ? Buffer.from(bytes) : bytes.toString()))
 }
 
+/**
+ * The length that the server reports is no promise: MariaDB derives it from display widths. INT has this decoder too, because
+ * MySQL reports a computed integer as an INT if its plan has a temporary table, and the results of all shards must agree.
+ */
+function decodeShortInteger(raw: NonNullable<RawValue>): unknown {
+  const value = Number(raw)
+  return Number.isSafeInteger(value) ? value : raw
+}
+
 function columnOf(field: Field): ResultColumn {
   const { name, columnType, columnLength, flags, extendedFormat, extendedTypeName } = field
   if (extendedFormat === 'json') return { name, type: 'other', decode: decodeJson }
@@ -202,9 +211,6 @@ function columnOf(field: Field): ResultColumn {
   const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
   return { name, type, decode: undefined }
 }
-
-/** The length that the server reports is no promise: MariaDB derives it from display widths. */
-const decodeShortInteger: Decode = (raw) => (Number.isSafeInteger(Number(raw)) ? Number(raw) : raw)
 
 function kindOf(type: string, base: string, collation: string | null): ColumnKind {
   if (type === 'tinyint(1)' || /^(?:decimal|double|float)$/.test(base)) return 'scalar'
