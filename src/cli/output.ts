@@ -16,6 +16,11 @@ export function printMessage(...lines: readonly string[]): void {
   process.stderr.write(textOf(lines))
 }
 
+/** Writes a question to stderr, without a line break. */
+export function printPrompt(prompt: string): void {
+  process.stderr.write(escapeControls(prompt))
+}
+
 /** Writes one line of tab-separated cells. */
 export function printRow(cells: readonly string[]): void {
   process.stdout.write(formatTable(cells, [], false))

@@ -2,6 +2,7 @@ import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { cliError } from './errors.ts'
+import { printMessage, printPrompt } from './output.ts'
 
 /** Asks twice for a new password on a terminal, or else reads it from standard input. It is never an argument, which all local users can see. */
 export async function readNewPassword(): Promise<string> {
@@ -21,9 +22,9 @@ async function prompted(): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: hidden, terminal: true, historySize: 0 })
   const lines = terminal[Symbol.asyncIterator]()
   const ask = async (prompt: string): Promise<string> => {
-    process.stderr.write(prompt)
+    printPrompt(prompt)
     const line = await lines.next()
-    process.stderr.write('\n')
+    printMessage('')
     if (line.done) throw invalid('no password was entered')
     return line.value
   }
