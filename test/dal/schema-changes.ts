@@ -1,6 +1,6 @@
 // Schema changes of shards while other processes run, which further Kysely instances simulate.
 import { Migrator, sql } from 'kysely'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { databases, failure } from './databases.ts'
 import { KEYS } from './sharding.ts'
 
@@ -9,11 +9,16 @@ export function schemaChanges(engine) {
     const made = databases(engine)
     const isMysql = engine === 'mysql' || engine === 'mariadb'
     const tables = { lines: { key: 'user_id', tablesPerSource: 2 }, plans: 'broadcast' }
+    /** Closes the pools after each test, because together they would exceed the server's limit on connections. */
+    const forTest = (db) => {
+      onTestFinished(() => db.destroy())
+      return db
+    }
     const fresh = async () => {
       const sources = await made.sources()
       const open = (options = {}) =>
-        made.sharded({ sources, tables, crossSourceWrites: 'best-effort', poolSize: 2, ...options })
-      return { open, db: open(), direct: Object.values(sources).map((url) => made.plain(url)) }
+        forTest(made.sharded({ sources, tables, crossSourceWrites: 'best-effort', poolSize: 2, ...options }))
+      return { open, db: open(), direct: Object.values(sources).map((url) => forTest(made.plain(url))) }
     }
     const create = (db, name = 'lines') => db.schema.createTable(name).addColumn('user_id', 'integer')
     const alter = (db, name = 'lines') => db.schema.alterTable(name)
