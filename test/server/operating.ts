@@ -47,7 +47,7 @@ export async function followOperatingPages(from, to) {
   const backedUp = [...load.rounds]
   const backup = await site.run(
     'backup-restore',
-    `backup .* --server 127.0.0.1:${source.ports[0]}`,
+    `backup .* --url fenbu://127.0.0.1:${source.ports[0]}`,
     source.secretFlag,
   )
   expect(backup.warnings).toEqual([])
