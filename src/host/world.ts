@@ -14,7 +14,7 @@ checkNodeVersion(process.versions.node)
 export interface ConnectionWorld {
   readonly clock: Clock
   /** Timers that keep neither the process alive nor the async context of the code that sets them. */
-  readonly upkeep: Timers
+  readonly unrefTimers: Timers
 }
 
 /** The environment of a client that opens connections. */
@@ -76,7 +76,7 @@ export const nodeTaskWorld: TaskWorld = { clock: nodeClock, timers: nodeUnrefTim
 
 export const nodeDialWorld: DialWorld = {
   clock: nodeClock,
-  upkeep: {
+  unrefTimers: {
     after: (delayMs, action) => runDetached(() => nodeUnrefTimers.after(delayMs, action)),
     detach: runDetached,
   },

@@ -21,7 +21,7 @@ const NOTHING: Vitals = {
 /** Vitest's fake clock and timers. */
 const world: ConnectionWorld = {
   clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
-  upkeep: {
+  unrefTimers: {
     after(delayMs, action) {
       const timer = setTimeout(action, delayMs)
       return { cancel: () => clearTimeout(timer) }

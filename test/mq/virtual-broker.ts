@@ -75,6 +75,6 @@ export class VirtualBroker {
 
   get #world() {
     const { clock, timers } = this.server.time
-    return { clock, upkeep: timers }
+    return { clock, unrefTimers: timers }
   }
 }

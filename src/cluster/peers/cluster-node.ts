@@ -102,7 +102,7 @@ export class ClusterNode implements AsyncClosable {
       address,
       written,
       catchUp: () => this.#catchUp(),
-      onProblem: (peer) => void world.upkeep.after(WARN_AFTER_MS, () => this.#warnIfUnreachable(peer)),
+      onProblem: (peer) => void world.unrefTimers.after(WARN_AFTER_MS, () => this.#warnIfUnreachable(peer)),
       ...(credentials && { credentials }),
       ...(onFailure && { onStaleData: onFailure }),
       ...(peers && { options: peers }),
@@ -266,7 +266,7 @@ export class ClusterNode implements AsyncClosable {
     return new MemberChanges({
       nodeId: identity.nodeId,
       timers: world.timers,
-      background: { ...world, timers: world.upkeep },
+      background: { ...world, timers: world.unrefTimers },
       hasFixedMembers: this.consensus.hasFixedMembers,
       fetchReport: (address) => this.#fetchReport(address),
       checkNewcomer: (address, report) => this.#checkNewcomer(address, report),

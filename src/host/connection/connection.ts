@@ -296,7 +296,7 @@ export class Connection {
   }
 
   #linger(): void {
-    linger(this.#socket, () => this.#sender.takenBytes, this.#world.upkeep)
+    linger(this.#socket, () => this.#sender.takenBytes, this.#world.unrefTimers)
   }
 
   #lost(cause: Error | undefined): void {

@@ -139,7 +139,7 @@ export class Watchdog {
   #wait(): void {
     const apartMs = this.#intervalMs / MOMENTS
     const dueMs = Math.ceil((this.#lastCheckMs + this.#intervalMs) / apartMs) * apartMs
-    this.#timer = this.#world.upkeep.after(Math.ceil(dueMs - this.#lastCheckMs), () => this.#check())
+    this.#timer = this.#world.unrefTimers.after(Math.ceil(dueMs - this.#lastCheckMs), () => this.#check())
   }
 
   #check(): void {

@@ -123,7 +123,7 @@ export class BrokerLink implements ConnectionHandler {
     if (!this.#isClosing && !this.#connection.closed) {
       this.#isClosing = true
       this.#send('connection.close', { replyCode: 200, replyText: 'done', classId: 0, methodId: 0 })
-      const timer = this.#setup.world.upkeep.after(CLOSE_TIMEOUT_MS, () => this.#connection.destroy())
+      const timer = this.#setup.world.unrefTimers.after(CLOSE_TIMEOUT_MS, () => this.#connection.destroy())
       await this.#whenDisconnected
       timer.cancel()
     } else await this.#whenDisconnected
@@ -226,7 +226,7 @@ export class BrokerLink implements ConnectionHandler {
   /** Sends heartbeats even while other frames flow: eight bytes are cheaper than a false timeout. */
   #scheduleHeartbeat(everyMs: number): void {
     this.liveness.tick(everyMs)
-    this.#heartbeat = this.#setup.world.upkeep.after(everyMs, () => {
+    this.#heartbeat = this.#setup.world.unrefTimers.after(everyMs, () => {
       this.writer.bytes(HEARTBEAT)
       this.#scheduleHeartbeat(everyMs)
     })

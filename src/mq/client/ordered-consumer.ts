@@ -71,7 +71,7 @@ export class OrderedConsumer extends BaseConsumer {
     this.#partitions = partitions.map(idle)
     this.#membership = idle(membersName(setup.queue))
     this.#strays = idle(setup.queue)
-    const { clock, upkeep: timers, random } = dependencies.world
+    const { clock, unrefTimers: timers, random } = dependencies.world
     this.#balancing = new BackgroundTask(
       { clock, timers, random },
       {

@@ -18,7 +18,7 @@ import { codecIds } from '../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
 import { type MemoryUsage, totalUsage } from '../transport/memory-usage.ts'
 import { rpcProtocol } from '../transport/protocol.ts'
-import { nodeRpcWorld, type RpcWorld } from '../world.ts'
+import { type DeprecatedRpcWorld, nodeRpcWorld, type RpcWorld, resolveRpcWorld } from '../world.ts'
 import { type Authenticate, defaultPrincipal, type PrincipalOf } from './auth/authentication.ts'
 import type { Authorize } from './auth/authorization.ts'
 import { builtInServices, checkNotBuiltIn } from './built-in/services.ts'
@@ -80,8 +80,9 @@ export class Provider {
   readonly #governance: ProviderGovernance
   readonly #serving: ServingState
 
-  /** `world` supplies the clock, timers and randomness, also for accepted connections. */
-  constructor(options: ProviderOptions, world: RpcWorld = nodeRpcWorld) {
+  /** `givenWorld` supplies the clock, timers and randomness, also for accepted connections. */
+  constructor(options: ProviderOptions, givenWorld: RpcWorld | DeprecatedRpcWorld = nodeRpcWorld) {
+    const world = resolveRpcWorld(givenWorld)
     this.#governance = new ProviderGovernance(world.clock, 'provider', options.governance ?? {})
     this.instanceId = options.instanceId ?? randomUUID()
     this.#report = options.onHandlerFailure ?? warnOfFailure
@@ -139,7 +140,7 @@ export class Provider {
     this.#http = await HttpEndpoint.open(options, this.backend(), {
       ...this.#state.limits,
       outgoing: this.#state.messages.outgoing,
-      unrefTimers: this.#state.world.upkeep,
+      unrefTimers: this.#state.world.unrefTimers,
     })
     return this.#http
   }

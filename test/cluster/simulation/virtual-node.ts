@@ -147,7 +147,7 @@ export abstract class VirtualNode<P extends Part = Part> {
     const peers = new Peers({
       world: {
         clock: world.clock,
-        upkeep: world.timers,
+        unrefTimers: world.timers,
         random: world.random,
         connect: (address) => this.#held(process, this.#ways.connect(id, address)),
       },
@@ -193,7 +193,7 @@ export abstract class VirtualNode<P extends Part = Part> {
     const { clock, timers } = process.world
     const connection = new Connection(this.#held(process, stream), service.protocol, {}, undefined, {
       clock,
-      upkeep: timers,
+      unrefTimers: timers,
     })
     connection.start(service.accept(connection))
   }

@@ -166,7 +166,7 @@ export class TreeClient {
   async #join(node: TreeNode, timeoutMs: number, readOnly: boolean): Promise<boolean> {
     const { clock } = this.#cluster.time
     const after = this.#cluster.time.after.bind(this.#cluster.time)
-    const world = { clock, upkeep: { after }, connect: () => this.#cluster.dial(node) }
+    const world = { clock, unrefTimers: { after }, connect: () => this.#cluster.dial(node) }
     const address = { host: node.member.id, port: 2 }
     this.#connection = await dial(address, protocol, { connectTimeoutMs: 1_000 }, world).catch(
       () => undefined,

@@ -16,7 +16,7 @@ export function virtualWorld(
   return {
     clock: time.clock,
     timers,
-    upkeep: timers,
+    unrefTimers: timers,
     random: () => random.uint32(),
     connect: (address) => network.connect(address),
   }

@@ -63,7 +63,7 @@ export async function openAdminSession(
   const inTime = <Value>(begin: (resolve: (value: Value) => void) => void): Promise<Value> =>
     new Promise((resolve, reject) => {
       if (closedBy) throw closedBy
-      const timeout = world.upkeep.after(timeoutMs, () =>
+      const timeout = world.unrefTimers.after(timeoutMs, () =>
         connection.destroy(
           clusterError('CLUSTER_UNKNOWN', `${address} did not answer within ${timeoutMs} ms`),
         ),
@@ -80,7 +80,7 @@ export async function openAdminSession(
       })
     })
   const awaitPing = (): void => {
-    heartbeat = world.upkeep.after(PING_MS, () => {
+    heartbeat = world.unrefTimers.after(PING_MS, () => {
       outbound.ping()
       awaitPing()
     })

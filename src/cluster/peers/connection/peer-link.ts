@@ -169,7 +169,7 @@ export class PeerLink {
   }
 
   #ping(): void {
-    this.#timer = this.#world.upkeep.after(this.#options.pingMs, () => {
+    this.#timer = this.#world.unrefTimers.after(this.#options.pingMs, () => {
       this.#outbound?.ping()
       this.#ping()
     })
@@ -185,7 +185,7 @@ export class PeerLink {
     const { reconnectMsMax } = this.#options
     const jitter = 1 - this.#local.random.uint32() / 2 ** 32
     const delayMs = backoffMs(RECONNECT_MS_MIN, reconnectMsMax, this.#failures++, jitter)
-    this.#timer = this.#world.upkeep.after(delayMs, () => void this.#connect())
+    this.#timer = this.#world.unrefTimers.after(delayMs, () => void this.#connect())
     if (isNewReason) this.#owner.failing(this.peer, reason)
   }
 

@@ -165,7 +165,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
       messages,
       // Rare, because a write to a server that has closed its socket resets it and discards the responses in transit.
       heartbeatMs: options.keepaliveMs / 2,
-      unrefTimers: this.#world.upkeep,
+      unrefTimers: this.#world.unrefTimers,
     })
   }
 

@@ -72,7 +72,7 @@ export class Channels {
   }
 
   #scheduleHousekeeping(): Timer {
-    return this.#world.upkeep.after(HOUSEKEEPING_MS, () => this.#runHousekeeping())
+    return this.#world.unrefTimers.after(HOUSEKEEPING_MS, () => this.#runHousekeeping())
   }
 
   #runHousekeeping(): void {

@@ -75,7 +75,7 @@ export class Dialler {
     if (this.#backoff !== undefined || this.#abort.signal.aborted) return
     const jitter = 1 - this.#world.random() / 2 ** 32
     const delayMs = backoffMs(RECONNECT_MS_MIN, RECONNECT_MS_MAX, this.#failures++, jitter)
-    this.#backoff = this.#world.upkeep.after(delayMs, () => {
+    this.#backoff = this.#world.unrefTimers.after(delayMs, () => {
       this.#backoff = undefined
       this.#owner.onBackoffElapsed()
     })

@@ -46,7 +46,7 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
   open(): void {
     const { connectTimeoutMs } = this.#world.options
     runDetached(() => {
-      this.#connectTimer = this.#world.upkeep.after(connectTimeoutMs, () =>
+      this.#connectTimer = this.#world.unrefTimers.after(connectTimeoutMs, () =>
         this.closed(new Error(`no answer within ${connectTimeoutMs} ms (connectTimeoutMs)`)),
       )
       try {

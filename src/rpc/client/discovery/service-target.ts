@@ -62,7 +62,7 @@ export class ServiceTarget {
     book: RuleBook | undefined,
   ) {
     this.#world = world
-    this.failback = new Failback(world.upkeep)
+    this.failback = new Failback(world.unrefTimers)
     this.service = options.service
     this.group = options.group
     this.range = options.range

@@ -23,7 +23,7 @@ export class Keepalive {
     const { maxConnectionAgeMs: ageMs, keepaliveMs } = limits
     if (ageMs > 0) {
       const jitter = 1 - JITTER + 2 * JITTER * (world.random() / 2 ** 32)
-      this.#retirement = world.upkeep.after(ageMs * jitter, retire)
+      this.#retirement = world.unrefTimers.after(ageMs * jitter, retire)
     }
     if (keepaliveMs > 0) this.#checkIn(keepaliveMs)
   }
@@ -34,7 +34,7 @@ export class Keepalive {
   }
 
   #checkIn(delayMs: number): void {
-    this.#check = this.#world.upkeep.after(Math.max(1, delayMs), () => this.#ping())
+    this.#check = this.#world.unrefTimers.after(Math.max(1, delayMs), () => this.#ping())
   }
 
   #ping(): void {
@@ -46,7 +46,7 @@ export class Keepalive {
       return
     }
     encodeFrame(this.#connection.writer, 'PING', 0, 0, { token: randomBytes(8) })
-    this.#check = this.#world.upkeep.after(keepaliveTimeoutMs, () => this.#checkPong(nowMs))
+    this.#check = this.#world.unrefTimers.after(keepaliveTimeoutMs, () => this.#checkPong(nowMs))
   }
 
   #checkPong(pingedMs: number): void {

@@ -224,7 +224,7 @@ export class ServerConnection implements ConnectionHandler {
       compression,
       ...messages,
       heartbeatMs: HEARTBEAT_MS,
-      unrefTimers: world.upkeep,
+      unrefTimers: world.unrefTimers,
     }
     const multiplexer = new Multiplexer(this.#connection, agreedCodec(agreement), agreement, options, done)
     this.#calls = new ConnectionCalls(this.#connection, principal, multiplexer, this.#state, done)
