@@ -14,16 +14,28 @@ export async function apiPages(directory) {
     const project = await app.convert()
     if (!project) throw new Error('TypeDoc could not read the source')
     await app.generateOutputs(project)
+    const pages = new Map(readdirSync(out).map((name) => [name, readFileSync(join(out, name), 'utf8')]))
     return [
-      ...readdirSync(out).map((name) => [
+      ...[...pages.keys()].map((name) => [
         `${directory}/${name}`,
-        `${GENERATED}\n${readFileSync(join(out, name), 'utf8')}`,
+        `${GENERATED}\n${withCorrectAnchors(name, pages)}`,
       ]),
       ['docs/reference/configuration.md', configurationPage(project)],
     ]
   } finally {
     rmSync(out, { recursive: true })
   }
+}
+
+/**
+ * TypeDoc reserves the anchor `apphealth` for the member `App.health`, whose heading is only `health`, and so links the type
+ * `AppHealth` as `#apphealth-1`. This removes the suffix from links to a heading that occurs only once in its page.
+ */
+function withCorrectAnchors(name, pages) {
+  return pages.get(name).replaceAll(/\]\(([\w.-]*)#(\w+)-1\)/g, (link, file, anchor) => {
+    const headings = pages.get(file || name).match(new RegExp(`^#+ ${anchor}\\W*$`, 'gim'))
+    return headings?.length === 1 ? `](${file}#${anchor})` : link
+  })
 }
 
 function typedocOptions(out) {

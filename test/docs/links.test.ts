@@ -1,9 +1,38 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { linkedFiles, pages } from './markdown.ts'
+import { anchorsOf, linkedFiles, links, pages } from './markdown.ts'
 
 it.each(pages())('%s links only to files that exist', (page) => {
   expect(linkedFiles(page).filter((target) => !existsSync(target))).toEqual([])
+})
+
+const anchors = new Map(pages().map((page) => [page, anchorsOf(readFileSync(page, 'utf8'))]))
+
+it.each(pages())('%s links only to anchors that exist', (page) => {
+  const missing = links(page).filter(({ file, anchor }) => anchor && !anchors.get(file)?.has(anchor))
+  expect(missing).toEqual([])
+})
+
+it('derives anchors from headings as GitHub does', () => {
+  const markdown = [
+    '# XA: two-phase commit',
+    '## `fenbu mq` and [max_bytes](limits.md)',
+    '## CP 数据集（默认）',
+    '## Limits',
+    '```sh',
+    '# a comment',
+    '```',
+    '### Limits',
+    '| <a id="property-ttl"></a> `ttl` |',
+  ].join('\n')
+  expect([...anchorsOf(markdown)]).toEqual([
+    'xa-two-phase-commit',
+    'fenbu-mq-and-max_bytes',
+    'cp-数据集默认',
+    'limits',
+    'limits-1',
+    'property-ttl',
+  ])
 })
 
 it('every page of the manual is reachable from its index', () => {

@@ -36,12 +36,43 @@ export function codeBlocks(page: string): readonly CodeBlock[] {
   return blocks
 }
 
-/** The targets of a page's relative links. */
-export function linkedFiles(page: string): readonly string[] {
-  return [...readFileSync(page, 'utf8').matchAll(/\]\(([^)#]+)(#[^)]*)?\)/g)]
+/** A relative link. `file` is the page itself if the link has only an anchor. */
+export interface Link {
+  readonly file: string
+  readonly anchor: string | undefined
+}
+
+export function links(page: string): readonly Link[] {
+  return [...readFileSync(page, 'utf8').matchAll(/\]\(([^)]+)\)/g)]
     .map((match) => match[1] ?? '')
     .filter((target) => !/^\w+:/.test(target))
-    .map((target) => join(dirname(page), target))
+    .map((target) => {
+      const [path, anchor] = target.split('#')
+      return { file: path ? join(dirname(page), path) : page, anchor: anchor && decodeURIComponent(anchor) }
+    })
+}
+
+/** The targets of a page's relative links. */
+export function linkedFiles(page: string): readonly string[] {
+  return links(page).map((link) => link.file)
+}
+
+/** The anchors that GitHub gives a Markdown text: one for each heading, and those of `<a id>` elements. */
+export function anchorsOf(markdown: string): ReadonlySet<string> {
+  const prose = markdown.replace(/^```[\s\S]*?^```$/gm, '')
+  const anchors = new Set<string>()
+  for (const [, heading = ''] of prose.matchAll(/^#+ (.*)$/gm)) {
+    const slug = heading
+      .replace(/\]\([^)]*\)/g, '')
+      .toLowerCase()
+      .replace(/[^\p{L}\p{M}\p{N}_ -]/gu, '')
+      .replaceAll(' ', '-')
+    let unique = slug
+    for (let repeat = 1; anchors.has(unique); repeat++) unique = `${slug}-${repeat}`
+    anchors.add(unique)
+  }
+  for (const [, id = ''] of prose.matchAll(/<a id="([^"]+)"/g)) anchors.add(id)
+  return anchors
 }
 
 export function withoutComments(code: string): string {
