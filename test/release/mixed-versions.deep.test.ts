@@ -1,12 +1,14 @@
+import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { fenbu } from '../cli/command-line.ts'
 import { freePort } from '../free-port.ts'
 import { sharedConsul, sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
-import { buildVersions, CURRENT, importFrom, RELEASES, releasesSince } from './released-build.js'
+import { buildVersions, CURRENT, commandOf, importFrom, RELEASES, releasesSince } from './released-build.js'
 import { spawnServer } from './server-process.js'
 
 const PACKAGES = await buildVersions()
@@ -331,3 +333,23 @@ it.each(['zab', 'paxos'])(
     )
   },
 )
+
+it('restores a backup of cb9c403 into a directory on which that release starts', async () => {
+  const directory = temporaryDirectory()
+  const data = join(directory, 'data')
+  // The restore of cb9c403 turns this file into a directory on which it does not start.
+  const backup = 'test/server/fixtures/counter-first.backup'
+  const ledger = ['--ledger', join(directory, 'ledger'), '--new-ledger']
+  await promisify(execFile)(process.execPath, [
+    commandOf(CURRENT),
+    'restore',
+    backup,
+    '--data',
+    data,
+    ...ledger,
+  ])
+
+  const url = await server('cb9c403', ['--port', '0', '--data', data]).ready
+  const ids = await connect('cb9c403', 'fenbu/id', url)
+  expect(await ids.strict('order').take()).toBeGreaterThan(1_000_000_100n)
+})
