@@ -37,7 +37,7 @@ export function codeBlocks(page: string): readonly CodeBlock[] {
 }
 
 /** A relative link. `file` is the page itself if the link has only an anchor. */
-export interface Link {
+interface Link {
   readonly file: string
   readonly anchor: string | undefined
 }
