@@ -5,11 +5,13 @@ import type { PeerCertificate } from './peer-certificate.ts'
 /** Returns the peer's certificate, or undefined if it has none that was verified. */
 export function peerCertificate(socket: ByteStream): PeerCertificate | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined
-  const certificate = socket.getPeerX509Certificate()
-  if (certificate === undefined) return undefined
-  const names = alternativeNames(certificate.subjectAltName ?? '')
+  // Not `getPeerX509Certificate`: on a client it removes the certificate from the socket, so that later reads find none.
+  const certificate = socket.getPeerCertificate()
+  // Node returns an empty object if the peer has no certificate, and null if the socket is destroyed.
+  if (certificate?.fingerprint256 === undefined) return undefined
+  const names = alternativeNames(certificate.subjectaltname ?? '')
   const of = (type: string): string[] => names.filter((name) => name.type === type).map((name) => name.value)
-  const commonName: unknown = socket.getPeerCertificate().subject?.CN
+  const commonName: unknown = certificate.subject?.CN
   return {
     commonName: typeof commonName === 'string' ? commonName : undefined,
     uris: of('URI'),

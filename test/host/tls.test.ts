@@ -26,6 +26,13 @@ describe('TLS', () => {
     expect((await handler.end()).code).toBe('HOST_CONNECTION_CLOSED')
   })
 
+  it("gives a client the server's common name, each time it asks", async () => {
+    const listener = await openListener({ tls: SERVER })
+    const client = await openClient(listener.address, new Recorder(), { tls: { ca: CA } })
+    const expected = { commonName: 'server', dnsNames: ['localhost'] }
+    expect([client.peerCertificate, client.peerCertificate]).toMatchObject([expected, expected])
+  })
+
   it('takes keys as bytes too', async () => {
     const bytes = (text: unknown): Uint8Array => new TextEncoder().encode(String(text))
     const listener = await openListener({ tls: { cert: bytes(SERVER.cert), key: bytes(SERVER.key) } })
