@@ -42,7 +42,7 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
     outcome: 'not-executed',
     meaning: "The broker's management API did not respond, or rejected the request.",
     remedy:
-      'Check --url, user and password. A server beyond loopback, or with credentials but no broker users, needs --management 15672 and --url http://HOST:15672. For RabbitMQ: rabbitmq-plugins enable rabbitmq_management.',
+      'Check --url, user, password and the --tls-… flags. A server beyond loopback, or with credentials but no broker users, needs --management 15672 and --url http://HOST:15672. For RabbitMQ: rabbitmq-plugins enable rabbitmq_management.',
   },
   CLI_NO_INSTANCES: {
     outcome: 'not-executed',

@@ -2,6 +2,15 @@ import type { Mutant } from './mutant.ts'
 
 export const ENGINE_MUTANTS: readonly Mutant[] = [
   {
+    id: "engines check a MySQL server's certificate against localhost",
+    file: 'src/engines/mysql/address-verification.ts',
+    find: 'isIP(address) === 0',
+    replace: 'isIP(address) >= 0',
+    why: 'A server at any IP address would be accepted with a certificate for localhost.',
+    tests: ['test/cli/database-tls.deep.test.ts'],
+    title: 'reports a host that the certificate does not name',
+  },
+  {
     id: 'engines leave a timed-out statement on the server',
     file: 'src/engines/postgres/cancellable-client.ts',
     find: 'sent < REQUESTS_MAX &&',

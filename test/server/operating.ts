@@ -10,6 +10,7 @@ import { connect as connectTls } from 'node:tls'
 import { promisify } from 'node:util'
 import { expect, onTestFinished } from 'vitest'
 import { freePort } from '../free-port.ts'
+import { createAuthority, issueCertificate } from '../host/issue-certificate.ts'
 import { expectHigher, openClients, range } from './backup-workload.ts'
 
 const CLI = resolve('dist/cli/main.js')
@@ -161,17 +162,14 @@ class Site {
       join(site.folder, 'users.json'),
       JSON.stringify([{ name: 'server', password: 'unused', permissions }]),
     )
-    await site.#openssl('-subj /CN=authority -keyout ca.key -out ca.crt')
+    await createAuthority(site.folder, 'ca')
     await site.issueCertificate()
     return site
   }
 
   /** Replaces the certificate files, and returns the new serial number. */
   async issueCertificate() {
-    const extensions = '-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE'
-    await this.#openssl(
-      `-subj /CN=server ${extensions} -CA ca.crt -CAkey ca.key -keyout server.key -out server.crt`,
-    )
+    await issueCertificate(this.folder, 'ca', 'server', 'IP:127.0.0.1')
     return new X509Certificate(this.tls().cert).serialNumber
   }
 
@@ -242,10 +240,5 @@ class Site {
     expect(line, `${page}.md has a command like "${pattern}"`).toBeDefined()
     const local = line.replace(/\b743\d\b/g, (port) => this.#ports.get(Number(port)))
     return local.replaceAll('/backups/', '').split(' ')
-  }
-
-  #openssl(args) {
-    const key = '-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'
-    return exec('openssl', `req -x509 -days 2 ${key} ${args}`.split(' '), { cwd: this.folder })
   }
 }

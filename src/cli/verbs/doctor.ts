@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { normalizeUrl } from '../../base/index.ts'
 import type { Diagnosis, Finding } from '../../engines/index.ts'
+import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../database-tls.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../json-file.ts'
 import { print, printJson } from '../output.ts'
@@ -52,13 +53,13 @@ export function doctorCommand(): Command {
     )
     .option('--json', 'print JSON')
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
-  return withTlsFlags(verb, 'verifies zookeeper:, fenbu:, etcd:, consul: and rediss: servers')
+  return withTlsFlags(verb, 'verifies databases, and zookeeper:, fenbu:, etcd:, consul: and rediss: servers')
     .addHelpText('after', EXAMPLES)
     .action(examineAll)
 }
 
 async function examineAll(urls: readonly string[], flags: Flags): Promise<void> {
-  const { examine, isExaminable } = await import('../../engines/index.ts')
+  const { isExaminable } = await import('../../engines/index.ts')
   const named =
     flags.config === undefined
       ? []
@@ -71,11 +72,8 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
   if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
     throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
-  const tls = readTls(flags)
   const examined = await Promise.all(
-    all.map(async (url) =>
-      withPolicies(url, await examine(url, { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }), flags),
-    ),
+    all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
   )
   if (flags.json) printJson(examined)
   else print(...examined.flatMap(described))
@@ -85,6 +83,27 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
       'CLI_ENGINES_UNFIT',
       `${failing.length} of ${all.length} engines failed the check: ${failing.map(({ url }) => url).join(', ')}`,
     )
+}
+
+/**
+ * The `--tls-*` flags may be meant for another engine of the same command. A database that fails with them is therefore
+ * examined as its URL says, and the diagnosis reports that.
+ */
+async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
+  const { examine } = await import('../../engines/index.ts')
+  const tls = readTls(flags)
+  const options = { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }
+  if (tls === undefined || !isDatabaseServer(url) || hasTlsParameters(url)) return examine(url, options)
+  const secure = await examine(withDatabaseTls(url, flags), options)
+  if (secure.version !== undefined) return secure
+  const plain = await examine(url, options)
+  if (plain.version === undefined) return secure
+  const unverified: Finding = {
+    severity: 'advice',
+    what: `it was checked without the --tls-… flags, because it fails with them: ${secure.findings[0]!.what}`,
+    todo: 'if it should use TLS, correct the flags or the server; TLS parameters in its URL are never dropped',
+  }
+  return { ...plain, findings: [...plain.findings, unverified] }
 }
 
 /** AMQP does not reveal policies, and a fenbu broker has none. */

@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { IdForm, SnowflakeLayout } from '../../id/index.ts'
+import { isDatabaseServer, withDatabaseTls } from '../database-tls.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson } from '../output.ts'
@@ -81,7 +82,9 @@ async function printShared(flags: NextFlags, engine: string): Promise<void> {
   const { scheme, name, form, count, timeoutMs, layout = {} } = flags
   const { connect } = await import('../../id/index.ts')
   const tls = readTls(flags)
-  const sources = connect(engine, { timeoutMs, ...(tls && { tls }) })
+  const sources = isDatabaseServer(engine)
+    ? connect(withDatabaseTls(engine, flags), { timeoutMs })
+    : connect(engine, { timeoutMs, ...(tls && { tls }) })
   try {
     const ids =
       scheme === 'snowflake'

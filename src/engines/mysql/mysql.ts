@@ -1,4 +1,5 @@
 import { loadMysql2 } from '../driver.ts'
+import { addressVerification } from './address-verification.ts'
 import { parseMysqlUrl } from './url.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
@@ -35,7 +36,7 @@ export async function openMysqlPool(
       pool.pool.on('connection', (each) => each.query(setupSql, (error) => error && each.destroy()))
     return pool
   }
-  const pool = open({ ...(ssl && { ssl }) })
+  const pool = open({ ...(ssl && { ssl }), ...(ssl?.verifyIdentity && addressVerification(uri)) })
   if (!isTlsOptional || !(await lacksTls(pool))) return pool
   await pool.end()
   return open({})
