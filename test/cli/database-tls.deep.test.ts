@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { Kysely } from 'kysely'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { sharded } from '../../src/dal/index.ts'
+import { openPostgres } from '../../src/engines/index.ts'
 import { createAuthority, issueCertificate } from '../host/issue-certificate.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
@@ -27,8 +28,9 @@ const ENGINES = {
         `ssl_key_file=${folder}/server.key`,
         `hba_file=${folder}/hba.conf`,
       ])
-      const sql = 'create user reader superuser; create user holder superuser'
-      execFileSync('psql', [server.url, '--command', sql])
+      const owner = await openPostgres(`${server.url}?sslmode=no-verify`)
+      await owner.query('create user reader superuser; create user holder superuser')
+      await owner.close()
       return { ...server, database: 'postgres' }
     },
   },
