@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
+import { isMySql, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type RealPostgres, startRealPostgres } from '../interop/real-postgres.ts'
 import { audit, lastLine, runShop, shopFolder } from './shop-process.ts'
 import { expectAuditPasses, storesOf } from './stores.ts'
@@ -29,7 +29,11 @@ describe('the shop with its orders in PostgreSQL and its stock in MariaDB', () =
       expect(ended.stdout).toMatch(new RegExp(`${name} \\(pid \\d+\\) was killed with kill -9`))
     expect(lastLine(ended)).toMatchObject({
       mode: 'xa',
-      engines: { databases: expect.stringMatching(/^PostgreSQL 15.*, 10\..*MariaDB/) },
+      engines: {
+        databases: expect.stringMatching(
+          isMySql ? /^PostgreSQL 15.*, MySQL 9\./ : /^PostgreSQL 15.*, 10\..*MariaDB/,
+        ),
+      },
     })
     await expectAuditPasses(folder.path, 60)
   }, 300_000)

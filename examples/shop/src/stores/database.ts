@@ -89,7 +89,11 @@ async function openMariaDb(url: string, schema: string): Promise<Database> {
     handle: pool,
     ...numbered(pool),
     within: async (tx) => numbered(await tx.use(pool)),
-    version: () => versionOf(numbered(pool), 'version()'),
+    async version() {
+      const version = await versionOf(numbered(pool), 'version()')
+      // MySQL reports only its number.
+      return version.includes('MariaDB') ? version : `MySQL ${version}`
+    },
     close: () => pool.end(),
   }
 }
