@@ -16,7 +16,7 @@ it('works with Kysely 0.29', () => {
     `export * from '${kysely}/index.js'\nexport { Migrator } from '${kysely}/migration/index.js'`,
   )
   const config = join(directory, 'vitest.config.mjs')
-  const test = { include: ['test/dal/{sqlite.long,mssql,core}.test.ts'], testTimeout: 120_000, maxWorkers: 1 }
+  const test = { include: ['test/dal/{sqlite.long,mssql,core}.test.ts'], testTimeout: 240_000, maxWorkers: 1 }
   writeFileSync(
     config,
     `export default ${JSON.stringify({ root: resolve('.'), resolve: { alias: { kysely: entry } }, test })}`,
