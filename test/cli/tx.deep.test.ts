@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { connect } from '../../src/transaction/index.ts'
 import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
-import { startRealMariaDb } from '../interop/real-mariadb.ts'
+import { isMySql, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, startBankServer } from '../transaction/bank.ts'
 import { leaveMysqlBranch, openMixedBank } from '../transaction/mixed-bank.ts'
 import { EXIT, fenbu } from './command-line.ts'
@@ -149,7 +149,7 @@ describe('fenbu tx', () => {
       )
     expect(await fenbu('doctor', mariadb.url)).toMatchObject({
       exitCode: EXIT.OK,
-      stdout: expect.stringMatching(/MariaDB.*: ok/),
+      stdout: expect.stringMatching(isMySql ? / 9\.[\d.]+: ok/ : /MariaDB.*: ok/),
     })
     const options = optionsOf(urls)
     expect((await fenbu('tx', 'list', ...options)).stdout).toMatch(/^moved\/3\/1\tright\t-\tcommitted/m)
