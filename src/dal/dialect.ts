@@ -10,6 +10,7 @@ import type {
 } from 'kysely'
 import { checkKnownOptions, invalidOption } from '../base/index.ts'
 import { DATABASE_GROUP } from '../transaction/internal.ts'
+import { KYSELY_ENGINES } from './engines/kysely-engines.ts'
 import { withMigrationLock, withPolledLock } from './migration-lock.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
 import { Cluster } from './runtime/cluster.ts'
@@ -41,7 +42,7 @@ export interface DalDialect extends Dialect {
  */
 export function dialect(source: SourceOption | undefined, options: DialectOptions = {}): DalDialect {
   checkKnownOptions('dialect', options, DIALECT_OPTIONS)
-  const cluster = new Cluster(resolveOptions('dialect', [[undefined, source]], options))
+  const cluster = new Cluster(resolveOptions('dialect', [[undefined, source]], options, KYSELY_ENGINES))
   return new FenbuDialect(cluster, new SingleRouter(cluster))
 }
 
@@ -60,7 +61,7 @@ export function dialect(source: SourceOption | undefined, options: DialectOption
  * ```
  */
 export function sharded(options: ShardedOptions): DalDialect {
-  const router = new ShardRouter(resolveShardedOptions(options))
+  const router = new ShardRouter(resolveShardedOptions(options, KYSELY_ENGINES))
   return new FenbuDialect(router.cluster, router)
 }
 

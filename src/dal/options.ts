@@ -7,12 +7,8 @@ import {
   wholeNumberOption,
   withoutCredentials,
 } from '../base/index.ts'
-import type { Engine } from './engines/engine.ts'
-import { mssql } from './engines/mssql.ts'
-import { mysql } from './engines/mysql.ts'
-import { postgres } from './engines/postgres.ts'
+import type { BaseEngine, Engine, Engines } from './engines/engine.ts'
 import type { Decode } from './engines/raw-result.ts'
-import { sqlite } from './engines/sqlite.ts'
 import { type ColumnType, decoderOf } from './engines/values.ts'
 
 /** A primary with read replicas. PostgreSQL only. */
@@ -46,8 +42,8 @@ interface ResolvedSource {
   readonly maxLagMs: number
 }
 
-export interface ResolvedOptions {
-  readonly engine: Engine
+export interface ResolvedOptions<Kind extends BaseEngine = Engine> {
+  readonly engine: Kind
   readonly sources: readonly ResolvedSource[]
   readonly columns: ReadonlyMap<string, Decode>
   readonly poolSize: number
@@ -55,21 +51,20 @@ export interface ResolvedOptions {
   readonly lockTimeoutMs: number | undefined
 }
 
-const ENGINES = new Map(
-  Object.entries({ postgres, postgresql: postgres, mysql, mariadb: mysql, sqlite, mssql }),
-)
+const ALIASES = new Map(Object.entries({ postgresql: 'postgres', mariadb: 'mysql' }))
 const COLUMN_TYPE = /^(?:boolean|number|bigint|decimal(?:\(\d+, ?\d+\))?|timestamp|json)$/
 
 /** A source without a name is called by its URL. */
-export function resolveOptions(
+export function resolveOptions<Kind extends BaseEngine>(
   where: string,
   given: readonly (readonly [name: string | undefined, SourceOption | undefined])[],
   options: DialectOptions,
-): ResolvedOptions {
+  engines: Engines<Kind>,
+): ResolvedOptions<Kind> {
   const sources = given.map(([name, source]) => resolveSource(where, name, source))
-  const engine = engineOf(where, sources[0]!.primary)
+  const engine = engineOf(where, sources[0]!.primary, engines)
   for (const { name, primary, replicas } of sources) {
-    const other = [primary, ...replicas].find((url) => engineOf(where, url) !== engine)
+    const other = [primary, ...replicas].find((url) => engineOf(where, url, engines) !== engine)
     if (other)
       throw invalidOption(
         where,
@@ -137,13 +132,14 @@ function resolveSource(
   }
 }
 
-function engineOf(where: string, url: string): Engine {
-  const engine = ENGINES.get(url.split(':', 1)[0]!)
+function engineOf<Kind extends BaseEngine>(where: string, url: string, engines: Engines<Kind>): Kind {
+  const scheme = url.split(':', 1)[0]!
+  const engine = engines.get(ALIASES.get(scheme) ?? scheme)
   if (engine) return engine
   throw invalidOption(
     where,
     'url',
     withoutCredentials(url),
-    'a postgres:, mysql:, mariadb:, sqlite: or mssql: URL',
+    `a postgres:, mysql:, mariadb:${engines.has('mssql') ? ', sqlite: or mssql:' : ' or sqlite:'} URL`,
   )
 }

@@ -1,16 +1,9 @@
 // MySQL and SQLite store a `uuid` column as text. A mark on the column says that its values are converted to lower case.
 import type * as K from 'kysely'
-import { ast, type Node } from '../core/index.ts'
+import { ast, MYSQL_UUID_COMMENT, type Node, SQLITE_UUID_TYPE } from '../core/index.ts'
 import { compileMysql } from './compilers.ts'
 
 const { is, raw, literal } = ast
-
-/**
- * The marks: the end of the column's comment on MySQL, and the spelling of the type on SQLite. Neither changes the type, so
- * releases read the column as before.
- */
-export const MYSQL_UUID_COMMENT = 'lower-case uuid'
-export const SQLITE_UUID_TYPE = 'Uuid'
 
 const COMMENT = /(\bcomment\s*(['"])(?:\\.|\2\2|(?!\2)[^\\])*)\2/is
 

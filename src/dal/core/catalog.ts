@@ -18,6 +18,13 @@ export type ColumnKind =
   | 'scalar'
   | 'other'
 
+/**
+ * The marks of a `uuid` column that is text to the engine: the end of its comment on MySQL, and the spelling of its type on
+ * SQLite. Neither changes the type, so releases read the column as before.
+ */
+export const MYSQL_UUID_COMMENT = 'lower-case uuid'
+export const SQLITE_UUID_TYPE = 'Uuid'
+
 export interface ColumnInfo {
   readonly name: string
   readonly kind: ColumnKind

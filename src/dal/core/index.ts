@@ -9,7 +9,14 @@ export {
 } from './algorithms.ts'
 export type { Node } from './ast.ts'
 export * as ast from './ast.ts'
-export type { Catalog, ColumnInfo, ColumnKind, Flavor } from './catalog.ts'
+export {
+  type Catalog,
+  type ColumnInfo,
+  type ColumnKind,
+  type Flavor,
+  MYSQL_UUID_COMMENT,
+  SQLITE_UUID_TYPE,
+} from './catalog.ts'
 export {
   actualConstraintName,
   isLongName,

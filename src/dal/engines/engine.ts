@@ -1,6 +1,6 @@
 import type { DatabaseIntrospector, DialectAdapter, Kysely } from 'kysely'
 import type { DatabaseHandle } from '../../transaction/index.ts'
-import type { Statement } from '../compile/template.ts'
+import type { Compile, Statement } from '../compile/template.ts'
 import type { ColumnInfo, ColumnKind, Node } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'
 import type { EngineSyntax, Session } from './session.ts'
@@ -25,17 +25,25 @@ export interface Participant {
   close(): Promise<void>
 }
 
-/** Everything in which one kind of database differs from the others. */
-export interface Engine extends EngineSyntax {
-  createAdapter(): DialectAdapter
-  createIntrospector(db: Kysely<unknown>): DatabaseIntrospector
+/** The connections and the catalog of one kind of database. It loads without Kysely, which users of an ORM do not install. */
+export interface BaseEngine extends EngineSyntax {
   openPool(url: string, options: PoolOptions): Promise<Pool>
-  /** Runs a query that needs several statements on this engine. Undefined if one statement does it. */
-  emulate?(session: Session, node: Node, compile: (node: Node) => Statement): Promise<RawResult> | undefined
   /** Undefined if the engine cannot take part in distributed transactions, and so cannot be sharded. */
   readonly sharding?: ShardingSupport
   readonly replication?: ReplicationSupport
 }
+
+/** Everything in which one kind of database differs from the others. */
+export interface Engine extends BaseEngine {
+  readonly compile: Compile
+  createAdapter(): DialectAdapter
+  createIntrospector(db: Kysely<unknown>): DatabaseIntrospector
+  /** Runs a query that needs several statements on this engine. Undefined if one statement does it. */
+  emulate?(session: Session, node: Node, compile: (node: Node) => Statement): Promise<RawResult> | undefined
+}
+
+/** Engines by their name, which is also the scheme of their URLs. */
+export type Engines<Kind extends BaseEngine> = ReadonlyMap<string, Kind>
 
 export interface ShardingSupport {
   openParticipant(url: string, options: PoolOptions): Promise<Participant>

@@ -1,21 +1,18 @@
 import type { Readable } from 'node:stream'
-import { MysqlAdapter, MysqlIntrospector } from 'kysely'
 import { Semaphore } from '../../base/index.ts'
 import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
-import { compileMysql } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { MYSQL_UUID_COMMENT } from '../compile/uuid-marks.ts'
 import {
   type ColumnKind,
   type DalErrorCode,
   dalError,
   isVolatileDefault,
+  MYSQL_UUID_COMMENT,
   type RawRow,
   type RawValue,
   type ValueType,
 } from '../core/index.ts'
-import type { Engine, PoolOptions } from './engine.ts'
-import { emulateOnMysql } from './mysql-emulation.ts'
+import type { BaseEngine, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { type SchemaLock, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
@@ -256,12 +253,8 @@ async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeout
   return openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
 }
 
-export const mysql: Engine = {
+export const mysql: BaseEngine = {
   name: 'mysql',
-  compile: compileMysql,
-  createAdapter: () => Object.create(new MysqlAdapter(), { supportsReturning: { value: true } }),
-  createIntrospector: (db) => new MysqlIntrospector(db),
-  emulate: emulateOnMysql,
 
   async openPool(url, options) {
     const pool = await openDriverPool(url, options)

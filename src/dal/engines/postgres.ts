@@ -1,11 +1,8 @@
-import { PostgresAdapter, PostgresIntrospector } from 'kysely'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../engines/index.ts'
-import { compilePostgres } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
-import { createUnlessExists } from './concurrent-create.ts'
-import type { Engine, PoolOptions } from './engine.ts'
+import type { BaseEngine, PoolOptions } from './engine.ts'
 import { LocalLockTimeout } from './postgres-lock-timeout.ts'
 import { AdvisoryLocks, type LockConnection } from './postgres-locks.ts'
 import { PreparedStatements } from './prepared-statements.ts'
@@ -242,12 +239,8 @@ async function openDriverPool(url: string, { size, connectTimeoutMs }: PoolOptio
   return pool
 }
 
-export const postgres: Engine = {
+export const postgres: BaseEngine = {
   name: 'postgres',
-  compile: compilePostgres,
-  createAdapter: () => new PostgresAdapter(),
-  createIntrospector: (db) => new PostgresIntrospector(db),
-  emulate: createUnlessExists,
 
   async openPool(url, options) {
     const pool = await openDriverPool(url, options)

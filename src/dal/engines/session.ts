@@ -1,14 +1,13 @@
 import type { TransactionSettings } from 'kysely'
 import { isFenbuError } from '../../base/index.ts'
 import { classifySqlError, type SqlErrorKind } from '../../engines/index.ts'
-import { type Compile, type Statement, statementOf } from '../compile/template.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
 import { type DalErrorCode, dalError, type Flavor, type RawValue } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'
 
 /** The part of an engine that writes statements. */
 export interface EngineSyntax {
   readonly name: Flavor | 'mssql'
-  readonly compile: Compile
   /** The statements that begin a transaction. */
   beginSql(settings: TransactionSettings): readonly string[]
 }

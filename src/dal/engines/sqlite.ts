@@ -1,18 +1,16 @@
-import { SqliteAdapter, SqliteIntrospector } from 'kysely'
 import { Semaphore, sleep } from '../../base/index.ts'
 import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
-import { compileSqlite } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { SQLITE_UUID_TYPE } from '../compile/uuid-marks.ts'
 import {
   type ColumnInfo,
   type ColumnKind,
   dalError,
   isVolatileDefault,
   type RawValue,
+  SQLITE_UUID_TYPE,
 } from '../core/index.ts'
-import type { Engine, Pool, PoolOptions } from './engine.ts'
+import type { BaseEngine, Pool, PoolOptions } from './engine.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
 import { decoderOf, scalarParameter } from './values.ts'
@@ -341,11 +339,8 @@ async function kindOf(session: Session, table: string, name: string, type: strin
   return distinct === 1 ? 'folded-text' : kind
 }
 
-export const sqlite: Engine = {
+export const sqlite: BaseEngine = {
   name: 'sqlite',
-  compile: compileSqlite,
-  createAdapter: () => Object.create(new SqliteAdapter(), { supportsMultipleConnections: { value: true } }),
-  createIntrospector: (db) => new SqliteIntrospector(db),
   openPool: async (url, options) => new SqlitePool((await sqliteOf(url)).connect, options),
   beginSql: () => ['begin'],
 

@@ -1,15 +1,15 @@
 import { withoutCredentials } from '../../base/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
-import type { Engine } from '../engines/engine.ts'
+import type { BaseEngine, Engine } from '../engines/engine.ts'
 import type { Decode } from '../engines/raw-result.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { Replicas } from './replicas.ts'
 import { LazyPool, Source } from './source.ts'
 
 /** The databases behind one dialect. */
-export class Cluster {
-  readonly engine: Engine
+export class Cluster<Kind extends BaseEngine = Engine> {
+  readonly engine: Kind
   readonly sources: readonly Source[]
   /** By source; undefined for a source without replicas. */
   readonly replicas: readonly (Replicas | undefined)[]
@@ -29,7 +29,7 @@ export class Cluster {
   /** Called before a source is used. Returns a promise if its layout or schema must be checked first. */
   checkLayout: (source: number) => Promise<void> | undefined = () => undefined
 
-  constructor(options: ResolvedOptions, isBestEffort = false) {
+  constructor(options: ResolvedOptions<Kind>, isBestEffort = false) {
     const { engine, poolSize: size, connectTimeoutMs, lockTimeoutMs } = options
     this.engine = engine
     this.columns = options.columns

@@ -1,12 +1,12 @@
 import { abortable, isFenbuError, shownError } from '../../base/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
-import type { Engine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
+import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 
 /** A pool that is opened on first use, and again after it was closed. */
 export class LazyPool {
-  readonly #engine: Engine
+  readonly #engine: BaseEngine
   readonly #url: string
   readonly #options: PoolOptions
   readonly #checkOpen: () => void
@@ -14,7 +14,7 @@ export class LazyPool {
   #pool: Pool | undefined
 
   /** `checkOpen` throws if no pool may be opened any more. */
-  constructor(engine: Engine, url: string, options: PoolOptions, checkOpen: () => void) {
+  constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
     this.#checkOpen = checkOpen
     this.#engine = engine
     this.#url = url
@@ -73,7 +73,7 @@ export class Source {
   readonly #openParticipant: () => Promise<Participant>
   #participant: Promise<Participant> | undefined
 
-  constructor(engine: Engine, url: string, options: PoolOptions, checkOpen: () => void) {
+  constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
     this.name = options.label
     this.pool = new LazyPool(engine, url, options, checkOpen)
     this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)

@@ -1,6 +1,7 @@
 // Schema changes on all shards. `fenbu_ddl` in the first source lists them, and `fenbu_step` in each source lists the actual
 // tables to which each was applied: docs/internals/dal.md.
 import { createHash } from 'node:crypto'
+import type { RawNode } from 'kysely'
 import { shownError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import { render, type Statement, statementOf, type Template } from '../compile/template.ts'
@@ -292,7 +293,7 @@ export class DdlJournal {
     await this.#inFirstSource(raw`delete from fenbu_ddl where seq = ${value(entry.seq)}`)
   }
 
-  async #inFirstSource(node: Node): Promise<void> {
+  async #inFirstSource(node: RawNode): Promise<void> {
     await this.#cluster.sources[0]!.control.use(async (session) => {
       await createOwnTable(session, 'fenbu_ddl')
       await run(session, node)

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { isFenbuError } from '../../base/index.ts'
 import { ast, dalError, type Layout, specOf, type TableSpec } from '../core/index.ts'
+import type { BaseEngine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
@@ -73,13 +74,13 @@ export async function writeRecord(
 export class LayoutGuard {
   /** Tables that the databases have recorded and this configuration lacks. Statements on them are refused. */
   readonly unconfigured: Set<string> = new Set()
-  readonly #cluster: Cluster
+  readonly #cluster: Cluster<BaseEngine>
   readonly #wanted: Placement
   readonly #checkedAtMs: number[] = []
   readonly #checks: (Promise<void> | undefined)[] = []
   #id: string | undefined
 
-  constructor(cluster: Cluster, layout: Layout) {
+  constructor(cluster: Cluster<BaseEngine>, layout: Layout) {
     this.#cluster = cluster
     this.#wanted = describeLayout(layout)
   }

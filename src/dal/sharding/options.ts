@@ -22,6 +22,7 @@ import {
   type ShardFunction,
   type Table,
 } from '../core/index.ts'
+import type { BaseEngine, Engine, Engines } from '../engines/engine.ts'
 import {
   DIALECT_OPTIONS,
   type DialectOptions,
@@ -79,7 +80,7 @@ export interface ShardedOptions extends DialectOptions {
   readonly createTables?: boolean
 }
 
-export interface ResolvedShardedOptions extends ResolvedOptions {
+export interface ResolvedShardedOptions<Kind extends BaseEngine = Engine> extends ResolvedOptions<Kind> {
   readonly layout: Layout
   readonly ids: ReadonlyMap<string, IdOption>
   readonly transactions: ShardedOptions['transactions']
@@ -94,7 +95,10 @@ const SOURCES_MAX = 256
 /** SQLite allows 500 arms in a UNION, and a fan-out has one for each actual table of a source. */
 const TABLES_PER_SOURCE_MAX = 500
 
-export function resolveShardedOptions(options: ShardedOptions): ResolvedShardedOptions {
+export function resolveShardedOptions<Kind extends BaseEngine>(
+  options: ShardedOptions,
+  engines: Engines<Kind>,
+): ResolvedShardedOptions<Kind> {
   checkKnownOptions(WHERE, options, [
     'sources',
     'tables',
@@ -120,7 +124,7 @@ export function resolveShardedOptions(options: ShardedOptions): ResolvedShardedO
         name,
         'a letter, then up to 29 letters, digits, _ and -',
       )
-  const resolved = resolveOptions(WHERE, Object.entries(sources), options)
+  const resolved = resolveOptions(WHERE, Object.entries(sources), options, engines)
   if (!resolved.engine.sharding)
     throw invalidOption(WHERE, 'the engine', resolved.engine.name, 'PostgreSQL, MySQL, MariaDB or SQLite')
   if (transactions !== undefined)

@@ -1,16 +1,22 @@
 // Helpers for the tables in which this module keeps its own state.
+import type { RawNode, ValueNode } from 'kysely'
 import { missingTable } from '../../engines/index.ts'
 import { statementOf } from '../compile/template.ts'
-import { createOwnTableSql, type Node, OWN_TABLES, type OwnTable } from '../core/index.ts'
+import { createOwnTableSql, OWN_TABLES, type OwnTable } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import { quoted, type Session } from '../engines/session.ts'
 
-export function run(session: Session, node: Node): Promise<RawResult> {
-  return session.query(session.engine.compile(node))
+/** Runs the result of `ast.raw`, whose parameters must all be values. */
+export function run(session: Session, { sqlFragments, parameters }: RawNode): Promise<RawResult> {
+  const isNumbered = session.engine.name === 'postgres'
+  return session.query({
+    sql: sqlFragments.reduce((text, fragment, at) => `${text}${isNumbered ? `$${at}` : '?'}${fragment}`),
+    parameters: parameters.map((node) => (node as ValueNode).value),
+  })
 }
 
 /** Runs an update or delete that may not use an index. `sql_safe_updates` stays in force for the application's statements. */
-export async function runUnindexed(session: Session, node: Node): Promise<void> {
+export async function runUnindexed(session: Session, node: RawNode): Promise<void> {
   const isChecked =
     session.engine.name === 'mysql' && Number(await session.scalar('select @@sql_safe_updates + 0')) === 1
   if (isChecked) await session.query(statementOf('set sql_safe_updates = 0'))

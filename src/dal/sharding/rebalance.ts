@@ -2,6 +2,7 @@
 import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import { actualName, ast, dalError, type Layout } from '../core/index.ts'
+import { BASE_ENGINES } from '../engines/base-engines.ts'
 import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import { applyChange, createSteps, type Entry, incomplete, readEntries, stepOf } from './ddl-journal.ts'
@@ -98,7 +99,7 @@ async function withLock<Result>(
   action: (start: Start) => Promise<Result>,
 ): Promise<Result> {
   // The lock, a reader and a writer may all be in one source.
-  const resolved = resolveShardedOptions({ ...options, poolSize: 3 })
+  const resolved = resolveShardedOptions({ ...options, poolSize: 3 }, BASE_ENGINES)
   const cluster = new Cluster(resolved)
   const sources = new MoveSources(cluster, { timeoutMs, onWait })
   try {

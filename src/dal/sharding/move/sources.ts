@@ -1,6 +1,7 @@
 import { isFenbuError, sleep } from '../../../base/index.ts'
 import { nodeTimers } from '../../../engines/index.ts'
 import { actualName, type ColumnInfo, type Flavor, type Shard } from '../../core/index.ts'
+import type { BaseEngine } from '../../engines/engine.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import type { Cluster } from '../../runtime/cluster.ts'
 import { failed, type MoveEngine } from './engine.ts'
@@ -25,10 +26,10 @@ export class MoveSources {
   readonly engine: MoveEngine
   readonly flavor: Flavor
   readonly names: readonly string[]
-  readonly #cluster: Cluster
+  readonly #cluster: Cluster<BaseEngine>
   readonly #waiting: Waiting
 
-  constructor(cluster: Cluster, waiting: Waiting) {
+  constructor(cluster: Cluster<BaseEngine>, waiting: Waiting) {
     this.flavor = cluster.engine.name as Flavor
     this.engine = ENGINES[this.flavor]
     this.names = cluster.sources.map(({ name }) => name)

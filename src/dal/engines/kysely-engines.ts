@@ -1,0 +1,44 @@
+import {
+  MysqlAdapter,
+  MysqlIntrospector,
+  PostgresAdapter,
+  PostgresIntrospector,
+  SqliteAdapter,
+  SqliteIntrospector,
+} from 'kysely'
+import { compileMysql, compilePostgres, compileSqlite } from '../compile/compilers.ts'
+import { createUnlessExists } from './concurrent-create.ts'
+import type { Engine, Engines } from './engine.ts'
+import { mssql } from './mssql.ts'
+import { mysql } from './mysql.ts'
+import { emulateOnMysql } from './mysql-emulation.ts'
+import { postgres } from './postgres.ts'
+import { sqlite } from './sqlite.ts'
+
+/** Each engine with the parts that a dialect of Kysely needs. */
+export const KYSELY_ENGINES: Engines<Engine> = new Map(
+  Object.entries<Engine>({
+    postgres: {
+      ...postgres,
+      compile: compilePostgres,
+      createAdapter: () => new PostgresAdapter(),
+      createIntrospector: (db) => new PostgresIntrospector(db),
+      emulate: createUnlessExists,
+    },
+    mysql: {
+      ...mysql,
+      compile: compileMysql,
+      createAdapter: () => Object.create(new MysqlAdapter(), { supportsReturning: { value: true } }),
+      createIntrospector: (db) => new MysqlIntrospector(db),
+      emulate: emulateOnMysql,
+    },
+    sqlite: {
+      ...sqlite,
+      compile: compileSqlite,
+      createAdapter: () =>
+        Object.create(new SqliteAdapter(), { supportsMultipleConnections: { value: true } }),
+      createIntrospector: (db) => new SqliteIntrospector(db),
+    },
+    mssql,
+  }),
+)
