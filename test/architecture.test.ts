@@ -94,6 +94,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'consensus/zab',
     'consensus/multi-paxos',
   ],
+  'server/status': ['cluster/peers'],
   testing: ['server'],
   app: [
     'host',
@@ -112,6 +113,30 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
   nestjs: ['app', 'mq/client', 'rpc', 'transaction'],
   'index.ts': ['app'],
+
+  'inspect/cluster': ['cluster/peers', 'host', 'server/status'],
+  'inspect/queues': ['host', 'mq', 'mq/client', 'mq/core'],
+  'inspect/services': ['dubbo', 'host', 'registry', 'rpc'],
+  'inspect/transactions': ['engines', 'host', 'transaction'],
+  inspect: [
+    'inspect/cluster',
+    'inspect/queues',
+    'inspect/services',
+    'inspect/transactions',
+    'cluster/peers',
+    'coordination',
+    'dubbo',
+    'engines',
+    'governance',
+    'host',
+    'lock',
+    'lock/core',
+    'mq',
+    'mq/client',
+    'registry',
+    'transaction',
+  ],
+  console: ['host', 'inspect', 'installation'],
 
   // The two directories of `sim/`.
   simulator: [],
@@ -240,6 +265,8 @@ function objections(file: string, { target, lazy }: Import): string[] {
   const open = isPure(file) ? OPEN : [...OPEN, ...OPEN_ON_NODE]
   const allowed = from === OUTERMOST || [...(LAYERS[from] ?? []), ...open].includes(to)
   if (!allowed && !(lazy && LAZY[from]?.includes(to))) return [`${from} may not import ${to} (${target})`]
+  // The console's page imports these types too, and must not see those of Node.
+  if (file === 'src/console/api.ts' && path === 'src/inspect/types.ts') return []
   const entries = entryFilesOf(path)
   return entries.includes(path) ? [] : [`${target} is inside ${to}; import ${entries.join(' or ')}`]
 }

@@ -55,7 +55,8 @@ async function allErrors(): Promise<ErrorTable<string>> {
     import('../transaction/index.ts'),
     import('../server/index.ts'),
     import('../app/index.ts'),
-    import('./errors.ts'),
+    import('../inspect/internal.ts'),
+    import('../console/index.ts'),
   ])
   const tables = modules.flatMap((module) =>
     Object.entries(module).filter(([name]) => name.endsWith('_ERRORS')),

@@ -10,6 +10,7 @@ interface Verb {
 const GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   'Get started:': [
     { name: 'server', load: async () => (await import('./verbs/server.ts')).serverCommand() },
+    { name: 'console', load: async () => (await import('./verbs/console.ts')).consoleCommand() },
     { name: 'demo', load: async () => (await import('./verbs/demo.ts')).demoCommand() },
     { name: 'lab', load: async () => (await import('./verbs/lab.ts')).labCommand() },
     { name: 'doctor', load: async () => (await import('./verbs/doctor.ts')).doctorCommand() },
@@ -23,6 +24,7 @@ const GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   'Work with messages and data:': [
     { name: 'mq', load: async () => (await import('./verbs/mq.ts')).mqCommand() },
     { name: 'zk', load: async () => (await import('./verbs/zk.ts')).zkCommand() },
+    { name: 'locks', load: async () => (await import('./verbs/locks.ts')).locksCommand() },
     { name: 'id', load: async () => (await import('./verbs/id.ts')).idCommand() },
   ],
   'Maintain transactions and databases:': [

@@ -37,11 +37,19 @@ export function withCoordinationFlags(
 
 /** Adds the options for credentials and TLS. */
 export function withAccessFlags(verb: Command): Command {
-  verb.option(
+  return withTlsFlags(withCredentialsFileFlag(verb), 'verifies the servers and enables TLS')
+}
+
+export function withCredentialsFileFlag(verb: Command): Command {
+  return verb.option(
     '--credentials-file <file>',
     `file with user:password (default: the ${CREDENTIALS_VARIABLE} variable)`,
   )
-  return withTlsFlags(verb, 'verifies the servers and enables TLS')
+}
+
+/** The `user:password` of the flag or the variable. */
+export function readDigest({ credentialsFile: file }: AccessFlags): string | undefined {
+  return file === undefined ? process.env[CREDENTIALS_VARIABLE] : readSecret('--credentials-file', file)
 }
 
 /** Opens a coordination client for one command. */
@@ -50,12 +58,11 @@ export async function withCoordination(
   use: (client: CoordinationClient) => Promise<void>,
 ): Promise<void> {
   const { openCoordinationEngine } = await import('../engines/index.ts')
-  const { url, credentialsFile: file, timeoutMs } = flags
+  const { url, timeoutMs } = flags
   if (url === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
   const tls = readTls(flags)
-  const secret =
-    file === undefined ? process.env[CREDENTIALS_VARIABLE] : readSecret('--credentials-file', file)
+  const secret = readDigest(flags)
   const engine = await openCoordinationEngine(url, {
     callTimeoutMs: timeoutMs,
     ...(secret && { credentials: [{ scheme: 'digest', secret }] }),

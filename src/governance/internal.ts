@@ -79,6 +79,7 @@ export {
   retryAfterMsOf,
   ServiceGovernance,
   ShortTimeouts,
+  selects,
 } from './core/index.ts'
 export { LoopDelay } from './guard/loop-delay.ts'
 export { parseRuleFile } from './rules/rule-file.ts'

@@ -1,3 +1,4 @@
+export { consoleFile } from './console-file.ts'
 export { demoModule } from './demo-module.ts'
 export { labFile } from './lab-file.ts'
 export { mainModule } from './main-module.ts'

@@ -17,7 +17,7 @@ import {
 import type { WriteAheadLog } from '../storage/index.ts'
 import { isLogging, log, warn } from '../telemetry/index.ts'
 import { LastBackup } from './backup/last-backup.ts'
-import { type BackupSource, backupService } from './backup/service.ts'
+import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import type { FenbuServer } from './fenbu-server.ts'
@@ -25,7 +25,7 @@ import type { ServerIdentity } from './identity.ts'
 import { LOG_FOLDER } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
-import { ServerWatch } from './server-watch.ts'
+import { alarmsOf, ServerWatch } from './server-watch.ts'
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
@@ -180,6 +180,21 @@ export abstract class BaseServer implements FenbuServer {
       lastBackup: this.#lastBackup,
     }
     return backupService(async () => (await import('./backup/sender.ts')).backupSender(whole))
+  }
+
+  protected status(): ServerStatus {
+    const state = this.#state()
+    const { nodeId, disk, lastBackupMs = 0 } = state
+    const alarms = Object.entries(alarmsOf(state)).flatMap(([resource, isRaised]) =>
+      isRaised ? resource : [],
+    )
+    return {
+      nodeId,
+      isMember: this.options.cluster !== undefined,
+      ...(disk && { disk }),
+      alarms,
+      lastBackupMs,
+    }
   }
 
   /** Admission options, the same for every port. */

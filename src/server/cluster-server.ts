@@ -234,6 +234,7 @@ export class ClusterServer extends BaseServer {
   #backupService(node: ClusterNode): Service {
     return this.backupService({
       credentials: this.#credentials,
+      status: () => this.status(),
       parts: async () => {
         if (!this.#hasJoined)
           throw serverError('SERVER_BACKUP_FAILED', 'the server has not joined its cluster yet')

@@ -133,6 +133,14 @@ export class StandaloneServer extends BaseServer {
     const hasPasswords = (coordination.requireAuth ?? coordination.superDigest ?? mq.users) !== undefined
     return this.backupService({
       credentials: secret === undefined ? {} : { secret },
+      status: () => {
+        if (hasPasswords && secret === undefined)
+          throw serverError(
+            'SERVER_BACKUP_FAILED',
+            'a server with passwords reports its status only with a secret; start it with --admin-secret-file',
+          )
+        return this.status()
+      },
       parts: async () => {
         // A backup has all data, so it must not be a way around the passwords.
         if (hasPasswords && secret === undefined)

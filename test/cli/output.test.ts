@@ -63,7 +63,7 @@ it.each([
 it('no command writes past output.ts', () => {
   const files = readdirSync('src/cli', { recursive: true }).filter((file) => file.endsWith('.ts'))
   const writers = files.filter((file) =>
-    /std(out|err)\.write|console\./.test(readFileSync(`src/cli/${file}`, 'utf8')),
+    /std(out|err)\.write|console\.(?!ts\b)\w/.test(readFileSync(`src/cli/${file}`, 'utf8')),
   )
   expect(writers.sort()).toEqual(['output.ts', 'progress.ts'])
 })

@@ -336,7 +336,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move pipelines the copies of one key',
-    file: 'src/cli/verbs/mq-transfer.ts',
+    file: 'src/inspect/queues/transfer.ts',
     find: 'if (key !== undefined) this.#busyKeys.add(key)',
     replace: '',
     why: 'A full target refuses one message of a key and accepts the next.',
@@ -345,7 +345,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move requeues only part of a key',
-    file: 'src/cli/verbs/mq-transfer.ts',
+    file: 'src/inspect/queues/transfer.ts',
     find: 'if (key !== undefined) pass.requeuedKeys.add(key)',
     replace: '',
     why: 'Messages near the delivery limit go behind the later ones of their key.',
@@ -372,7 +372,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move acknowledges a rejected copy',
-    file: 'src/cli/verbs/mq-copies.ts',
+    file: 'src/inspect/queues/copies.ts',
     find: 'if (isAck && !this.#wasReturned)',
     replace: 'if (!this.#wasReturned)',
     why: 'A full target queue loses messages.',

@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { Command } from 'commander'
 import { isFenbuError, parseExactJson } from '../../base/index.ts'
+import { readable } from '../../inspect/internal.ts'
+import { createCaller } from '../../inspect/services/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -68,7 +70,6 @@ async function call(
   const interrupt = new AbortController()
   const stop = (): void =>
     interrupt.abort(cliError('CLI_INTERRUPTED', `${service}.${method} was interrupted`))
-  const { createRpcClient } = await import('../../rpc/index.ts')
   const { group, range, timeoutMs, idempotent = false, idempotencyKey } = flags
   const tls = readTls(flags)
   const { dubbo, signature } = flags
@@ -79,9 +80,11 @@ async function call(
   const classes = parseClasses(flags.classes ?? '{}')
   const interfaces = signature === undefined ? {} : { [service]: { [method]: signature } }
   const invoke = async (registry: Registry): Promise<void> => {
-    const client = dubbo
-      ? (await import('../../dubbo/index.ts')).createDubboClient({ registry, timeoutMs, interfaces, classes })
-      : createRpcClient({ registry, timeoutMs, ...(flags.tlsProviders && { tls: tls ?? {} }) })
+    const client = await createCaller(registry, {
+      timeoutMs,
+      tls: flags.tlsProviders && (tls ?? {}),
+      dubbo: dubbo && { interfaces, classes },
+    })
     try {
       const answer = client.invoke(service, method, args, {
         idempotent,
@@ -184,13 +187,4 @@ function parseClasses(text: string): Record<string, 'enum' | Record<string, stri
   } catch (cause) {
     throw cliError('CLI_ARGUMENT_INVALID', `--classes is not JSON: ${text}`, { cause })
   }
-}
-
-/** JSON replacer for values that MessagePack supports and JSON would reject or silently drop. */
-function readable(_key: string, value: unknown): unknown {
-  if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
-    return String(value)
-  if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
-  if (value instanceof Map || value instanceof Set) return [...value]
-  return value
 }

@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { sleep } from '../../base/index.ts'
 import type {
+  AdminRequest,
   GroupReport,
   MemberHealth,
   MemberReports,
@@ -20,15 +21,6 @@ interface ClusterFlags extends CredentialFlags {
   readonly url: string
   readonly timeoutMs: number
   readonly json?: true
-}
-
-type Request =
-  | { readonly ask: 'report' }
-  | { readonly ask: 'add' | 'move'; readonly address: string }
-  | NodeRequest
-interface NodeRequest {
-  readonly ask: 'remove' | 'transfer'
-  readonly node: string
 }
 
 const COLUMNS = ['MEMBER', 'ADDRESS', 'VOTE', 'STATE', 'CONNECTION'] as const
@@ -149,26 +141,13 @@ function requestCommand(name: string, description: string, timeoutMs: number): C
 }
 
 /** Sends a request to a member of `--url`. Returns its report, and those of the other members that respond. */
-async function survey(flags: ClusterFlags, asked: Request): Promise<[NodeReport, MemberReports]> {
-  const { askServer, collectReports } = await import('../../cluster/peers/index.ts')
-  const { timeoutMs } = flags
+async function survey(flags: ClusterFlags, asked: AdminRequest): Promise<[NodeReport, MemberReports]> {
+  const { surveyCluster } = await import('../../inspect/cluster/index.ts')
   const credentials = await readCredentials(flags)
-  const others = { credentials, timeoutMs: asked.ask === 'report' ? timeoutMs : REPORT_TIMEOUT_MS }
-  const addresses = serverAddresses(flags.url)
-  // A change is sent only once, to a member that has just responded.
-  const responding = (address: string): Promise<string> =>
-    askServer(address, { ask: 'report' }, others).then(() => address)
-  const server =
-    addresses.length === 1
-      ? addresses[0]!
-      : await Promise.any(addresses.map(responding)).catch(({ errors }: AggregateError) =>
-          Promise.reject(errors[0]),
-        )
-  const report = await askServer(server, asked, { credentials, timeoutMs })
-  return [report, await collectReports(report, (address) => askServer(address, { ask: 'report' }, others))]
+  return await surveyCluster(serverAddresses(flags.url), asked, { credentials, timeoutMs: flags.timeoutMs })
 }
 
-async function ask(flags: ClusterFlags, asked: Request): Promise<void> {
+async function ask(flags: ClusterFlags, asked: AdminRequest): Promise<void> {
   const { membersHealth } = await import('../../cluster/peers/index.ts')
   const [report, reports] = await survey(flags, asked)
   const members = membersHealth(reports)

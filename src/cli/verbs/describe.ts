@@ -1,7 +1,7 @@
 import { Command } from 'commander'
-import { formatAddress, type TlsOptions } from '../../host/index.ts'
-import type { Instance, Registry } from '../../registry/index.ts'
-import type { MethodDescription, SchemaDescription, ServiceDescription } from '../../rpc/index.ts'
+import { fetchDescription, instancesOf, methodRow } from '../../inspect/services/index.ts'
+import type { Instance } from '../../registry/index.ts'
+import type { MethodDescription, ServiceDescription } from '../../rpc/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printTable } from '../output.ts'
@@ -43,7 +43,7 @@ export function describeCommand(): Command {
 async function describe(service: string, flags: DescribeFlags): Promise<void> {
   const tls = readTls(flags)
   await withRegistry(flags.url, flags.timeoutMs, tls, async (registry) => {
-    const instances = await oneOfEach(registry, service, flags.timeoutMs)
+    const instances = oneOfEach(await instancesOf(registry, [service], flags.timeoutMs))
     if (instances.length === 0)
       throw cliError(
         'CLI_NO_INSTANCES',
@@ -60,44 +60,9 @@ async function describe(service: string, flags: DescribeFlags): Promise<void> {
 }
 
 /** Picks one instance per version and group, since the others have the same methods. */
-async function oneOfEach(
-  registry: Registry,
-  service: string,
-  timeoutMs: number,
-): Promise<readonly Instance[]> {
-  const watch = registry.watch(service)
-  try {
-    const { instances } = await watch.ready({ timeoutMs })
-    const usable = instances.filter(({ state }) => state === 'up')
-    return [...new Map(usable.map((one) => [`${one.group} ${one.version}`, one])).values()]
-  } finally {
-    watch.close()
-  }
-}
-
-/** Fetches the service description from one specific instance. */
-async function fetchDescription(
-  { service, host, port, version, group }: Instance,
-  timeoutMs: number,
-  tls: TlsOptions | undefined,
-): Promise<ServiceDescription> {
-  const [{ createRpcClient, REFLECTION_SERVICE }, { openRegistry }] = await Promise.all([
-    import('../../rpc/index.ts'),
-    import('../../registry/index.ts'),
-  ])
-  const address = formatAddress({ host, port })
-  const registry = await openRegistry(`static:${REFLECTION_SERVICE}=${address}`, { cacheFolder: false })
-  const client = createRpcClient({ registry, timeoutMs, ...(tls && { tls }) })
-  try {
-    const all = (await client.invoke(REFLECTION_SERVICE, 'describe', [service])) as ServiceDescription[]
-    const found = all.find((one) => one.version === version && one.group === group)
-    // A static registry has no versions.
-    if (found ?? all[0]) return (found ?? all[0])!
-    throw cliError('CLI_NO_INSTANCES', `${address} does not provide ${service} ${version} in group ${group}`)
-  } finally {
-    await client.close()
-    await registry.close()
-  }
+function oneOfEach(instances: readonly Instance[]): readonly Instance[] {
+  const usable = instances.filter(({ state }) => state === 'up')
+  return [...new Map(usable.map((one) => [`${one.group} ${one.version}`, one])).values()]
 }
 
 function printService({ service, version, group, methods }: ServiceDescription, index: number): void {
@@ -108,25 +73,14 @@ function printService({ service, version, group, methods }: ServiceDescription, 
 
 const RESULT_KINDS = { value: 'one value', stream: 'a stream', unknown: '-' } as const
 
-function row({ name, kind, idempotent, input, output, errors }: MethodDescription): readonly string[] {
+function row(method: MethodDescription): readonly string[] {
+  const { name, kind, idempotent, input, output, errors } = methodRow(method)
   return [
     name,
     RESULT_KINDS[kind],
     idempotent ? 'yes' : 'no',
-    input === undefined ? '-' : input.map(shape).join(', ') || 'none',
-    output === undefined ? '-' : shape(output),
+    input === undefined ? '-' : input.join(', ') || 'none',
+    output ?? '-',
     errors?.join(', ') ?? '-',
   ]
-}
-
-/** Summarises a schema for a table cell. */
-function shape({ vendor, jsonSchema, callback }: SchemaDescription): string {
-  if (callback !== undefined) {
-    const { input, output } = callback
-    return `(${input.map(shape).join(', ')}) => ${output === undefined ? 'nothing' : shape(output)}`
-  }
-  const schema = jsonSchema as { type?: unknown; title?: unknown; properties?: object } | undefined
-  if (typeof schema?.title === 'string') return schema.title
-  if (schema?.properties) return `{ ${Object.keys(schema.properties).join(', ')} }`
-  return typeof schema?.type === 'string' ? schema.type : vendor
 }

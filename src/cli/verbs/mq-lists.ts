@@ -1,12 +1,7 @@
 import { Command } from 'commander'
+import { DEFAULT_URLS } from '../../inspect/queues/index.ts'
 import { cliError } from '../errors.ts'
-import {
-  DEFAULT_URLS,
-  fetchDefaultList,
-  fetchList,
-  type ManagementFlags,
-  virtualHostOf,
-} from '../management.ts'
+import { fetchDefaultList, fetchList, type ManagementFlags, virtualHostOf } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printTable } from '../output.ts'
 import { type Page, type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'

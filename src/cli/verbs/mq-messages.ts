@@ -1,13 +1,12 @@
 import { Command } from 'commander'
 import { isFenbuError } from '../../base/index.ts'
+import { getMessages, partitionsOf } from '../../inspect/queues/index.ts'
 import { mqError } from '../../mq/core/index.ts'
 import { connect, type MqClient } from '../../mq/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printData, printMessage } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
-import { getMessages } from './mq-get.ts'
-import { partitionsOf } from './mq-queues.ts'
 
 const PERSISTENT = 2
 

@@ -1,41 +1,34 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
-  ATTEMPT_HEADERS,
-  BROKER_HEADERS,
-  brokerDeathOf,
-  HEADER,
-  isDeadLetter,
-  mqClientError,
-  ORDERED_DEFAULTS,
-  partitionOf,
-} from '../../mq/client/internal.ts'
-import { EMPTY_TABLE, withWireTypes } from '../../mq/core/index.ts'
-import type { FieldValue, MessageProperties, MqClient } from '../../mq/index.ts'
+  copiedProperties,
+  countDelayed,
+  type Delivered,
+  deathOf,
+  exists,
+  type FoundQueue,
+  filterOf,
+  findQueue,
+  isPartition,
+  isSameBroker,
+  keyOf,
+  type MessageFilter,
+  orderedQueueOf,
+  queueFor,
+  replayRoute,
+  Transfer,
+  type TransferPlan,
+  type TransferRoute,
+} from '../../inspect/queues/index.ts'
+import { HEADER, isDeadLetter, ORDERED_DEFAULTS, partitionOf } from '../../mq/client/internal.ts'
+import type { MessageProperties, MqClient } from '../../mq/index.ts'
 import { cliError } from '../errors.ts'
 import { fetchList } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printMessage } from '../output.ts'
 import { showStatusLine } from '../progress.ts'
 import { type MessageFlags, messageCommand, withClient } from './mq-messages.ts'
-import {
-  countDelayed,
-  exists,
-  type FoundQueue,
-  findOrigin,
-  findQueue,
-  isPartition,
-  isSameBroker,
-  keyOf,
-  orderedQueueOf,
-} from './mq-queues.ts'
-import { type Delivered, Transfer, type TransferPlan } from './mq-transfer.ts'
 
-interface TransferFlags extends MessageFlags {
-  readonly type?: string
-  readonly header?: readonly (readonly [string, string])[]
-  readonly contains?: string
-  readonly reason?: string
-  readonly error?: string
+interface TransferFlags extends MessageFlags, MessageFilter {
   readonly limit?: number
   readonly rate?: number
   readonly prefetch?: number
@@ -51,11 +44,6 @@ interface MoveFlags extends TransferFlags {
   readonly force?: true
 }
 
-const DEAD = '.dead'
-/** The values of `--reason`, by the `reason` in the broker's `x-death` header. */
-const REASONS: Readonly<Record<string, string>> = { expired: 'expired', maxlen: 'overflow' }
-/** Headers that describe a failure or a delay that has passed. */
-const FAILURE_HEADERS: readonly string[] = [...ATTEMPT_HEADERS, HEADER.ERROR, HEADER.QUEUE, HEADER.DUE_AT]
 const UNMOVED_HEADERS = /^(?:B?CC|x-(?:delivery|acquired)-count)$/
 const UNENCRYPTED = /^\s*amqp:/i
 const BAR_WIDTH = 30
@@ -76,6 +64,10 @@ export function mqTransferCommands(): readonly Command[] {
         ]),
       )
       .option('--error <text>', "only messages whose handler's error contains this text")
+      .option(
+        '--error-group <text>',
+        'only messages with this error, where # stands for each number or id, as the console groups them',
+      )
       .action(replay),
     transferCommand('move')
       .description('Move the waiting messages of a queue to other queues, on this broker or another one.')
@@ -128,21 +120,10 @@ function header(text: string, earlier: TransferFlags['header'] = []): TransferFl
 }
 
 async function replay(name: string, flags: TransferFlags): Promise<void> {
-  const queue = name.endsWith(DEAD) ? name.slice(0, -DEAD.length) : name
   await withClients(flags, flags.url, async (source, target) => {
-    const origins = new Map<string, FoundQueue>()
-    const copyOf: TransferPlan['copyOf'] = async (message) => {
-      const { origin = queue, routingKey } = deathOf(message)
-      if (!origins.has(origin)) origins.set(origin, await findOrigin(target, origin))
-      const isKept = (header: string): boolean =>
-        !BROKER_HEADERS.test(header) && !FAILURE_HEADERS.includes(header)
-      const { expiration: _expiration, ...properties } = copiedProperties(message, isKept, routingKey, true)
-      return { queue: queueFor(origins.get(origin)!, message), properties }
-    }
-    // The first dead letter creates the dead-letter queue.
-    if (!(await exists(source, queue + DEAD)) && (await exists(source, queue)))
-      return report('replayed', { transferred: 0, skipped: 0, requeued: 0 }, flags)
-    await transfer('replayed', { source, target, from: await findQueue(source, queue + DEAD), copyOf }, flags)
+    const route = await replayRoute(source, target, name)
+    if (route) await transfer('replayed', route, flags)
+    else report('replayed', { transferred: 0, skipped: 0, requeued: 0 }, flags)
   })
 }
 
@@ -254,7 +235,7 @@ function withClients(
 
 async function transfer(
   verb: 'moved' | 'replayed',
-  plan: Pick<TransferPlan, 'source' | 'target' | 'from' | 'copyOf'>,
+  route: TransferRoute,
   flags: TransferFlags,
 ): Promise<void> {
   const { limit = Number.POSITIVE_INFINITY, rate = Number.POSITIVE_INFINITY, timeoutMs } = flags
@@ -267,7 +248,7 @@ async function transfer(
     showStatusLine(`[${bar}] ${read}/${total}`)
   }
   const running = new Transfer({
-    ...plan,
+    ...route,
     filter: filterOf(flags),
     limit,
     rate,
@@ -311,70 +292,6 @@ function report(
     printMessage(`Moved ${requeued} message(s) to the tail of the queue to reset their delivery count.`)
 }
 
-function filterOf({ type, header = [], contains, reason, error }: TransferFlags): TransferPlan['filter'] {
-  const headerOf = ({ properties }: Delivered, name: string): FieldValue | undefined =>
-    properties.headers?.get(name)
-  const tests = header.map(([name, value]) => (message: Delivered) => {
-    const present = headerOf(message, name)
-    return typeof present !== 'object' && present !== undefined && String(present) === value
-  })
-  if (type !== undefined) tests.push(({ properties }) => properties.type === type)
-  if (contains !== undefined)
-    tests.push(({ body }) => Buffer.from(body.buffer, body.byteOffset, body.length).includes(contains))
-  if (reason !== undefined) tests.push((message) => deathOf(message).reason === reason)
-  if (error !== undefined)
-    tests.push((message) => textOf(headerOf(message, HEADER.ERROR))?.includes(error) === true)
-  return tests.length === 0 ? undefined : (message) => tests.every((test) => test(message))
-}
-
-/** The cause of a dead letter. A consumer removes `x-death` from its dead letters, so that header is the newer record. */
-function deathOf({ properties, method }: Delivered): {
-  origin: string | undefined
-  reason: string
-  routingKey: string
-} {
-  const { headers } = properties
-  const death = brokerDeathOf(properties)
-  const isDead = method.fields.routingKey.endsWith(DEAD)
-  const keys = isDead ? death?.get('routing-keys') : undefined
-  const routingKey =
-    textOf(headers?.get(HEADER.ROUTING_KEY)) ??
-    textOf(Array.isArray(keys) ? keys[0] : undefined) ??
-    method.fields.routingKey
-  if (death)
-    return {
-      origin: textOf(death.get('queue')),
-      reason: REASONS[String(death.get('reason'))] ?? 'failed',
-      routingKey,
-    }
-  const hasExpired = textOf(headers?.get(HEADER.ERROR))?.includes('MQ_MESSAGE_EXPIRED')
-  return { origin: textOf(headers?.get(HEADER.QUEUE)), reason: hasExpired ? 'expired' : 'failed', routingKey }
-}
-
-/**
- * Drops `userId`, which the broker checks against our login. `mayBeHandled` makes consumers see the copy as redelivered, and
- * keeps them from taking it for a duplicate of the attempt that they have finished.
- */
-function copiedProperties(
-  message: Delivered,
-  isKept: (header: string) => boolean,
-  routingKey: string,
-  mayBeHandled: boolean,
-): MessageProperties {
-  if (message.undecodable)
-    throw mqClientError(
-      'MQ_MESSAGE_REFUSED',
-      'the properties of a message cannot be decoded; remove it with fenbu mq get --remove, or skip it with a filter',
-    )
-  const { userId: _user, headers: given = EMPTY_TABLE, ...properties } = message.properties
-  const headers = new Map([...withWireTypes(given)].filter(([name]) => isKept(name))).set(
-    HEADER.ROUTING_KEY,
-    routingKey,
-  )
-  if (mayBeHandled) headers.set(HEADER.REPLAYS, (Number(given.get(HEADER.REPLAYS)) || 0) + 1)
-  return { ...properties, headers }
-}
-
 /** AMQP's `expiration` is relative, and would start again in the target queue. */
 function withRemainingTtl(properties: MessageProperties, original: Delivered): MessageProperties {
   const atMs = original.properties.headers?.get(HEADER.EXPIRES_AT)
@@ -383,13 +300,4 @@ function withRemainingTtl(properties: MessageProperties, original: Delivered): M
     ...properties,
     expiration: String(Math.min(Number(properties.expiration), Math.max(0, Math.ceil(atMs - Date.now())))),
   }
-}
-
-function queueFor({ queues }: FoundQueue, message: Delivered): string {
-  const key = keyOf(message)
-  return queues[key === undefined ? 0 : partitionOf(key, queues.length)]!
-}
-
-function textOf(value: FieldValue | undefined): string | undefined {
-  return typeof value === 'string' ? value : undefined
 }

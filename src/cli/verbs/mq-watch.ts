@@ -1,34 +1,18 @@
 import type { Command } from 'commander'
 import { isFenbuError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
+import { type FoundQueue, findQueue, measureQueue, type Sample, trendOf } from '../../inspect/queues/index.ts'
 import { parseMqUrl } from '../../mq/client/internal.ts'
 import { fetchList } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printRow } from '../output.ts'
 import { type MessageFlags, messageCommand, withClient } from './mq-messages.ts'
-import { type FoundQueue, findQueue, measureQueue } from './mq-queues.ts'
 
 interface WatchFlags extends MessageFlags {
   readonly management?: string
   readonly intervalMs: number
   readonly count?: number
   readonly json?: true
-}
-
-/** One measurement of a queue. The totals come from the management API. */
-export interface Sample {
-  readonly atMs: number
-  readonly ready: number
-  readonly published?: number
-  readonly acknowledged?: number
-}
-
-/** Messages per second, and seconds until the queue is empty; null where they are unknown. */
-export interface Trend {
-  readonly changePerSecond: number | null
-  readonly inPerSecond: number | null
-  readonly outPerSecond: number | null
-  readonly emptyInSeconds: number | null
 }
 
 type Total = 'publish' | 'ack' | 'deliver_no_ack' | 'get_no_ack'
@@ -123,25 +107,6 @@ async function watch(names: readonly string[], flags: WatchFlags): Promise<void>
     process.off('SIGINT', stop)
     process.stdout.off('error', stop)
   })
-}
-
-export function trendOf(first: Sample, last: Sample): Trend {
-  const seconds = (last.atMs - first.atMs) / 1_000
-  const rate = (from: number | undefined, to: number | undefined): number | null =>
-    from === undefined || to === undefined || seconds === 0
-      ? null
-      : Math.round((10 * (to - from)) / seconds) / 10
-  // A total starts again when the broker restarts.
-  const total = (from: number | undefined, to: number | undefined): number | null =>
-    to! < from! ? null : rate(from, to)
-  const drained = first.ready - last.ready
-  const emptyInSeconds = drained > 0 ? Math.ceil((last.ready * seconds) / drained) : null
-  return {
-    changePerSecond: rate(first.ready, last.ready),
-    inPerSecond: total(first.published, last.published),
-    outPerSecond: total(first.acknowledged, last.acknowledged),
-    emptyInSeconds: last.ready === 0 ? 0 : emptyInSeconds,
-  }
 }
 
 function totalsOf(

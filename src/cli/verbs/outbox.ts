@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { retryEvents } from '../../inspect/transactions/index.ts'
 import type { WaitingEvent } from '../../transaction/internal.ts'
 import { cliError } from '../errors.ts'
 import { print, printJson, printMessage, printTable, saveJsonLine } from '../output.ts'
@@ -108,11 +109,7 @@ async function list(all: readonly Selection[], flags: Flags & PageFlags): Promis
 async function retry(all: readonly Selection[], ids: readonly string[]): Promise<void> {
   checkFound(all, ids)
   let count = 0
-  for (const { events, selected } of all) {
-    const delayed = selected.filter(({ dueInMs }) => dueInMs > 0)
-    await events.retry(delayed)
-    count += selected.filter(({ isBehind }) => !isBehind).length
-  }
+  for (const { events, selected } of all) count += await retryEvents(events, selected)
   print(`${count} due now`)
 }
 

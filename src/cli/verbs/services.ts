@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { formatAddress } from '../../host/index.ts'
-import type { Instance, InstanceList, Registry } from '../../registry/index.ts'
+import { instancesOf } from '../../inspect/services/index.ts'
+import type { Instance, Registry } from '../../registry/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printTable } from '../output.ts'
@@ -16,9 +17,6 @@ interface ServicesFlags extends TlsFlags {
   readonly limit?: number
   readonly after?: string
 }
-
-/** Services that are read at a time. Each page has its own timeout. */
-const PAGE_SERVICES = 200
 
 const COLUMNS = [
   'SERVICE',
@@ -61,12 +59,7 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
     const all = service === undefined ? await registry.services({ timeoutMs }) : [service]
     const remaining = all.filter((name) => after === undefined || name > after)
     const names = remaining.slice(0, limit)
-    const lists: InstanceList[] = []
-    for (let at = 0; at < names.length; at += PAGE_SERVICES) {
-      const page = names.slice(at, at + PAGE_SERVICES)
-      lists.push(...(await Promise.all(page.map((name) => listOf(registry, name, timeoutMs)))))
-    }
-    const instances = lists.flatMap((found) => found.instances)
+    const instances = await instancesOf(registry, names, timeoutMs)
     if (flags.json) printJson(instances.map(withoutToken))
     else printTable(COLUMNS, instances.map(row))
     if (names.length < remaining.length)
@@ -82,15 +75,6 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
       )
   }
   await withRegistry(flags.url, flags.timeoutMs, readTls(flags), print, flags.dubbo)
-}
-
-async function listOf(registry: Registry, service: string, timeoutMs: number): Promise<InstanceList> {
-  const watch = registry.watch(service)
-  try {
-    return await watch.ready({ timeoutMs })
-  } finally {
-    watch.close()
-  }
 }
 
 /** The token of a Dubbo provider is a secret. */

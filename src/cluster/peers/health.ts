@@ -53,7 +53,7 @@ export async function collectReports(
 }
 
 /** The most current view of each group: its leader's, or else the one with the highest commit index. */
-function currentGroups(reports: MemberReports): readonly GroupReport[] {
+export function currentGroups(reports: MemberReports): readonly GroupReport[] {
   const leadsIn = ({ role, epoch }: GroupReport): number => (role === 'leader' ? epoch : -1)
   const views = new Map<string, GroupReport>()
   for (const group of [...reports.values()].flatMap(({ groups }) => groups)) {

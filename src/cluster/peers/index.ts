@@ -1,4 +1,11 @@
-export { askServer, type GroupReport, membersOf, type NodeName, type NodeReport } from './admin.ts'
+export {
+  type AdminRequest,
+  askServer,
+  type GroupReport,
+  membersOf,
+  type NodeName,
+  type NodeReport,
+} from './admin.ts'
 export type { ClusterConsensus, Membership } from './bootstrap.ts'
 export { ClusterNode, type ClusterNodeSetup } from './cluster-node.ts'
 export {
@@ -21,6 +28,7 @@ export type { TunnelledProtocol, Tunnels } from './connection/tunnels.ts'
 export { type MessageCodec, networkPeers } from './group/network-group.ts'
 export {
   collectReports,
+  currentGroups,
   type MemberHealth,
   type MemberReports,
   membersHealth,

@@ -159,6 +159,7 @@ export {
 export { RuleBook } from './rules/rule-book.ts'
 export { diffRules } from './rules/rule-diff.ts'
 export { RULES_CHARACTERS_MAX, type RuleProblem, RulesError } from './rules/rule-document.ts'
+export { selects } from './rules/selector.ts'
 export { type GovernanceOptions, ServiceGovernance, type UnhealthyReason } from './service-governance.ts'
 export {
   isShortened,

@@ -13,6 +13,8 @@ export const REQUEST = {
   AP_VECTOR: 2,
   /** Followed by the `createdAt` of a backup from this server, whose file is durable and has matching checksums. */
   STORED: 3,
+  /** The server's `ServerStatus`, as JSON. */
+  STATUS: 4,
 } as const
 
 export const STATUS = { OK: 0, FAILED: 1 } as const

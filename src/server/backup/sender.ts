@@ -55,6 +55,7 @@ function acceptBackupSession(connection: Connection, source: BackupSource): Conn
         await readPart(Number(argument) > 0 ? Number(argument) : Number.POSITIVE_INFINITY)
       else if (request === REQUEST.AP_VECTOR) writeApVector()
       else if (request === REQUEST.STORED) await source.lastBackup.stored(argument)
+      else if (request === REQUEST.STATUS) writer.utf8(JSON.stringify(source.status()))
       else throw serverError('SERVER_BACKUP_FAILED', `the request ${request} is unknown; upgrade the server`)
     } catch (error) {
       if (request === REQUEST.READ) log('backup.failed', { client, error })

@@ -29,12 +29,26 @@ export interface ServerParts {
   readonly otherMembers?: readonly string[]
 }
 
+/** The answer to `REQUEST.STATUS`. Its keys are wire format. */
+export interface ServerStatus {
+  readonly nodeId: string
+  readonly isMember: boolean
+  /** Absent while it cannot be measured. */
+  readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number }
+  /** The exhausted resources. */
+  readonly alarms: readonly string[]
+  /** Start of the last good backup from this server, as Unix time; 0 if there is none. */
+  readonly lastBackupMs: number
+}
+
 /** A server, as a backup sees it. */
 export interface BackupSource {
   readonly files: Files
   readonly credentials: PeerCredentials
   readonly lastBackup: LastBackup
   identity(): ServerIdentity
+  /** Throws if the client may not have it. */
+  status(): ServerStatus
   /** Rejects if the server cannot be backed up now. */
   parts(): Promise<ServerParts>
   /** The AP writes that this server has. Undefined until its replica is open. */

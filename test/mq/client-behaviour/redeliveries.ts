@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { getMessages } from '../../../src/cli/verbs/mq-get.ts'
+import { getMessages } from '../../../src/inspect/queues/index.ts'
 import type { MessageHandler, QueueOptions } from '../../../src/mq/index.ts'
 import { gate } from '../../rpc/fixture.ts'
 import { startCrashableClient } from '../crashing-consumer.ts'

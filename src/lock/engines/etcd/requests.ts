@@ -13,6 +13,7 @@ interface KeyValue {
   readonly create_revision: string
   readonly mod_revision: string
   readonly version: string
+  readonly lease?: string
 }
 
 export interface Range {

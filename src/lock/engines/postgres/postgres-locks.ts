@@ -21,9 +21,7 @@ export class PostgresLocks implements LockEngine {
     schema: string | undefined = schemaParameterOf(to),
     createsTables = true,
   ) {
-    if (schema !== undefined && !(typeof schema === 'string' && SCHEMA_NAME.test(schema)))
-      throw invalidOption('lock', 'schema (fenbu_schema)', schema, 'up to 63 letters, digits, _ and -')
-    this.#schema = schema
+    this.#schema = checkSchemaName(schema)
     this.#createsTables = createsTables
     this.url = typeof to === 'string' ? withoutCredentials(to) : 'postgres: a client that was handed in'
     this.#to = to
@@ -52,7 +50,13 @@ export class PostgresLocks implements LockEngine {
   }
 }
 
-function schemaParameterOf(to: string | PostgresClient): string | undefined {
+export function checkSchemaName(schema: string | undefined): string | undefined {
+  if (schema !== undefined && !(typeof schema === 'string' && SCHEMA_NAME.test(schema)))
+    throw invalidOption('lock', 'schema (fenbu_schema)', schema, 'up to 63 letters, digits, _ and -')
+  return schema
+}
+
+export function schemaParameterOf(to: string | PostgresClient): string | undefined {
   const query = typeof to === 'string' ? /\?([^#]*)/.exec(to)?.[1] : undefined
   return new URLSearchParams(query).get('fenbu_schema') ?? undefined
 }

@@ -16,6 +16,8 @@ export interface LockStatements {
   readonly enqueue: string
   /** Queue. Returns the entries and the server's time. */
   readonly list: string
+  /** Returns each queue that has entries, with the unexpired ones. */
+  readonly listAll: string
   /** Queue, id. */
   readonly dequeue: string
   /** Queue, id. */
@@ -90,6 +92,7 @@ on conflict (queue) do update set
 returning places::text`,
     list: `select ${entriesWith('place', 'true')}::text as places, ${NOW_MS}::text as now
 from ${locks} as queues where queue = $1`,
+    listAll: `select queue, ${entriesWith('place', 'true')}::text as places from ${locks} queues where queues.places <> '[]'`,
     dequeue: `with changed as (
   update ${locks} as queues set places = ${entriesWith('place', `place->>'id' <> $2`)}, used_at = now()
   where queue = $1 and ${limitWait} returning places

@@ -7,6 +7,9 @@ export interface NodeEntry extends QueueEntry {
   readonly number: number
 }
 
+/** Parent znode of all queues. */
+export const ROOT = '/fenbu/locks'
+
 const NODE = /^([0-9a-f]{16})-(exclusive|shared|permit\d+)-(-?\d{9,10})$/
 
 /** Path of the parent znode of a queue. The name is percent-encoded, because paths forbid some characters. */

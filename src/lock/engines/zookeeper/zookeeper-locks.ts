@@ -3,10 +3,9 @@ import { withoutCredentials } from '../../../base/index.ts'
 import { openCoordinationEngine, type TlsOptions, type ZooKeeperEngine } from '../../../engines/index.ts'
 import { lockError } from '../../core/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import { ROOT } from './layout.ts'
 import { ZooKeeperLockSession } from './zookeeper-session.ts'
 
-/** Parent znode of all queues. */
-const ROOT = '/fenbu/locks'
 const UUID = /^[0-9a-f-]{36}$/
 
 /** Lock engine for ZooKeeper and fenbu servers. */

@@ -1,3 +1,4 @@
+import { hostname } from 'node:os'
 import { isFenbuError, unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient, ZooKeeperEngine } from '../../../engines/index.ts'
 import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
@@ -27,6 +28,8 @@ export class ZooKeeperLockSession implements LockSession {
   readonly #watches: NodeWatches
   /** Path of each own entry; undefined while the outcome of its creation is unknown. */
   readonly #own = new Map<string, string | undefined>()
+  /** The data of each entry, for `fenbu locks`. No client depends on it. */
+  readonly #process = new TextEncoder().encode(`${hostname()}:${process.pid}`)
   #ttlMs: number
   #ended: (reason: Error) => void = () => {}
 
@@ -89,7 +92,7 @@ export class ZooKeeperLockSession implements LockSession {
   async markGranted(_queue: string, { id }: QueueEntry): Promise<void> {
     const path = this.#own.get(id)
     if (path !== undefined && this.#isAlive)
-      await unlessCode(this.#client().set(path, EMPTY), 'COORDINATION_NO_NODE')
+      await unlessCode(this.#client().set(path, this.#process), 'COORDINATION_NO_NODE')
   }
 
   async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
@@ -133,7 +136,7 @@ export class ZooKeeperLockSession implements LockSession {
   async #create(folder: string, entry: QueueEntry): Promise<Enqueued | undefined> {
     const client = this.#client()
     this.#own.set(entry.id, undefined)
-    const creating = client.create(nodePrefix(folder, entry), EMPTY, { mode: 'ephemeral-sequential' })
+    const creating = client.create(nodePrefix(folder, entry), this.#process, { mode: 'ephemeral-sequential' })
     // Deferred behind all creates of this tick: a fenbu server delays a write that has many reads ahead of it, which
     // costs another fsync.
     const listing = Promise.resolve().then(() => client.children(folder))

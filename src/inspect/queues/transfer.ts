@@ -10,10 +10,10 @@ import {
 } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
-import { Copies } from './mq-copies.ts'
-import { deliveryCountOf, requeuedProperties, safeDeliveryCount } from './mq-get.ts'
-import { type FoundQueue, isPartition, keyOf, measureQueue } from './mq-queues.ts'
-import { restoreOrder } from './mq-returned.ts'
+import { Copies } from './copies.ts'
+import { type FoundQueue, isPartition, keyOf, measureQueue } from './find.ts'
+import { deliveryCountOf, requeuedProperties, safeDeliveryCount } from './get.ts'
+import { restoreOrder } from './returned.ts'
 
 export type Delivered = ReceivedMessage<'basic.deliver'>
 
@@ -41,6 +41,9 @@ export interface TransferPlan {
   readonly timeoutMs: number
   readonly onProgress: (read: number, total: number) => void
 }
+
+/** The part of a plan that says where messages come from and go to. */
+export type TransferRoute = Pick<TransferPlan, 'source' | 'target' | 'from' | 'copyOf'>
 
 /** The state of reading one of the broker's queues. */
 interface Pass {

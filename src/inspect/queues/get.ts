@@ -3,10 +3,10 @@ import { nodeTimers } from '../../host/index.ts'
 import { UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
 import { EMPTY_TABLE, mqError, withWireTypes } from '../../mq/core/index.ts'
 import type { Channel, FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
-import { isPartition, keyOf, measureQueue } from './mq-queues.ts'
+import { isPartition, keyOf, measureQueue } from './find.ts'
 
 type Fetched = ReceivedMessage<'basic.get-ok'>
-type Read = ReceivedMessage<'basic.get-ok' | 'basic.deliver'>
+export type Read = ReceivedMessage<'basic.get-ok' | 'basic.deliver'>
 
 /** Half of RabbitMQ 4's default delivery limit. */
 const DELIVERY_COUNT_MAX = 10
@@ -38,7 +38,7 @@ export async function getMessages(
   client: MqClient,
   queue: string,
   { count, remove }: { readonly count: number; readonly remove: boolean },
-  show: (body: Uint8Array) => void,
+  show: (body: Uint8Array, message: Fetched) => void,
 ): Promise<GetResult> {
   const channel = await client.channel()
   const ack = ({ method }: Fetched): void =>
@@ -47,7 +47,7 @@ export async function getMessages(
   for (let left = count; left > 0; left--) {
     const message = await channel.get(queue)
     if (message === undefined) break
-    show(message.body)
+    show(message.body, message)
     if (remove) ack(message)
     else held.push(message)
   }

@@ -1,0 +1,2 @@
+export { CONSOLE_ERRORS } from './errors.ts'
+export { openConsole } from './server.ts'

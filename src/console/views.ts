@@ -1,0 +1,230 @@
+import * as inspect from '../inspect/index.ts'
+import {
+  type Inspector,
+  inspectError,
+  type ListQuery,
+  type Problem,
+  pageOf,
+  type Source,
+} from '../inspect/index.ts'
+import { PAGE_SIZE_MAX, type ViewEvent, type ViewName, type Views } from './api.ts'
+import type { Fields } from './fields.ts'
+import type { Poll, Polls, Reading } from './polls.ts'
+
+/** A view with its query. */
+export interface View<Data = Views[ViewName]['data']> {
+  readonly polls: readonly Poll[]
+  /** Gets the last reading of each poll, of which at least one has answered. May throw. */
+  render(readings: readonly (Reading | undefined)[]): Reading<Data>
+}
+
+type ViewTable = { readonly [Name in ViewName]: (fields: Fields) => View<Views[Name]['data']> }
+
+/** The views by name. Each function validates its query. */
+export function viewsOf(inspector: Inspector): ViewTable {
+  const services = poll('services', 'registry', (signal) => inspector.services(signal))
+  const queues = poll('queues', 'management', (signal) => inspector.queues(signal))
+  const alarms = poll('alarms', 'management', (signal) => inspector.brokerAlarms(signal))
+  const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
+  const outbox = poll('outbox', 'outbox', (signal) => inspector.outbox(signal))
+  const locks = poll('locks', 'lock', (signal) => inspector.locks(signal))
+  const cluster = poll('cluster', 'cluster', () => inspector.cluster())
+  const checks = [
+    check(cluster, inspect.clusterProblems),
+    check(services, inspect.serviceProblems),
+    check(queues, inspect.queueProblems),
+    check(alarms, inspect.brokerProblems),
+    check(transactions, ({ rows }) => inspect.transactionProblems(rows)),
+    check(outbox, ({ events }) => inspect.outboxProblems(events)),
+  ]
+  return {
+    overview: (fields) =>
+      overview(
+        checks,
+        listQuery(fields),
+        (source) => inspect.addressOf(inspector.settings, source) !== undefined,
+      ),
+    services: (fields) =>
+      listView(fields, services, (rows, query) => pageOf(rows, query, ({ name }) => name)),
+    service(fields) {
+      const [name, query] = [fields.text('name'), listQuery(fields)]
+      return single(
+        poll(JSON.stringify(['service', name, query]), 'registry', (signal) =>
+          inspector.service(name, query, signal),
+        ),
+        (one) => one,
+      )
+    },
+    queues(fields) {
+      const { sort = 'name' } = fields.optional('sort', (name) =>
+        fields.oneOf(name, ['name', 'ready', 'dead']),
+      )
+      return listView(fields, queues, (all, query) => {
+        const rows = all.map(({ row }) => row)
+        return pageOf(
+          sort === 'name' ? rows : rows.sort((a, b) => b[sort] - a[sort]),
+          query,
+          ({ name }) => name,
+        )
+      })
+    },
+    queue(fields) {
+      const name = fields.text('name')
+      return listView(fields, queues, (all, query) => {
+        const queue = found(
+          all.find(({ row }) => row.name === name),
+          `queue ${JSON.stringify(name)} does not exist`,
+        )
+        return {
+          ...queue.row,
+          parts: pageOf(queue.parts, query, (part) => part.name),
+          history: inspector.queueMonitor.historyOf(queue),
+        }
+      })
+    },
+    transactions: (fields) =>
+      listView(fields, transactions, ({ rows, databasesLeftOut }, query) => ({
+        ...pageOf(rows, query, ({ id, databases, steps, error = '' }) =>
+          [id, ...databases, ...steps, error].join(' '),
+        ),
+        databasesLeftOut,
+      })),
+    transaction(fields) {
+      const id = fields.text('id')
+      return single(
+        poll(`transaction ${id}`, 'log', (signal) => inspector.transaction(id, signal)),
+        (one) => found(one, `${id} is not in doubt: it is finished in these databases, or unknown to them`),
+      )
+    },
+    outbox: (fields) =>
+      listView(fields, outbox, ({ events, ...totals }, query) => ({
+        ...pageOf(events, query, ({ messageId, database, topic, key = '', error = '' }) =>
+          [messageId, database, topic, key, error].join(' '),
+        ),
+        ...totals,
+      })),
+    locks: (fields) => listView(fields, locks, (rows, query) => pageOf(rows, query, ({ name }) => name)),
+    znode(fields) {
+      const [{ path = '/' }, query] = [fields.optional('path', fields.text), listQuery(fields)]
+      return single(
+        poll(JSON.stringify(['znode', path, query]), 'coordination', (signal) =>
+          inspector.znode(path, query, signal),
+        ),
+        (one) => found(one, `the znode ${path} does not exist`),
+      )
+    },
+    cluster: () => single(cluster, (one) => one),
+  }
+}
+
+/** Calls the listener after each reading, with true once all polls have answered. Returns a function that ends this. */
+export function watchView(
+  polls: Polls,
+  view: View,
+  listener: (event: ViewEvent, isComplete: boolean) => void,
+): () => void {
+  const readings: (Reading | undefined)[] = view.polls.map(() => undefined)
+  let isStarted = false
+  const publish = (): void => listener(eventOf(view, readings), !readings.includes(undefined))
+  const ends = view.polls.map((each, at) =>
+    polls.watch(each, (reading) => {
+      readings[at] = reading
+      if (isStarted) publish()
+    }),
+  )
+  isStarted = true
+  // Without a source, the overview is complete at once.
+  if (readings.length === 0 || readings.some((reading) => reading !== undefined)) publish()
+  return () => {
+    for (const end of ends) end()
+  }
+}
+
+function eventOf(view: View, readings: readonly (Reading | undefined)[]): ViewEvent {
+  try {
+    const result = view.render(readings)
+    return 'failure' in result
+      ? { type: 'failed', ...result }
+      : { type: 'data', atMs: Date.now(), data: result.value }
+  } catch (error) {
+    return { type: 'failed', failure: inspect.failureOf(error) }
+  }
+}
+
+interface Check extends Poll {
+  problemsOf(value: unknown): readonly Problem[]
+}
+
+function overview(
+  all: readonly Check[],
+  query: ListQuery,
+  isConfigured: (source: Source) => boolean,
+): View<inspect.Overview> {
+  const checks = all.filter(({ source }) => isConfigured(source))
+  const sourcesOf = (some: readonly Check[]): readonly Source[] => [
+    ...new Set(some.map(({ source }) => source)),
+  ]
+  const unchecked = sourcesOf(all.filter((one) => !checks.includes(one))).map((source) => ({
+    source,
+    flag: inspect.flagOf(source),
+  }))
+  return {
+    polls: checks,
+    render(readings) {
+      const down = new Map<Source, Problem>()
+      const problems = checks.flatMap(({ source, problemsOf }, at) => {
+        const reading = readings[at]
+        if (reading && 'failure' in reading && !down.has(source))
+          down.set(source, inspect.sourceProblem(source, reading.failure))
+        return reading && 'value' in reading ? problemsOf(reading.value) : []
+      })
+      const page = pageOf(inspect.worstFirst([...down.values(), ...problems]), query, (one) =>
+        JSON.stringify(Object.values(one)),
+      )
+      return {
+        value: {
+          problems: page,
+          unchecked,
+          pending: sourcesOf(checks.filter((_, at) => readings[at] === undefined)),
+        },
+      }
+    },
+  }
+}
+
+function poll<Value>(key: string, source: Source, read: Poll<Value>['read']): Poll<Value> {
+  return { key, source, read }
+}
+
+function check<Value>(asked: Poll<Value>, problemsOf: (value: Value) => readonly Problem[]): Check {
+  return { ...asked, problemsOf }
+}
+
+function single<Value, Data>(asked: Poll<Value>, render: (value: Value) => Data): View<Data> {
+  return {
+    polls: [asked],
+    render: ([reading]) => ('failure' in reading! ? reading : { value: render(reading!.value as Value) }),
+  }
+}
+
+function listView<Value, Data>(
+  fields: Fields,
+  asked: Poll<Value>,
+  render: (value: Value, query: ListQuery) => Data,
+): View<Data> {
+  const query = listQuery(fields)
+  return single(asked, (value) => render(value, query))
+}
+
+function listQuery(fields: Fields): ListQuery {
+  return {
+    ...fields.optional('search', fields.text),
+    ...fields.optional('page', fields.count),
+    ...fields.optional('pageSize', (name) => fields.count(name, PAGE_SIZE_MAX)),
+  }
+}
+
+function found<Value>(value: Value | undefined, otherwise: string): Value {
+  if (value === undefined) throw inspectError('INSPECT_NOT_FOUND', otherwise)
+  return value
+}

@@ -1,0 +1,2 @@
+export { ClusterMonitor } from './cluster-monitor.ts'
+export { surveyCluster } from './survey.ts'

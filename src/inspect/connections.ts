@@ -1,0 +1,99 @@
+import { withTimeout } from '../base/index.ts'
+import { openCoordinationEngine, type ZooKeeperEngine } from '../engines/index.ts'
+import { nodeTimers } from '../host/index.ts'
+import { connect as connectMq, type MqClient } from '../mq/index.ts'
+import { type InspectSettings, tlsFor, urlsOf } from './settings.ts'
+import { checkLogFile, isReplicatedLog, openDatabases, type Targets } from './transactions/index.ts'
+
+interface Closable {
+  close(): unknown
+}
+
+/** Longest wait for a client to close, in ms. A pool waits for its statements, even on a server that hangs. */
+const CLOSE_MS_MAX = 2_000
+
+/**
+ * Clients that stay open between polls. One is opened at its first use. After a failure or an abort it is closed, which ends
+ * the abandoned work, and the next use opens another.
+ */
+export class KeptClients {
+  readonly #opened = new Map<string, Promise<Closable>>()
+
+  async use<Client extends Closable, Result>(
+    name: string,
+    open: () => Promise<Client>,
+    read: (client: Client) => Promise<Result>,
+    signal: AbortSignal | undefined,
+  ): Promise<Result> {
+    const opening = this.#opened.get(name) ?? open()
+    this.#opened.set(name, opening)
+    const discard = (): void => {
+      if (this.#opened.get(name) !== opening) return
+      this.#opened.delete(name)
+      void closeQuietly(opening)
+    }
+    signal?.addEventListener('abort', discard)
+    try {
+      return await read((await opening) as Client)
+    } catch (error) {
+      discard()
+      throw error
+    } finally {
+      signal?.removeEventListener('abort', discard)
+    }
+  }
+
+  async close(): Promise<void> {
+    const all = [...this.#opened.values()]
+    this.#opened.clear()
+    await Promise.all(all.map(closeQuietly))
+  }
+}
+
+/** Runs an action with a client of its own, so that a failed poll cannot interrupt it. */
+export async function withOwn<Client extends Closable, Result>(
+  opening: Promise<Client> | Client,
+  use: (client: Client) => Promise<Result>,
+): Promise<Result> {
+  const client = await opening
+  try {
+    return await use(client)
+  } finally {
+    await closeQuietly(Promise.resolve(client))
+  }
+}
+
+export function openTree(settings: InspectSettings, url: string): Promise<ZooKeeperEngine> {
+  const { timeoutMs: callTimeoutMs, digest: secret } = settings
+  const credentials = secret ? { credentials: [{ scheme: 'digest', secret }] } : {}
+  return openCoordinationEngine(url, { callTimeoutMs, ...credentials, ...tlsFor(settings, url) })
+}
+
+export function openBroker(settings: InspectSettings): MqClient {
+  const [url] = urlsOf(settings, 'mq')
+  return connectMq(url, { sendTimeoutMs: settings.timeoutMs, ...tlsFor(settings, url) })
+}
+
+export async function openTargets(settings: InspectSettings): Promise<Targets & Closable> {
+  const [url] = urlsOf(settings, 'log')
+  await checkLogFile(url)
+  const tree = isReplicatedLog(url) ? await openTree(settings, url) : undefined
+  try {
+    const { databases, close } = await openDatabases(settings.databases)
+    return {
+      log: tree?.client ?? url,
+      databases,
+      schema: settings.schema,
+      close: () => Promise.all([close(), tree?.close()]),
+    }
+  } catch (error) {
+    await tree?.close()
+    throw error
+  }
+}
+
+/** The caller has the result or the first error already, and a client that did not open has nothing to close. */
+async function closeQuietly(opening: Promise<Closable>): Promise<void> {
+  const closed = Promise.allSettled([opening.then((client) => client.close())])
+  await withTimeout<unknown>(nodeTimers, CLOSE_MS_MAX, closed, () => undefined)
+}

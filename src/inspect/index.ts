@@ -1,0 +1,8 @@
+export { inspectError } from './errors.ts'
+export { Inspector } from './inspector.ts'
+export * from './overview.ts'
+export { pageOf } from './paging.ts'
+export { parseArguments } from './services/index.ts'
+export { addressOf, failureOf, flagOf, type InspectSettings, SOURCES, tlsFor, urlsOf } from './settings.ts'
+export type * from './types.ts'
+export { hideSecrets } from './values.ts'

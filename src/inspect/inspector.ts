@@ -1,0 +1,288 @@
+import { unlessCode } from '../base/index.ts'
+import { openRuleStore, type Rule, type RuleStore, ruleStore } from '../governance/index.ts'
+import { selects } from '../governance/internal.ts'
+import { parseMqUrl } from '../mq/client/internal.ts'
+import { openRegistry, type Registry } from '../registry/index.ts'
+import { databasesLeftOut, listInDoubt } from '../transaction/index.ts'
+import { ClusterMonitor } from './cluster/index.ts'
+import { KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
+import { inspectError } from './errors.ts'
+import { listLocks, openLocks } from './locks.ts'
+import {
+  type BrokerAlarm,
+  listAlarms,
+  listQueues,
+  type ManagementOptions,
+  QueueMonitor,
+  readDeadLetters,
+  replayDeadLetters,
+  type TransferPlan,
+  type WatchedQueue,
+} from './queues/index.ts'
+import { callMethod, createCaller, describeInstances, instancesOf, ServiceList } from './services/index.ts'
+import { failureOf, type InspectSettings, notConfigured, tlsFor, urlsOf } from './settings.ts'
+import {
+  describeTransaction,
+  failingEvents,
+  type OutboxTarget,
+  openOutboxDatabase,
+  parseOutbox,
+  resolveTransaction,
+  retryEvents,
+  transactionRow,
+} from './transactions/index.ts'
+import type * as Types from './types.ts'
+import { shownValue } from './values.ts'
+import { readZnode } from './znodes.ts'
+
+type Signal = AbortSignal | undefined
+
+export interface InDoubtList {
+  /** Oldest first. `ageMs` is at least the time since this inspector first listed the transaction. */
+  readonly rows: readonly (Types.TransactionRow & { readonly ageMs: number })[]
+  readonly databasesLeftOut: readonly string[]
+}
+
+export interface FailingEvents extends Pick<Types.OutboxList, 'waiting' | 'withoutFailures'> {
+  readonly events: readonly Types.OutboxEvent[]
+}
+
+/**
+ * The questions and actions of an operator, on one deployment. A question changes nothing; it resolves with undefined for a
+ * thing that does not exist. Each method rejects with `INSPECT_NOT_CONFIGURED` if its engine has no URL.
+ */
+export class Inspector {
+  readonly settings: InspectSettings
+  readonly queueMonitor: QueueMonitor = new QueueMonitor()
+  readonly #clients = new KeptClients()
+  readonly #services = new ServiceList()
+  readonly #cluster = new ClusterMonitor()
+  /** The time at which each in-doubt transaction was first listed. */
+  #listedMs: ReadonlyMap<string, number> = new Map()
+
+  constructor(settings: InspectSettings) {
+    this.settings = settings
+  }
+
+  /** Includes the services that a rule names, and those that had a provider within the last hour. */
+  async services(signal?: AbortSignal): Promise<readonly Types.ServiceRow[]> {
+    // The page of a service reports it if the rules cannot be read.
+    const rules = this.#rules(signal).catch(() => undefined)
+    return await this.#withRegistry(signal, async (registry) => {
+      const named = (await rules)?.rules.flatMap(({ service = '*' }) =>
+        service.endsWith('*') ? [] : service,
+      )
+      return await this.#services.read(registry, named ?? [], this.settings.timeoutMs)
+    })
+  }
+
+  async service(name: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.ServiceDetail> {
+    const { timeoutMs, isDubbo } = this.settings
+    const instances = await this.#withRegistry(signal, (registry) => instancesOf(registry, [name], timeoutMs))
+    const applies = ({ service = '*' }: Rule): boolean =>
+      selects({ service }, { side: 'consumer', service: name, method: '', group: '' })
+    const [described, rules] = await Promise.all([
+      describeInstances(instances, query, isDubbo ? undefined : { timeoutMs, tls: this.#providerTls }),
+      this.#rules(signal).then(
+        ({ version, rules }) => ({
+          version,
+          items: rules.filter(applies).map((rule) => shownValue(JSON.stringify(rule, null, 2))),
+        }),
+        (error: unknown) => ({ failure: failureOf(error, 'coordination') }),
+      ),
+    ])
+    return { name, ...described, rules }
+  }
+
+  /** The queues of the virtual host of `mq`, or else of `/`. */
+  async queues(signal?: AbortSignal): Promise<readonly WatchedQueue[]> {
+    const [url, options] = this.#management(signal)
+    const [mq] = this.settings.urls.mq ?? []
+    const groups = await listQueues(url, mq === undefined ? '/' : parseMqUrl(mq).virtualHost, options)
+    return this.queueMonitor.record(groups, Date.now())
+  }
+
+  async brokerAlarms(signal?: AbortSignal): Promise<readonly BrokerAlarm[]> {
+    return await listAlarms(...this.#management(signal))
+  }
+
+  transactions(signal?: AbortSignal): Promise<InDoubtList> {
+    return this.#clients.use(
+      'log',
+      () => openTargets(this.settings),
+      async (targets) => {
+        const found = await listInDoubt(targets)
+        const nowMs = Date.now()
+        const listedMs = new Map(found.map(({ gid }) => [gid, this.#listedMs.get(gid) ?? nowMs]))
+        this.#listedMs = listedMs
+        const rows = found.map((each) => ({
+          ...transactionRow(each),
+          ageMs: nowMs - Math.min(each.sinceMs ?? nowMs, listedMs.get(each.gid)!),
+        }))
+        return { rows, databasesLeftOut: await databasesLeftOut(targets) }
+      },
+      signal,
+    )
+  }
+
+  transaction(id: string, signal?: AbortSignal): Promise<Types.TransactionDetail | undefined> {
+    return this.#clients.use(
+      'log',
+      () => openTargets(this.settings),
+      (targets) => describeTransaction(targets, id),
+      signal,
+    )
+  }
+
+  /** The events that have failed or are overdue, oldest first. */
+  async outbox(signal?: AbortSignal): Promise<FailingEvents> {
+    const { outboxes, schema } = this.settings
+    const read = (target: OutboxTarget) =>
+      this.#clients.use(
+        `outbox ${target.name}`,
+        () => openOutboxDatabase(target, schema),
+        async (database) => {
+          // A database of transactions need not have an outbox.
+          const events = await unlessCode(
+            database.events(),
+            ...(outboxes.includes(target) ? [] : ['ENGINE_TABLE_MISSING']),
+          )
+          return {
+            name: target.name,
+            all: (await events?.list({})) ?? [],
+            hasFailures: events?.hasFailures ?? true,
+          }
+        },
+        signal,
+      )
+    const found = await Promise.all(this.#outboxes.map(read))
+    return {
+      events: found.flatMap(({ name, all }) => failingEvents(name, all)).sort((a, b) => b.ageMs - a.ageMs),
+      waiting: found.reduce((sum, { all }) => sum + all.length, 0),
+      withoutFailures: found.flatMap(({ name, hasFailures }) => (hasFailures ? [] : name)),
+    }
+  }
+
+  locks(signal?: AbortSignal): Promise<readonly Types.LockRow[]> {
+    return this.#clients.use('lock', () => openLocks(this.settings), listLocks, signal)
+  }
+
+  async znode(path: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.Znode | undefined> {
+    const [url] = urlsOf(this.settings, 'coordination')
+    return await this.#clients.use(
+      'tree',
+      () => openTree(this.settings, url),
+      ({ client }) => readZnode(client, path, query),
+      signal,
+    )
+  }
+
+  async cluster(): Promise<Types.Cluster> {
+    const { clusterCredentials: credentials = {}, timeoutMs } = this.settings
+    return await this.#cluster.read(urlsOf(this.settings, 'cluster'), { credentials, timeoutMs })
+  }
+
+  call(request: Types.CallRequest, signal: AbortSignal): Promise<Types.CallResult> {
+    const { timeoutMs, isDubbo } = this.settings
+    const options = { timeoutMs, tls: this.#providerTls, dubbo: isDubbo ? {} : undefined }
+    return withOwn(this.#openRegistry(), (registry) =>
+      withOwn(createCaller(registry, options), (caller) => callMethod(caller, request, timeoutMs, signal)),
+    )
+  }
+
+  async readDeadLetters(queue: string, count: number): Promise<Types.DeadLetters> {
+    return await withOwn(openBroker(this.settings), (client) => readDeadLetters(client, queue, count))
+  }
+
+  async replay(
+    request: Types.ReplayRequest,
+    onProgress: TransferPlan['onProgress'],
+    signal: AbortSignal,
+  ): Promise<Types.ReplayResult> {
+    return await withOwn(openBroker(this.settings), (source) =>
+      withOwn(openBroker(this.settings), (target) =>
+        replayDeadLetters([source, target], request, onProgress, signal),
+      ),
+    )
+  }
+
+  resolve(request: Types.ResolveRequest): Promise<Types.ResolveResult> {
+    return withOwn(openTargets(this.settings), ({ log, databases, schema }) =>
+      resolveTransaction({ log, databases, schema }, request),
+    )
+  }
+
+  /** Resolves with the number of events that are due now. An unknown id changes nothing, also for the other ids. */
+  async retry({ database, messageIds }: Types.RetryRequest): Promise<number> {
+    return await withOwn(
+      openOutboxDatabase(this.outboxNamed(database), this.settings.schema),
+      async (opened) => {
+        const events = await opened.events()
+        const found = await events.list({ messageIds })
+        const missing = messageIds?.find((id) => !found.some(({ messageId }) => messageId === id))
+        if (missing !== undefined)
+          throw inspectError(
+            'INSPECT_NOT_FOUND',
+            `${database} has no event ${missing}; it may have been published`,
+          )
+        return await retryEvents(events, messageIds ? found : found.filter(({ attempts }) => attempts > 0))
+      },
+    )
+  }
+
+  /** Throws `INSPECT_NOT_FOUND`. */
+  outboxNamed(name: string): OutboxTarget {
+    const target = this.#outboxes.find((each) => each.name === name)
+    if (target === undefined) throw inspectError('INSPECT_NOT_FOUND', `no database has the name ${name}`)
+    return target
+  }
+
+  close(): Promise<void> {
+    return this.#clients.close()
+  }
+
+  get #outboxes(): readonly OutboxTarget[] {
+    const { databases, outboxes } = this.settings
+    const all = [
+      ...Object.entries(databases).map(([name, url]) => parseOutbox('--database', `${name}=${url}`)),
+      ...outboxes,
+    ]
+    if (all.length === 0) throw notConfigured('outbox')
+    return all.filter(({ url }, at) => all.findLastIndex((other) => other.url === url) === at)
+  }
+
+  get #providerTls(): InspectSettings['tls'] {
+    return this.settings.hasTlsProviders ? (this.settings.tls ?? {}) : undefined
+  }
+
+  #management(signal: Signal): [string, ManagementOptions] {
+    const [url] = urlsOf(this.settings, 'management')
+    // A long list takes longer than other requests, so only the signal limits a poll.
+    const timeoutMs = signal ? Number.POSITIVE_INFINITY : this.settings.timeoutMs
+    return [url, { timeoutMs, signal, ...tlsFor(this.settings, url) }]
+  }
+
+  #withRegistry<Result>(signal: Signal, read: (registry: Registry) => Promise<Result>): Promise<Result> {
+    return this.#clients.use('registry', () => this.#openRegistry(), read, signal)
+  }
+
+  /** The cache is off, so that no list is stale. */
+  async #openRegistry(): Promise<Registry> {
+    const urls = urlsOf(this.settings, 'registry')
+    const open = this.settings.isDubbo ? (await import('../dubbo/index.ts')).openDubboRegistry : openRegistry
+    return await open(urls.join(), { cacheFolder: false, ...tlsFor(this.settings, urls[0]) })
+  }
+
+  async #rules(signal: Signal): Promise<{ readonly version: number; readonly rules: readonly Rule[] }> {
+    const { rules: url, timeoutMs } = this.settings
+    if (url === undefined) throw notConfigured('coordination')
+    const open = async (): Promise<Pick<RuleStore, 'get'> & { close(): unknown }> => {
+      if (!/^(?:zookeeper|fenbu):/.test(url))
+        return await openRuleStore(url, { timeoutMs, ...tlsFor(this.settings, url) })
+      const engine = await openTree(this.settings, url)
+      return { get: () => ruleStore(engine.client).get(), close: () => engine.close() }
+    }
+    const active = await this.#clients.use('rules', open, (store) => store.get(), signal)
+    return { version: active?.version ?? 0, rules: active?.book.document.rules ?? [] }
+  }
+}

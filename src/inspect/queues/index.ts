@@ -1,0 +1,21 @@
+export { readDeadLetters, replayDeadLetters } from './dead-letters.ts'
+export {
+  countDelayed,
+  exists,
+  type FoundQueue,
+  findQueue,
+  isPartition,
+  isSameBroker,
+  keyOf,
+  measureQueue,
+  orderedQueueOf,
+  partitionsOf,
+} from './find.ts'
+export { getMessages } from './get.ts'
+export { DEFAULT_URLS, fetchManagement, isPortClosed, type ManagementOptions } from './management.ts'
+export { deathOf, filterOf, type MessageFilter } from './message-filter.ts'
+export { type BrokerAlarm, listAlarms, listQueues, type QueueGroup } from './queue-list.ts'
+export { QueueMonitor, type WatchedQueue } from './queue-monitor.ts'
+export { copiedProperties, queueFor, replayRoute } from './replay.ts'
+export { type Delivered, Transfer, type TransferPlan, type TransferRoute } from './transfer.ts'
+export { type Sample, trendOf } from './trend.ts'

@@ -1,0 +1,128 @@
+// The counts of all queues, from the management API. Reading them delivers no message.
+import { cliError } from '../cli-errors.ts'
+import { byName } from '../paging.ts'
+import type { QueuePart, QueueRow } from '../types.ts'
+import { fetchManagement, type ManagementOptions } from './management.ts'
+
+/** A queue of the application, with the broker's queues that belong to it. */
+export interface QueueGroup {
+  readonly row: QueueRow
+  readonly parts: readonly QueuePart[]
+  /** A stream of RabbitMQ keeps its messages after they were consumed. */
+  readonly isStream: boolean
+}
+
+export interface BrokerAlarm {
+  readonly node: string
+  readonly resource: string
+}
+
+const OUT_RATES = ['ack_details', 'deliver_no_ack_details', 'get_no_ack_details'] as const
+const RATES = ['publish_details', ...OUT_RATES] as const
+
+/** RabbitMQ leaves out the counts of a queue that has not reported them yet. */
+interface Listed {
+  readonly name: string
+  readonly vhost: string
+  readonly type?: string
+  readonly messages_ready?: number
+  readonly messages_unacknowledged?: number
+  readonly consumers?: number
+  readonly message_stats?: Readonly<Partial<Record<(typeof RATES)[number], { readonly rate?: number }>>>
+}
+
+type Member = readonly [role: QueuePart['role'], queue: Listed]
+
+const COLUMNS = `name,vhost,type,messages_ready,messages_unacknowledged,consumers,${RATES.map((name) => `message_stats.${name}.rate`)}`
+
+/** The names that fenbu's client gives to the queues behind a queue. Each group has the name of its role. */
+const SUFFIX =
+  /\.(?:(?<dead>dead)|(?<retry>retry\.\d+)|(?<delay>delay\.\d+s)|(?<partition>part\.\d+)|(?<members>members)|(?<run>run\.[\da-f]{8,}))$/
+
+/** The queues of one virtual host, by name. */
+export async function listQueues(
+  url: string,
+  virtualHost: string,
+  options: ManagementOptions,
+): Promise<readonly QueueGroup[]> {
+  const all = await fetchManagement<readonly Listed[]>(url, 'queues', options, { columns: COLUMNS })
+  const listed = all.filter(({ vhost }) => vhost === virtualHost).sort(byName)
+  const names = new Set(listed.map(({ name }) => name))
+  const groups = new Map<string, Member[]>()
+  for (const queue of listed) {
+    const [owner, role] = placeOf(queue.name, names)
+    if (!groups.has(owner)) groups.set(owner, [])
+    groups.get(owner)!.push([role, queue])
+  }
+  return [...groups].map(([name, members]) => groupOf(name, members)).sort((a, b) => byName(a.row, b.row))
+}
+
+/** The resources for which the broker blocks publishers. */
+export async function listAlarms(url: string, options: ManagementOptions): Promise<readonly BrokerAlarm[]> {
+  type Reply = {
+    readonly status?: string
+    readonly reason?: string
+    readonly alarms?: readonly BrokerAlarm[]
+  }
+  const { status, reason, alarms } = await fetchManagement<Reply>(
+    url,
+    'health/checks/alarms',
+    { ...options, statuses: [200, 503] },
+    {},
+  )
+  if (status !== 'ok' && alarms === undefined)
+    throw cliError('CLI_MANAGEMENT_FAILED', `the broker is not serving: ${reason}`)
+  return alarms ?? []
+}
+
+function placeOf(
+  name: string,
+  names: ReadonlySet<string>,
+): readonly [owner: string, role: QueuePart['role']] {
+  const match = SUFFIX.exec(name)
+  if (match === null || match.index === 0) return [name, 'main']
+  const owner = name.slice(0, match.index)
+  const { dead, retry, delay, partition, run } = match.groups!
+  if (dead) return [owner, 'dead']
+  if (retry || delay || run) {
+    const [outer, role] = placeOf(owner, names)
+    return [role === 'partition' ? outer : owner, retry ? 'retry' : delay ? 'delay' : 'internal']
+  }
+  const isOrdered = names.has(`${owner}.members`) && names.has(`${owner}.part.0`)
+  return isOrdered ? [owner, partition ? 'partition' : 'internal'] : [name, 'main']
+}
+
+function groupOf(name: string, members: readonly Member[]): QueueGroup {
+  const parts = members.map(([role, queue]): QueuePart => {
+    const { messages_ready: ready = 0, messages_unacknowledged: unacked = 0, consumers = 0 } = queue
+    return { name: queue.name, role, ready, unacked, consumers }
+  })
+  const row = {
+    name,
+    ready: 0,
+    unacked: 0,
+    consumers: 0,
+    retrying: 0,
+    delayed: 0,
+    dead: 0,
+    partitions: 0,
+    publishRate: 0,
+    ackRate: 0,
+  }
+  for (const [at, { role, ready, unacked, consumers }] of parts.entries()) {
+    if (role === 'retry') row.retrying += ready + unacked
+    if (role === 'delay') row.delayed += ready + unacked
+    if (role === 'dead') row.dead += ready + unacked
+    if (role === 'partition') row.partitions++
+    if (role !== 'main' && role !== 'partition' && role !== 'internal') continue
+    // A process that consumes all partitions counts once.
+    row.consumers = Math.max(row.consumers, consumers)
+    if (role === 'internal') continue
+    const stats = members[at]![1].message_stats
+    row.ready += ready
+    row.unacked += unacked
+    row.publishRate += stats?.publish_details?.rate ?? 0
+    for (const field of OUT_RATES) row.ackRate += stats?.[field]?.rate ?? 0
+  }
+  return { row, parts, isStream: members.some(([, { type }]) => type === 'stream') }
+}

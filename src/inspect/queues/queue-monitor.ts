@@ -1,0 +1,81 @@
+import type { QueueDetail, QueueRow } from '../types.ts'
+import type { QueueGroup } from './queue-list.ts'
+import { trendOf } from './trend.ts'
+
+export interface WatchedQueue extends QueueGroup {
+  readonly atMs: number
+  /** True if its depth has risen in both halves of the recent polls. A single burst is no growth. */
+  readonly isGrowing: boolean
+}
+
+type Point = Pick<QueueRow, (typeof PLOTTED)[number]> & { readonly atMs: number }
+
+const PLOTTED = ['ready', 'unacked', 'dead', 'publishRate', 'ackRate'] as const
+/** Polls from which a trend is computed, and the age at which one no longer counts, in ms. */
+const TREND_POLLS = 16
+const TREND_MS_MAX = 120_000
+/** Polls and messages before a queue counts as growing. RabbitMQ updates its counts only every 5 s. */
+const GROWTH_POLLS_MIN = 7
+const GROWTH_MIN = 10
+const HISTORY_MS = 600_000
+/** Queues with a history. The one that was shown least recently makes room. */
+const HISTORIES_MAX = 100
+
+/** Derives trends and plots from successive lists of the queues. */
+export class QueueMonitor {
+  #depths: readonly { readonly atMs: number; readonly ready: ReadonlyMap<string, number> }[] = []
+  readonly #histories = new Map<string, Point[]>()
+
+  /** Adds a poll, and returns its queues with their trends. */
+  record(groups: readonly QueueGroup[], atMs: number): readonly WatchedQueue[] {
+    const recent = this.#depths.filter((poll) => poll.atMs < atMs && atMs - poll.atMs <= TREND_MS_MAX)
+    const ready = new Map(groups.map(({ row }) => [row.name, row.ready]))
+    this.#depths = [...recent, { atMs, ready }].slice(-TREND_POLLS)
+    return groups.map((group) => {
+      const queue = this.#withTrend(group, atMs)
+      const points = this.#histories.get(group.row.name)
+      if (points) addPoint(points, queue)
+      return queue
+    })
+  }
+
+  /** The history of a queue. The first call starts to record it. */
+  historyOf(queue: WatchedQueue): QueueDetail['history'] {
+    const { name } = queue.row
+    const points = this.#histories.get(name) ?? []
+    addPoint(points, queue)
+    this.#histories.delete(name)
+    this.#histories.set(name, points)
+    if (this.#histories.size > HISTORIES_MAX) this.#histories.delete(this.#histories.keys().next().value!)
+    const columns = (['atMs', ...PLOTTED] as const).map((column) => [
+      column,
+      points.map((point) => point[column]),
+    ])
+    return Object.fromEntries(columns)
+  }
+
+  #withTrend(group: QueueGroup, atMs: number): WatchedQueue {
+    const { name, ready } = group.row
+    const start = this.#depths.findIndex((poll) => poll.ready.has(name))
+    const polls = this.#depths.length - start
+    if (polls < 2) return { ...group, atMs, isGrowing: false }
+    const first = { atMs: this.#depths[start]!.atMs, ready: this.#depths[start]!.ready.get(name)! }
+    const middle = this.#depths[start + Math.floor(polls / 2)]!.ready.get(name) ?? 0
+    const { changePerSecond, emptyInSeconds } = trendOf(first, { atMs, ready })
+    const row = {
+      ...group.row,
+      growth: changePerSecond ?? 0,
+      ...(emptyInSeconds ? { emptyInMs: 1_000 * emptyInSeconds } : {}),
+    }
+    const isGrowing =
+      polls >= GROWTH_POLLS_MIN && first.ready < middle && middle < ready && ready - first.ready >= GROWTH_MIN
+    return { ...group, row, atMs, isGrowing }
+  }
+}
+
+function addPoint(points: Point[], { row, atMs }: WatchedQueue): void {
+  // The wall clock may have stepped back.
+  while (points.length > 0 && points.at(-1)!.atMs >= atMs) points.pop()
+  points.push({ ...row, atMs })
+  while (atMs - points[0]!.atMs > HISTORY_MS) points.shift()
+}

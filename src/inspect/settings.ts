@@ -1,0 +1,88 @@
+import { isFenbuError, shownError, withoutCredentials } from '../base/index.ts'
+import type { PeerCredentials } from '../cluster/peers/index.ts'
+import { inspectError } from './errors.ts'
+import type { OutboxTarget } from './transactions/index.ts'
+import type { Failure, Source } from './types.ts'
+import { shortText } from './values.ts'
+
+export type Certificates = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>
+
+/** The engines of one deployment, and how to reach them. */
+export interface InspectSettings {
+  /** Only `registry` and `cluster` can have several URLs. Those of `cluster` are `host:port`. */
+  readonly urls: Readonly<Partial<Record<Exclude<Source, 'outbox'>, readonly string[]>>>
+  /** The store of the governance rules. */
+  readonly rules?: string | undefined
+  /** The URLs of the databases of transactions, by name. Their outboxes are listed too. */
+  readonly databases: Readonly<Record<string, string>>
+  /** Further databases with an outbox. */
+  readonly outboxes: readonly OutboxTarget[]
+  readonly schema?: string | undefined
+  /** True to list and call the Dubbo providers of the registry. */
+  readonly isDubbo?: boolean | undefined
+  /** Applies to the schemes that can have TLS, as in `connect()`. A database has its own in its URL. */
+  readonly tls?: Certificates | undefined
+  readonly hasTlsProviders?: boolean | undefined
+  /** `user:password` for ZooKeeper and fenbu servers. */
+  readonly digest?: string | undefined
+  readonly clusterCredentials?: PeerCredentials
+  /** Time limit of each request to an engine or a provider, in ms. */
+  readonly timeoutMs: number
+}
+
+export const SOURCES: readonly Source[] = [
+  'registry',
+  'coordination',
+  'lock',
+  'mq',
+  'management',
+  'log',
+  'outbox',
+  'cluster',
+]
+
+export function flagOf(source: Source): string {
+  return `--${source}`
+}
+
+/** The address of a source without credentials; undefined if it has none. */
+export function addressOf(
+  { urls, databases, outboxes }: InspectSettings,
+  source: Source,
+): string | undefined {
+  const all =
+    source === 'outbox'
+      ? [...Object.values(databases), ...outboxes.map(({ url }) => url)]
+      : (urls[source] ?? [])
+  return all.map(withoutCredentials).join() || undefined
+}
+
+/** Throws `INSPECT_NOT_CONFIGURED` if the source has no URL. */
+export function urlsOf(
+  { urls }: InspectSettings,
+  source: Exclude<Source, 'outbox'>,
+): readonly [string, ...string[]] {
+  const [first, ...others] = urls[source] ?? []
+  if (first === undefined) throw notConfigured(source)
+  return [first, ...others]
+}
+
+export function notConfigured(source: Source): Error {
+  return inspectError('INSPECT_NOT_CONFIGURED', `this needs the flag ${flagOf(source)}`)
+}
+
+export function tlsFor({ tls }: InspectSettings, url: string): { readonly tls?: Certificates } {
+  return tls && /^(?:zookeeper|fenbu|etcd|consul|rediss|valkeys|amqps|https):/i.test(url) ? { tls } : {}
+}
+
+/** Describes any thrown value, with the causes that its message does not repeat. */
+export function failureOf(error: unknown, source?: Source): Failure {
+  const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
+  const message = isFenbuError(error) ? error.message : shownError(error)
+  const because = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : ''
+  return {
+    code: typeof code === 'string' ? shortText(code) : 'UNKNOWN',
+    message: shortText(message + because),
+    ...(source && { source, flag: flagOf(source) }),
+  }
+}

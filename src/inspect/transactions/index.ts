@@ -1,0 +1,18 @@
+export {
+  failingEvents,
+  type OutboxDatabase,
+  type OutboxTarget,
+  openOutboxDatabase,
+  parseOutbox,
+  retryEvents,
+} from './outboxes.ts'
+export { LOST_BRANCH_ADVICE, recover, resolveManually, resolveTransaction } from './resolve.ts'
+export { describeTransaction, stateOf, transactionRow, waitsForSteps } from './states.ts'
+export {
+  checkLogFile,
+  checkLogUrl,
+  isReplicatedLog,
+  openDatabases,
+  parseDatabases,
+  type Targets,
+} from './targets.ts'

@@ -1,0 +1,115 @@
+import { existsSync } from 'node:fs'
+import { normalizeUrl, withoutCredentials } from '../../base/index.ts'
+import type { SqlDialect } from '../../engines/index.ts'
+import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../transaction/internal.ts'
+import { cliError } from '../cli-errors.ts'
+import type { OutboxEvent } from '../types.ts'
+import { shortText } from '../values.ts'
+
+export interface OutboxTarget {
+  /** The given name, or else the URL without credentials. */
+  readonly name: string
+  readonly dialect: SqlDialect
+  readonly url: string
+}
+
+export interface OutboxDatabase {
+  /** Looks for the tables. Rejects with `ENGINE_TABLE_MISSING` if the database has no outbox. */
+  events(): Promise<WaitingEvents>
+  close(): unknown
+}
+
+interface Opened {
+  readonly database: TableDatabase
+  close(): unknown
+}
+
+const DATABASE = /^(?:([\w-]+)=\s*)?((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i
+/** Longest wait for the write lock of an SQLite file, in ms. */
+const BUSY_MS = 10_000
+/** Age from which an event without a recorded failure counts as stuck, in ms: no relay may be running. */
+const OVERDUE_MS = 60_000
+
+/** Parses `URL` or `NAME=URL`, the value of `flag`. Throws `CLI_ARGUMENT_INVALID`. */
+export function parseOutbox(flag: string, target: string): OutboxTarget {
+  const [, name, given] = DATABASE.exec(target.trim()) ?? []
+  // The text is not quoted, because it may hold a password.
+  if (given === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${flag}: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, optionally after NAME=`,
+    )
+  const url = normalizeUrl(given)
+  const dialect = url.startsWith('postgres') ? 'postgres' : url.startsWith('sqlite') ? 'sqlite' : 'mysql'
+  return { name: name ?? withoutCredentials(url), dialect, url }
+}
+
+export async function openOutboxDatabase(
+  { name, dialect, url }: OutboxTarget,
+  schema: string | undefined,
+): Promise<OutboxDatabase> {
+  const { WaitingEvents } = await import('../../transaction/internal.ts')
+  const { database, close } = await (dialect === 'sqlite'
+    ? openFile(name, url)
+    : openPool(name, url, dialect))
+  return {
+    events: () => WaitingEvents.open(database, dialect, dialect === 'postgres' ? schema : undefined),
+    close,
+  }
+}
+
+/** The events that have failed or are overdue. */
+export function failingEvents(database: string, all: readonly WaitingEvent[]): readonly OutboxEvent[] {
+  return all
+    .filter(({ attempts, ageMs }) => attempts > 0 || ageMs > OVERDUE_MS)
+    .map(({ messageId, topic, key, ageMs, attempts, dueInMs, isBehind, lastError }) => ({
+      ...{ database, messageId, topic, ageMs, attempts, dueInMs, isBehind },
+      ...(key !== undefined && { key: shortText(key) }),
+      ...(lastError !== undefined && { error: shortText(lastError) }),
+    }))
+}
+
+/** Ends the backoff of the events. Returns the number of those that wait for no earlier event of their key. */
+export async function retryEvents(events: WaitingEvents, selected: readonly WaitingEvent[]): Promise<number> {
+  await events.retry(selected.filter(({ dueInMs }) => dueInMs > 0))
+  return selected.filter(({ isBehind }) => !isBehind).length
+}
+
+async function openPool(name: string, url: string, dialect: SqlDialect): Promise<Opened> {
+  const { openMysqlPool, openPostgresPool } = await import('../../engines/index.ts')
+  const { databaseOf } = await import('../../transaction/internal.ts')
+  const pool = await (dialect === 'postgres' ? openPostgresPool(url) : openMysqlPool(url))
+  return { database: databaseOf(name, pool), close: () => pool.end() }
+}
+
+/** A file of the transaction manager needs `openSqlite`, which respects a prepared branch. That would add a table to an ORM's file. */
+async function openFile(name: string, url: string): Promise<Opened> {
+  const { sqliteOf } = await import('../../engines/index.ts')
+  const { openSqlite } = await import('../../transaction/index.ts')
+  const { databaseOf, TABLE_SQL } = await import('../../transaction/internal.ts')
+  const { path, connect } = await sqliteOf(url)
+  if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)
+  const connection = connect()
+  try {
+    connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
+    if (
+      connection.query(`select name from sqlite_schema where name = 'fenbu_prepared'`, []).rows.length === 0
+    ) {
+      const session = {
+        handle: connection,
+        query: async <Row>(text: string, values: readonly unknown[] = []) =>
+          connection.query<Row>(text, values).rows,
+        lend: () => connection,
+        release() {},
+      }
+      const dialect = { tables: TABLE_SQL.sqlite, isRefusal: () => false }
+      return { database: { name, dialect, open: async () => session }, close: () => connection.close() }
+    }
+  } catch (error) {
+    connection.close()
+    throw error
+  }
+  connection.close()
+  const file = await openSqlite(url)
+  return { database: databaseOf(name, file), close: () => file.close() }
+}

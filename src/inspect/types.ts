@@ -1,0 +1,472 @@
+// The questions and answers of this module, as JSON. The console's page imports this file, so it imports nothing.
+
+export interface ListQuery {
+  /** Keeps the rows whose name or error contains this text, in any case. */
+  readonly search?: string
+  /** From 1. A page beyond the last gives the last. */
+  readonly page?: number
+  /** Default 50. */
+  readonly pageSize?: number
+}
+
+export interface Page<Item> {
+  readonly items: readonly Item[]
+  /** Number of items that match the search, on all pages. */
+  readonly total: number
+  readonly page: number
+  readonly pages: number
+}
+
+/** `name` sorts upwards, and the others put the largest first. The default is `name`. */
+export type QueueOrder = 'name' | 'ready' | 'dead'
+
+/** An engine that answers some of the questions. */
+export type Source = 'registry' | 'coordination' | 'lock' | 'mq' | 'management' | 'log' | 'outbox' | 'cluster'
+
+export interface Failure {
+  /**
+   * An error code of fenbu or of the called service. `INSPECT_NOT_CONFIGURED`: the source has no URL. `INSPECT_NOT_FOUND`: no
+   * such queue, znode or transaction. The console refuses with `CONSOLE_TOKEN_INVALID` (401), `CONSOLE_ORIGIN_REFUSED` and
+   * `CONSOLE_READ_ONLY` (403), and `CONSOLE_REQUEST_INVALID` (400, 404, 413).
+   */
+  readonly code: string
+  /** In English. */
+  readonly message: string
+  /** The source that is missing or did not answer, and the flag that names it, such as `--management`. */
+  readonly source?: Source
+  readonly flag?: string
+  /** For an action: whether it has taken effect. */
+  readonly outcome?: 'not-executed' | 'executed' | 'unknown'
+}
+
+/** A value of the application, which may be large or binary. */
+export interface Value {
+  readonly text: string
+  /** `hex` if the value is not UTF-8. */
+  readonly encoding: 'utf-8' | 'hex'
+  /** Size of the whole value. */
+  readonly bytes: number
+  /** True if `text` is only its beginning. */
+  readonly isCut: boolean
+  /** True if secrets in `text` were replaced by `***`. */
+  readonly hasHidden: boolean
+}
+
+export interface Overview {
+  /** Worst first. */
+  readonly problems: Page<Problem>
+  /** The sources without a URL, whose problems are not in the list. */
+  readonly unchecked: readonly { readonly source: Source; readonly flag: string }[]
+  /** The sources that have not answered their first poll yet. */
+  readonly pending: readonly Source[]
+}
+
+export type Problem = ProblemCause & {
+  readonly severity: 'critical' | 'warning'
+  /** The view that has the details. */
+  readonly link:
+    | { readonly view: 'cluster' | 'services' | 'queues' | 'transactions' | 'outbox' }
+    | { readonly view: 'service' | 'queue'; readonly name: string }
+    | { readonly view: 'transaction'; readonly id: string }
+}
+
+/** In the order of the overview. */
+export type ProblemCause =
+  | {
+      readonly code: 'no-quorum'
+      readonly groups: readonly string[]
+      readonly reachable: number
+      readonly needed: number
+    }
+  | { readonly code: 'source-down'; readonly source: Source; readonly failure: Failure }
+  /** `node` is a member's address or a node of the broker. The sizes are absent if the broker does not report them. */
+  | {
+      readonly code: 'disk-alarm'
+      readonly node: string
+      readonly freeBytes?: number
+      readonly reserveBytes?: number
+    }
+  /** `resource` is `memory`, `tree`, `data_sets` or `hung_disk`. */
+  | { readonly code: 'resource-alarm'; readonly node: string; readonly resource: string }
+  | {
+      readonly code: 'transaction-in-doubt'
+      readonly id: string
+      readonly reason: TransactionReason
+      readonly sinceMs?: number
+    }
+  /** `draining` counts the instances that are registered but take no calls. */
+  | { readonly code: 'no-provider'; readonly service: string; readonly draining: number }
+  | { readonly code: 'member-down'; readonly address: string }
+  | {
+      readonly code: 'outbox-stuck'
+      readonly database: string
+      readonly topic: string
+      readonly count: number
+      readonly ageMs: number
+      readonly error?: string
+    }
+  | { readonly code: 'no-consumer'; readonly queue: string; readonly ready: number }
+  | {
+      readonly code: 'queue-growing'
+      readonly queue: string
+      readonly ready: number
+      readonly perSecond: number
+    }
+  | { readonly code: 'dead-letters'; readonly queue: string; readonly count: number }
+
+export interface ServiceRow {
+  readonly name: string
+  /** Instances that take calls. */
+  readonly up: number
+  /** Instances that are draining or have the weight 0. */
+  readonly draining: number
+  readonly versions: readonly string[]
+}
+
+export interface ServiceDetail {
+  readonly name: string
+  readonly instances: Page<InstanceRow>
+  /** One entry for each version and group of which an instance on this page has answered. */
+  readonly interfaces: readonly {
+    readonly version: string
+    readonly group: string
+    readonly methods: readonly MethodRow[]
+  }[]
+  /** The active rules that can apply to this service, each as JSON. Version 0 means that none were ever set. */
+  readonly rules:
+    | { readonly version: number; readonly items: readonly Value[] }
+    | { readonly failure: Failure }
+}
+
+export interface InstanceRow {
+  readonly id: string
+  readonly address: string
+  readonly version: string
+  readonly group: string
+  readonly weight: number
+  readonly zone: string
+  /** 0 if unknown. */
+  readonly registeredMs: number
+  /** `unreachable`: registered, but it does not answer the console; `problem` says why. `registered`: it was not asked. */
+  readonly health: 'up' | 'draining' | 'unreachable' | 'registered'
+  readonly problem?: string
+  readonly metadata: Readonly<Record<string, string>>
+}
+
+export interface MethodRow {
+  readonly name: string
+  readonly kind: 'value' | 'stream' | 'unknown'
+  readonly idempotent: boolean
+  /** Summaries such as `string` or `{ sku, count }`. Absent if the provider does not declare them. */
+  readonly input?: readonly string[]
+  readonly output?: string
+  readonly errors?: readonly string[]
+}
+
+export interface CallRequest {
+  readonly service: string
+  readonly method: string
+  /** The text of a JSON array, so that large integers stay exact. */
+  readonly args: string
+  /** A version range. Default: any version. */
+  readonly version?: string
+  readonly group?: string
+}
+
+export interface CallResult {
+  /** The result as indented JSON; for a stream, one message on each line. */
+  readonly value: Value
+  /** `cut`: the console ended a stream after 100 messages, or at the deadline. */
+  readonly stream?: 'ended' | 'cut'
+  readonly durationMs: number
+}
+
+/** A queue as the application names it, with the broker's queues that belong to it. */
+export interface QueueRow {
+  readonly name: string
+  /** Messages in the queue and its partitions. */
+  readonly ready: number
+  readonly unacked: number
+  readonly consumers: number
+  /** Messages in its retry, delay and dead-letter queues. */
+  readonly retrying: number
+  readonly delayed: number
+  readonly dead: number
+  /** 0 unless it is an ordered queue. */
+  readonly partitions: number
+  /** Messages per second. */
+  readonly publishRate: number
+  readonly ackRate: number
+  /** Change of `ready` per second over the last polls; absent before the second poll. */
+  readonly growth?: number
+  /** Absent unless the queue has ready messages and shrinks. */
+  readonly emptyInMs?: number
+}
+
+export interface QueueDetail extends QueueRow {
+  readonly parts: Page<QueuePart>
+  /** Up to ten minutes, oldest first, as columns. It begins when a page first shows this queue. */
+  readonly history: Readonly<
+    Record<'atMs' | 'ready' | 'unacked' | 'dead' | 'publishRate' | 'ackRate', readonly number[]>
+  >
+}
+
+export interface QueuePart {
+  readonly name: string
+  /** `internal` queues hold no messages of the application. */
+  readonly role: 'main' | 'partition' | 'retry' | 'delay' | 'dead' | 'internal'
+  readonly ready: number
+  readonly unacked: number
+  readonly consumers: number
+}
+
+export interface DeadLettersRequest {
+  /** The name of a `QueueRow`. */
+  readonly queue: string
+  /** Most messages to read, up to `DEAD_LETTERS_MAX`. Default 200. */
+  readonly count?: number
+}
+
+export interface DeadLetters {
+  /** Dead letters in the queue, and those of them that were read. */
+  readonly total: number
+  readonly read: number
+  /** Largest first. Errors that differ only in numbers and ids form one group. */
+  readonly groups: readonly DeadLetterGroup[]
+  /** Messages that were moved to the tail of the dead-letter queue to reset their delivery count. */
+  readonly moved: number
+  readonly mayBeReordered: boolean
+}
+
+export interface DeadLetterGroup {
+  readonly reason: 'failed' | 'expired' | 'overflow'
+  /** The handler's error, with `#` for numbers and ids. Empty if the broker dead-lettered the messages. */
+  readonly error: string
+  readonly count: number
+  /** The first five. */
+  readonly samples: readonly DeadLetter[]
+}
+
+export interface DeadLetter {
+  readonly messageId?: string
+  readonly type?: string
+  readonly key?: string
+  readonly error?: string
+  /** As JSON. */
+  readonly headers: Value
+  readonly body: Value
+}
+
+export interface ReplayRequest {
+  readonly queue: string
+  /** Replays only this group, as `DeadLetterGroup` names it. Default: all dead letters. */
+  readonly group?: Pick<DeadLetterGroup, 'reason' | 'error'>
+  readonly limit?: number
+  /** Messages per second. */
+  readonly rate?: number
+  readonly dryRun: boolean
+}
+
+export interface ReplayResult {
+  /** In a dry run, the messages that would be replayed. */
+  readonly replayed: number
+  readonly skipped: number
+  readonly dryRun: boolean
+}
+
+/**
+ * - `under-way`: its coordinator is alive and has not decided.
+ * - `committed`: the commit is logged, but `databases` have not applied it.
+ * - `confirming`, `compensating`: it is decided, and `steps` are not confirmed or compensated yet.
+ * - `abandoned`: its coordinator died before deciding, so recovery rolls it back.
+ * - `unknown`: its coordinator is not in this log.
+ * - `pivot-unreadable`: its commit in the database `pivot` decides it, and cannot be read.
+ * - `called`: a remote branch that waits for the decision on the transaction `caller`.
+ * - `branch-lost`: it is committed, but its branches in `lost` were rolled back (heuristic rollback).
+ */
+export type TransactionReason =
+  | 'under-way'
+  | 'committed'
+  | 'confirming'
+  | 'compensating'
+  | 'abandoned'
+  | 'unknown'
+  | 'pivot-unreadable'
+  | 'called'
+  | 'branch-lost'
+
+/**
+ * The flags of `fenbu tx resolve`. `recover` (no flag) is always safe: it finishes all transactions of dead coordinators as the
+ * log says. Each of the others is safe only if the operator has checked the condition in `fenbu tx resolve --help`.
+ */
+export type Resolution =
+  | 'recover'
+  | 'roll-back-unknown'
+  | 'commit-unknown'
+  | 'commit-branch'
+  | 'roll-back-branch'
+  | 'repaired'
+  | 'steps-resolved'
+
+export interface TransactionRow {
+  readonly id: string
+  readonly reason: TransactionReason
+  readonly sinceMs?: number
+  /** Databases with a prepared branch. */
+  readonly databases: readonly string[]
+  readonly lost: readonly string[]
+  readonly steps: readonly string[]
+  /** Databases that recovery needs and the console was not given. */
+  readonly missing: readonly string[]
+  /** The error of the last attempt at the steps, or of reading the pivot. */
+  readonly error?: string
+  readonly caller?: string
+  readonly pivot?: string
+  /** The resolutions that apply; none if it only needs time. */
+  readonly resolutions: readonly Resolution[]
+}
+
+export interface TransactionList extends Page<TransactionRow> {
+  /** Databases that the log refers to, and the console was not given. */
+  readonly databasesLeftOut: readonly string[]
+}
+
+export interface TransactionDetail extends TransactionRow {
+  /** The tables in which its branches lock rows. */
+  readonly locks: readonly {
+    readonly database: string
+    readonly tables: readonly string[]
+    readonly owner: string
+  }[]
+}
+
+export interface ResolveRequest {
+  readonly id: string
+  readonly resolution: Resolution
+  readonly dryRun: boolean
+}
+
+export interface ResolveResult {
+  /** The transactions that were finished, or in a dry run would be. */
+  readonly finished: readonly string[]
+  readonly dryRun: boolean
+}
+
+export interface OutboxList extends Page<OutboxEvent> {
+  /** All events in the outboxes, including those that are on their way. */
+  readonly waiting: number
+  /** Databases without the table of failures, whose attempts and errors are not known. */
+  readonly withoutFailures: readonly string[]
+}
+
+export interface OutboxEvent {
+  readonly database: string
+  readonly messageId: string
+  readonly topic: string
+  readonly key?: string
+  readonly ageMs: number
+  readonly attempts: number
+  /** Time until a relay may take it. */
+  readonly dueInMs: number
+  /** True if it waits for an earlier event of its key. */
+  readonly isBehind: boolean
+  readonly error?: string
+}
+
+export interface RetryRequest {
+  readonly database: string
+  /** Default: all events of the database that have failed. */
+  readonly messageIds?: readonly string[]
+}
+
+export interface LockRow {
+  readonly name: string
+  /** `lock` is a mutex, a read/write lock or an election. The others are `semaphore`, and `worker` for a worker id. */
+  readonly kind: string
+  readonly holders: readonly LockEntry[]
+  /** The first 100 in their order. */
+  readonly waiters: readonly LockEntry[]
+  readonly waiterCount: number
+}
+
+export interface LockEntry {
+  readonly id: string
+  readonly mode: 'exclusive' | 'shared' | 'permit'
+  /** The fencing token in decimal. Redis has none. */
+  readonly token?: string
+  /** The ZooKeeper session or the etcd lease, in hexadecimal. */
+  readonly session?: string
+  /** Host and process id, such as `web-1:4711`. Only entries on ZooKeeper and fenbu servers record them. */
+  readonly process?: string
+  /** When it was requested; only ZooKeeper and fenbu servers record that. */
+  readonly sinceMs?: number
+}
+
+export interface Znode {
+  readonly path: string
+  readonly data: Value
+  /** The fields of ZooKeeper's stat. Zxids and the session id are hexadecimal. */
+  readonly stat: Readonly<Record<string, string | number>>
+  readonly children: Page<{
+    readonly name: string
+    readonly path: string
+    readonly children: number
+    readonly bytes: number
+    readonly isEphemeral: boolean
+  }>
+}
+
+export interface Cluster {
+  /** A standalone server has one member and no groups. */
+  readonly kind: 'standalone' | 'cluster'
+  readonly consensus?: string
+  readonly members: readonly Member[]
+  readonly groups: readonly Group[]
+  /** The newest backup that any member has served; absent if none. */
+  readonly lastBackupMs?: number
+}
+
+export interface Group {
+  readonly name: string
+  /** The leader's address; absent if there is none. */
+  readonly leader?: string
+  readonly epoch: number
+  readonly commitIndex: number
+  /** Voters that answered, and the size of a majority. */
+  readonly reachable: number
+  readonly needed: number
+}
+
+export interface Member {
+  readonly id: string
+  readonly address: string
+  /** True if it answers the console. */
+  readonly isReachable: boolean
+  /** True if a member that answers is connected to it. */
+  readonly isConnected: boolean
+  /** `lag` counts committed entries that the member has not applied; null if it did not report the group. */
+  readonly groups: Readonly<
+    Record<
+      string,
+      {
+        readonly role: 'voter' | 'leaving' | 'learner' | 'absent'
+        readonly isLeader: boolean
+        readonly lag: number | null
+      }
+    >
+  >
+  /** Absent if the member did not answer, or runs an earlier release. */
+  readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number }
+  /** Exhausted resources: `disk`, `tree`, `data_sets`, `hung_disk`. */
+  readonly alarms: readonly string[]
+  readonly lastBackupMs?: number
+  /** True if every group keeps a quorum of up-to-date voters without it, as in `fenbu cluster check-stop`. Never on a standalone server. */
+  readonly canStop: boolean
+  /** The groups that would lose their quorum. `problems` is in English. */
+  readonly atRisk: readonly {
+    readonly group: string
+    readonly remaining: number
+    readonly needed: number
+    readonly problems: readonly string[]
+  }[]
+}

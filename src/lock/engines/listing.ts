@@ -1,0 +1,163 @@
+// Reads all lock queues of an engine, for operators. It needs no session, and writes nothing.
+import { unlessCode } from '../../base/index.ts'
+import {
+  engineUrl,
+  etcdKeysBelow,
+  etcdNameBelow,
+  openEtcd,
+  openPostgres,
+  openRedis,
+  redisScript,
+  schemeOf,
+  type TlsOptions,
+  type ZooKeeperEngine,
+} from '../../engines/index.ts'
+import { entryOf, type QueueEntry } from '../core/index.ts'
+import * as etcd from './etcd/requests.ts'
+import { lockSchemaOf } from './postgres/lock-tables.ts'
+import { checkSchemaName, schemaParameterOf } from './postgres/postgres-locks.ts'
+import { lockStatements } from './postgres/statements.ts'
+import { entriesOf, ROOT } from './zookeeper/layout.ts'
+
+/** A holder or waiter, with what its engine records about it. */
+export interface ListedEntry extends QueueEntry {
+  readonly token?: bigint
+  /** The ZooKeeper session or the etcd lease. */
+  readonly session?: bigint
+  readonly process?: string
+  readonly sinceMs?: number
+  readonly path?: string
+}
+
+export interface LockListing {
+  /** The entries of each queue in FIFO order. A queue may be empty. */
+  queues(): Promise<ReadonlyMap<string, readonly ListedEntry[]>>
+  /** Adds the fields that cost a request for each entry. Undefined if the entry has gone. */
+  complete?(entry: ListedEntry): Promise<ListedEntry | undefined>
+  close(): Promise<void>
+}
+
+/** Queues whose znodes are listed at a time. */
+const BATCH = 200
+
+/** Argument: cursor. Returns the next cursor, then each queue of one step as its key and its unexpired entries. */
+const SCAN_QUEUES = redisScript(`
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local found = redis.call('SCAN', ARGV[1], 'MATCH', 'fenbu:{*}:places', 'COUNT', 1000)
+local reply = {found[1]}
+for _, places in ipairs(found[2]) do
+  local queue = {places}
+  for _, entry in ipairs(redis.call('ZRANGE', places, 0, -1)) do
+    local ends = redis.call('ZSCORE', string.sub(places, 1, -7) .. 'ends', entry)
+    if ends and tonumber(ends) > now then queue[#queue + 1] = entry end
+  end
+  reply[#reply + 1] = queue
+end
+return reply`)
+
+export function treeLockListing(engine: ZooKeeperEngine): LockListing {
+  const childrenOf = async (path: string): Promise<readonly string[]> =>
+    (await unlessCode(engine.client.children(path), 'COORDINATION_NO_NODE'))?.children ?? []
+  return {
+    async queues() {
+      const queues = new Map<string, readonly ListedEntry[]>()
+      const read = async (name: string): Promise<void> => {
+        const entries = entriesOf(`${ROOT}/${name}`, await childrenOf(`${ROOT}/${name}`))
+        if (entries.length > 0) queues.set(decodeURIComponent(name), entries)
+      }
+      const names = await childrenOf(ROOT)
+      for (let at = 0; at < names.length; at += BATCH)
+        await Promise.all(names.slice(at, at + BATCH).map(read))
+      return queues
+    },
+    async complete(entry) {
+      const node = await unlessCode(engine.client.get(entry.path!), 'COORDINATION_NO_NODE')
+      if (node === undefined) return undefined
+      const { czxid: token, ephemeralOwner: session, ctimeMs: sinceMs } = node.stat
+      return { ...entry, token, session, sinceMs, process: new TextDecoder().decode(node.data) }
+    },
+    close: () => engine.close(),
+  }
+}
+
+/** The listing of etcd, PostgreSQL or Redis. */
+export async function openLockListing(
+  url: string,
+  tls: TlsOptions | undefined,
+  timeoutMs: number,
+): Promise<LockListing> {
+  const scheme = schemeOf(url, 'lock')
+  if (scheme === 'etcd') return etcdListing(engineUrl(url), tls, timeoutMs)
+  return await (scheme.startsWith('postgres')
+    ? postgresListing(engineUrl(url), timeoutMs)
+    : redisListing(engineUrl(url), tls, timeoutMs))
+}
+
+function etcdListing(url: string, tls: TlsOptions | undefined, timeoutMs: number): LockListing {
+  const engine = openEtcd(url, tls)
+  const all = { ...etcdKeysBelow(etcd.ROOT), sort_order: 'ASCEND', sort_target: 'CREATE' }
+  return {
+    async queues() {
+      const queues = new Map<string, ListedEntry[]>()
+      for (const stored of (await engine.call<etcd.Range>('kv/range', all, { timeoutMs })).kvs ?? []) {
+        const queue = decodeURIComponent(etcdNameBelow(etcd.ROOT, stored.key).split('/')[0]!)
+        if (!queues.has(queue)) queues.set(queue, [])
+        for (const entry of etcd.entriesOf({ kvs: [stored] }, '0'))
+          queues.get(queue)!.push({ ...entry, session: BigInt(stored.lease ?? 0) })
+      }
+      return queues
+    },
+    close: () => engine.close(),
+  }
+}
+
+async function postgresListing(url: string, timeoutMs: number): Promise<LockListing> {
+  const named = checkSchemaName(schemaParameterOf(url))
+  const engine = await openPostgres(url)
+  return {
+    async queues() {
+      // The first lock creates the tables.
+      const schema = await unlessCode(lockSchemaOf(engine, named, false), 'ENGINE_TABLE_MISSING')
+      if (schema === undefined) return new Map()
+      const rows = await engine.query<{ queue: string; places: string }>(lockStatements(schema).listAll, [], {
+        timeoutMs,
+      })
+      const parse = (places: string): readonly ListedEntry[] =>
+        (JSON.parse(places) as (QueueEntry & { token: string })[]).map((entry) => ({
+          ...entry,
+          token: BigInt(entry.token),
+        }))
+      return new Map(rows.map(({ queue, places }) => [queue, parse(places)]))
+    },
+    close: () => engine.close(),
+  }
+}
+
+async function redisListing(
+  url: string,
+  tls: TlsOptions | undefined,
+  timeoutMs: number,
+): Promise<LockListing> {
+  const engine = await openRedis(url, tls)
+  return {
+    async queues() {
+      const queues = new Map<string, readonly ListedEntry[]>()
+      let cursor = '0'
+      do {
+        const [next, ...found] = (await engine.run(SCAN_QUEUES, [], [cursor], { timeoutMs })) as [
+          string,
+          ...string[][],
+        ]
+        for (const [key, ...members] of found)
+          queues.set(
+            key!.slice('fenbu:{'.length, -'}:places'.length),
+            members.map((member) => entryOf(...(member.split(':') as [string, string]))),
+          )
+        cursor = next
+      } while (cursor !== '0')
+      return queues
+    },
+    close: () => engine.close(),
+  }
+}
