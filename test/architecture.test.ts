@@ -205,10 +205,13 @@ describe('imports', () => {
   })
 
   it('have no cycle', () => {
+    const done = new Set<string>()
     const visit = (area: string, path: readonly string[]): void => {
       expect(path).not.toContain(area)
+      if (done.has(area)) return
       for (const next of [...(LAYERS[area] ?? []), ...(OPEN.includes(area) ? [] : OPEN)])
         visit(next, [...path, area])
+      done.add(area)
     }
     for (const area of Object.keys(LAYERS)) visit(area, [])
   })

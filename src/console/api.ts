@@ -11,7 +11,7 @@
 // | GET /api/events/VIEW?QUERY      | a `ViewEvent` at once and after each poll, until the page disconnects     |
 // | POST /api/commands/ACTION       | `{ command }`, the equivalent command line; runs nothing                  |
 // | POST /api/actions/ACTION        | `ActionEvent`s, of which `done` or `failed` is the last; needs `--write`  |
-// | GET /                           | `index.html`                                                              |
+// | GET /, GET /PAGE                | `index.html`, for any lower-case word and with any query                  |
 // | GET /NAME.js, .css or .svg      | that file of `web/console/dist`                                           |
 //
 // A POST has a JSON body. A refusal has a status of 400 or above, and a `Failure` as its body. The files need no token, because

@@ -14,6 +14,8 @@ interface Shared {
   readonly task: BackgroundTask
   readonly listeners: Set<(reading: Reading) => void>
   last: Reading | undefined
+  /** True if the run in flight began before the last action. */
+  isOutdated: boolean
 }
 
 /** Deadline of one poll, in ms. */
@@ -47,6 +49,7 @@ export class Polls {
   refresh(): void {
     for (const shared of this.#shared.values()) {
       shared.last = undefined
+      shared.isOutdated = true
       shared.task.wake()
     }
   }
@@ -58,6 +61,7 @@ export class Polls {
   /** A poll without listeners ends only when its next run is due, so a change of page or search reuses its reading. */
   #add({ key, source, read }: Poll): Shared {
     const publish = (reading: Reading): void => {
+      if (shared.isOutdated) return
       shared.last = reading
       for (const listener of [...shared.listeners]) listener(reading)
     }
@@ -67,6 +71,7 @@ export class Polls {
         void shared.task.finish()
         return Number.POSITIVE_INFINITY
       }
+      shared.isOutdated = false
       const startMs = this.#world.clock.monotonicMs()
       publish({ value: await abortable(read(signal), signal) })
       return Math.max(
@@ -81,7 +86,7 @@ export class Polls {
       backoffMsMax: PAUSE_FACTOR * this.#intervalMs,
       reporter: { failed: (error) => publish({ failure: failureOf(error, source) }), recovered() {} },
     })
-    const shared: Shared = { task, listeners: new Set(), last: undefined }
+    const shared: Shared = { task, listeners: new Set(), last: undefined, isOutdated: false }
     this.#shared.set(key, shared)
     return shared
   }

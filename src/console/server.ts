@@ -53,8 +53,8 @@ const STATUSES: Readonly<Record<string, number>> = {
   CONSOLE_ORIGIN_REFUSED: 403,
   CONSOLE_READ_ONLY: 403,
 }
-/** The port is free, because a tunnel may have another one. A name that an attacker resolves to loopback does not match. */
-const LOOPBACK_HOST = /^(?:127\.0\.0\.1|localhost|\[::1\])(?::\d{1,5})?$/i
+/** The port is not checked, because a tunnel may have another one. A name that an attacker resolves to loopback does not match. */
+const HOSTS = ['127.0.0.1', 'localhost', '[::1]']
 const BODY_BYTES_MAX = 1024 * 1024
 const CONNECTIONS_MAX = 512
 
@@ -112,7 +112,10 @@ class Routes {
       url = '',
       headers: { host = '', origin },
     } = request
-    if (!LOOPBACK_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`))
+    if (
+      !HOSTS.includes(host.replace(/:\d+$/, '').toLowerCase()) ||
+      (origin !== undefined && origin !== `http://${host}`)
+    )
       throw consoleError(
         'CONSOLE_ORIGIN_REFUSED',
         'the console answers only its own page, at 127.0.0.1 or localhost',

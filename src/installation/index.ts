@@ -1,6 +1,5 @@
-export { consoleFile } from './console-file.ts'
 export { demoModule } from './demo-module.ts'
-export { labFile } from './lab-file.ts'
 export { mainModule } from './main-module.ts'
 export { PACKAGE_VERSION } from './package-version.ts'
+export { consoleFile, labFile } from './page-files.ts'
 export { startThread } from './threads.ts'

@@ -17,6 +17,12 @@ export function labFile(path: string): URL | undefined {
   return PAGE.test(path) || SIMULATOR.test(path) ? inPackage(path) : undefined
 }
 
+/** Locates the file for a URL path of the console; undefined for any path that is no view and no file of its page. */
+export function consoleFile(path: string): URL | undefined {
+  const name = /^\/[a-z]*$/.test(path) ? 'index.html' : /^\/([\w-]+\.(?:js|css|svg))$/.exec(path)?.[1]
+  return name === undefined ? undefined : inPackage(`/web/console/dist/${name}`)
+}
+
 function inPackage(path: string): URL {
   return new URL(`../..${path}`, import.meta.url)
 }
