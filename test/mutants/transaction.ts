@@ -9,6 +9,7 @@ const STEPS = { tests: ['test/transaction/steps.test.ts'] }
 const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
 const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
 const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'distinguishes ' }
+const PREPARED_TESTS = ['test/transaction/prepared-statements.interop.test.ts']
 const CORE = 'src/transaction/core'
 const GUARD = {
   file: 'src/transaction/resource/proxy/statement-guard.ts',
@@ -16,6 +17,33 @@ const GUARD = {
 }
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
+  {
+    id: 'statements are prepared behind a pooler',
+    file: 'src/transaction/resource/postgres/prepared-statements.ts',
+    find: '!== String(this.#processId)',
+    replace: '=== undefined',
+    why: 'A commit could reach a server connection that lacks its statement.',
+    tests: PREPARED_TESTS,
+    title: 'are not prepared behind a pooler',
+  },
+  {
+    id: 'first message of a branch is not repeated after DISCARD ALL',
+    file: 'src/transaction/resource/postgres/session.ts',
+    find: 'if (!isFirst || classifySqlError(',
+    replace: 'if (true || classifySqlError(',
+    why: 'An application that resets its connections would lose a transaction each time.',
+    tests: PREPARED_TESTS,
+    title: 'survive a DISCARD ALL',
+  },
+  {
+    id: 'idle outbox does not wake the relay of keyed events',
+    file: 'src/transaction/outbox/table-relay.ts',
+    find: "if (due.includes('fenbu_event')) this.#keyed.relay.wake()",
+    replace: '',
+    why: 'A delayed event, or one that a crashed process left, would never be published.',
+    tests: ['test/transaction/idle-outbox.test.ts'],
+    title: 'within one interval',
+  },
   {
     id: 'inner commit reaches the database',
     find: 'await send(translation?.text ?? text)',

@@ -48,6 +48,7 @@ describe('the task of a relay', () => {
     const [due, published, leases] = [[], [], []]
     const source = {
       batchSize: 2,
+      mayHaveDue: () => true,
       leaseDue: vi.fn(async (_signal) => {
         leases.push(world.clock.monotonicMs())
         return due.splice(0, 2)

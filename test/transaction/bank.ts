@@ -87,6 +87,9 @@ function bankServer(
   }
 }
 
+/** The message that commits a lone branch. The background tasks end their statements with `; commit` on the same line. */
+export const ONE_PHASE_COMMIT = /;\ncommit$/
+
 /**
  * Runs the action once: before this process sends a matching statement, right after that, or when the reply has arrived,
  * which may then be lost. The statement and its reply wait for the action.

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Transaction, type Transactions } from '../../src/transaction/index.ts'
-import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, interrupt, ONE_PHASE_COMMIT, poolOf, startBankServer } from './bank.ts'
 
 /** The right account is on a server of its own. */
 let [leftServer, rightServer]: readonly BankServer[] = []
@@ -118,7 +118,7 @@ describe('a database that is killed with -9', () => {
 
   it('during a one-phase commit: the lost transaction is not confused with a later one that has its id', async () => {
     const accounts = await openAccounts('left', 5_000)
-    const killed = interrupt(/; commit$/, 'before', async () => {
+    const killed = interrupt(ONE_PHASE_COMMIT, 'before', async () => {
       await rightServer!.restart()
       // They get the numbers of those that were lost.
       const other = poolOf(accounts.right.urls.right)

@@ -68,7 +68,7 @@ describe('a commit on PostgreSQL that needs no separate inspection', () => {
   it.each(WAYS)('is the next message of %s', async (way) => {
     const { ways, sent, notes } = await open()
     await ways[way](() => void sent.splice(0))
-    expect([sent[0], await notes()]).toEqual([expect.stringMatching(/; commit$/), 1])
+    expect([sent[0], await notes()]).toEqual([expect.stringMatching(/;\scommit$/), 1])
   })
 
   it.each(WAYS)('fails in %s whose connection was rolled back past the guard', async (way) => {

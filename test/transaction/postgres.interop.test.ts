@@ -15,7 +15,15 @@ import { postgresTables } from '../../src/transaction/resource/postgres/tables.t
 import type { Session } from '../../src/transaction/resource/session.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
+import {
+  type Bank,
+  type BankServer,
+  endBeneath,
+  interrupt,
+  ONE_PHASE_COMMIT,
+  poolOf,
+  startBankServer,
+} from './bank.ts'
 import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
 import { connectWithManualTimeout, gate } from './manual-timeout.ts'
 
@@ -385,7 +393,7 @@ describe('a transaction over two PostgreSQL databases', () => {
   it('knows whether a lone database has committed, though its answer was lost', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank)
-    const lost = interrupt(/commit$/, 'lost', async () => {})
+    const lost = interrupt(ONE_PHASE_COMMIT, 'lost', async () => {})
     await transactions.run((tx) => add(tx, bank.left, -100))
     expect(lost.hasHappened).toBe(true)
     expect(await bank.balances()).toEqual([0, 100])

@@ -67,7 +67,7 @@ class NoteSession {
     const isQuestion = statements.startsWith('savepoint')
     // The leading statement only checks whether the transaction has failed, and here none does.
     const text = statements.replace(
-      /^(select 1; |select where current_setting.*? is null; |savepoint.*?::int;\s)/s,
+      /^(select; |select where current_setting.*? is null; |savepoint.*?release fenbu; )/s,
       '',
     )
     if (isQuestion && this.#notes.length === 0) throw Object.assign(new Error('nothing'), { code: '22012' })

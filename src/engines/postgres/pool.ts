@@ -7,7 +7,8 @@ import { parsePostgresUrl, postgresConfig } from './url.ts'
 const TIMED_POOL_SIZE = 10
 
 interface PostgresPool {
-  on(event: 'connect', listener: (client: unknown) => void): unknown
+  on(event: 'connect' | 'acquire', listener: (client: unknown) => void): unknown
+  on(event: 'release', listener: (error: unknown, client: unknown) => void): unknown
   connect(): Promise<unknown>
   end(): Promise<void>
 }
@@ -15,6 +16,7 @@ interface PostgresPool {
 interface PooledClient {
   on(event: 'error', listener: () => void): unknown
   release(isDiscarded?: boolean): void
+  end(): Promise<void>
 }
 
 interface TimedPool {
@@ -32,6 +34,28 @@ export async function openPostgresPool(url: string, settings: object = {}): Prom
   // The next query gets a new connection, or the error.
   pool.on('error', () => {})
   return pool
+}
+
+/**
+ * A pool whose `close` cancels the running statements and closes their connections. The driver's `end` would wait for them, and
+ * a server process that waits for a lock does not notice a closed connection.
+ */
+export async function openInterruptiblePostgresPool(
+  url: string,
+): Promise<{ readonly pool: PostgresPool; close(): Promise<void> }> {
+  const pool = await openPostgresPool(url)
+  const lent = new Set<PooledClient>()
+  pool.on('acquire', (client) => lent.add(client as PooledClient))
+  pool.on('release', (_, client) => lent.delete(client as PooledClient))
+  const interrupt = async (pooled: PooledClient): Promise<void> => {
+    pooled.on('error', () => {})
+    const client = new CancellableClient(pooled, url)
+    // The driver queues this statement, so it is answered once the running one has ended.
+    void client.query('select 1')
+    if (!(await client.isDone())) await client.cancel()
+    await pooled.end()
+  }
+  return { pool, close: async () => void (await Promise.all([...[...lent].map(interrupt), pool.end()])) }
 }
 
 /**

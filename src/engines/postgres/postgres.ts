@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { Socket } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
 import { abortable, shownError, sleep, withoutCredentials } from '../../base/index.ts'
@@ -48,7 +49,12 @@ export interface PostgresEngine extends Engine {
    */
   query<Row>(text: string, values?: readonly unknown[], options?: EngineCallOptions): Promise<readonly Row[]>
   /** Like `query`, as a named prepared statement, which the server parses once per connection. */
-  repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]>
+  repeat<Row>(
+    name: string,
+    text: string,
+    values: readonly unknown[],
+    options?: EngineCallOptions,
+  ): Promise<readonly Row[]>
   /**
    * Calls the listener for each notification, and after a reconnection; resolves with a function that unsubscribes. Behind a
    * pooler in transaction mode notifications are lost without notice.
@@ -126,6 +132,8 @@ class Postgres implements PostgresEngine {
   #client: Promise<PostgresClient & Partial<OwnClient>> | undefined
   /** False for the application's client, which may accept only strings, and behind a pooler. */
   #usesNamedStatements: boolean
+  /** By text. */
+  readonly #named = new Map<string, NamedStatement>()
   /** Settles after the last queued statement other than a renewal. */
   #last: Promise<unknown> = Promise.resolve()
   /** Settles when the connection is free. Only renewals and the first of the queued statements wait here. */
@@ -149,12 +157,23 @@ class Postgres implements PostgresEngine {
     this.#open = open
   }
 
-  repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
-    if (!this.#usesNamedStatements) return this.query(text, values)
-    return this.query<Row>({ name, text }, values).catch((error: unknown) => {
+  repeat<Row>(
+    name: string,
+    text: string,
+    values: readonly unknown[],
+    options?: EngineCallOptions,
+  ): Promise<readonly Row[]> {
+    if (!this.#usesNamedStatements) return this.query(text, values, options)
+    // Behind a pooler, the name may reach a connection on which another process has prepared it, so it must imply the text.
+    if (!this.#named.has(text))
+      this.#named.set(text, {
+        name: `${name}_${createHash('sha256').update(text).digest('hex').slice(0, 16)}`,
+        text,
+      })
+    return this.query<Row>(this.#named.get(text)!, values, options).catch((error: unknown) => {
       if (kindOfCause(error) !== 'statement-name') throw error
       this.#usesNamedStatements = false
-      return this.query(text, values)
+      return this.query(text, values, options)
     })
   }
 

@@ -4,8 +4,8 @@ import type { SagaLog, WaitingSaga } from './saga-log.ts'
 import { dueSql, workLeaseMsOf } from './work-lease.ts'
 import { WriteBatcher } from './write-batcher.ts'
 
-/** Runs one statement; parameters are `$1`, `$2` and so on. */
-export type Query = <Row>(text: string, values: readonly unknown[]) => Promise<readonly Row[]>
+/** Runs one statement; parameters are `$1`, `$2` and so on. One with a `name` is frequent, and worth preparing. */
+export type Query = <Row>(text: string, values: readonly unknown[], name?: string) => Promise<readonly Row[]>
 
 /** The SQL that differs between dialects. */
 export interface SagaSql {
@@ -90,6 +90,7 @@ export class SqlSagaLog implements SagaLog {
       `select ${this.#columns} from fenbu_saga where ${dueSql(this.#sql.nowMs)}
       order by due_ms, gid limit ${PAGE} offset $1`,
       [this.#skipped],
+      'fenbu_due',
     )
     const known = due.map(sagaOf).filter(({ steps }) => steps.every(({ name }) => names.includes(name)))
     this.#skipped = due.length < PAGE ? 0 : this.#skipped + due.length - known.length
@@ -135,17 +136,21 @@ export class SqlSagaLog implements SagaLog {
     const { nowMs, onDisk, entries } = this.#sql
     const text = `insert into fenbu_saga (gid, steps, begun_ms) select key, value, ${nowMs} from ${entries} where true
       on conflict do nothing returning gid, ${onDisk}`
-    const rows = await this.#query<Pick<Row, 'gid'>>(text, [JSON.stringify(Object.fromEntries(sagas))])
+    const rows = await this.#query<Pick<Row, 'gid'>>(text, [jsonOf(sagas)], 'fenbu_add')
     return new Set(rows.map(({ gid }) => gid))
   }
 
   #delete(sagas: readonly Entry[]): Promise<unknown> {
     const text = `delete from fenbu_saga where gid in (select key from ${this.#sql.entries})`
-    return this.#query(text, [JSON.stringify(Object.fromEntries(sagas))])
+    return this.#query(text, [jsonOf(sagas)])
   }
 
   async #gidsWhere(condition: string): Promise<readonly string[]> {
-    const rows = await this.#query<Pick<Row, 'gid'>>(`select gid from fenbu_saga where ${condition}`, [])
+    const rows = await this.#query<Pick<Row, 'gid'>>(
+      `select gid from fenbu_saga where ${condition}`,
+      [],
+      'fenbu_gids',
+    )
     return rows.map(({ gid }) => gid)
   }
 
@@ -156,6 +161,11 @@ export class SqlSagaLog implements SagaLog {
   #write(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     return this.#query<Row>(`${text} returning ${this.#columns}, ${this.#sql.onDisk}`, values)
   }
+}
+
+/** Written by hand, because an object with new keys each time costs V8 a new hidden class for each. */
+function jsonOf(sagas: readonly Entry[]): string {
+  return `{${sagas.map(([gid, steps]) => `${JSON.stringify(gid)}:${JSON.stringify(steps)}`)}}`
 }
 
 function sagaOf({ gid, steps, decision, attempt, age_ms: ageMs }: Row): Saga {

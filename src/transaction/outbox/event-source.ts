@@ -3,6 +3,8 @@ import type { EventRow } from '../resource/tables.ts'
 /** The operations of `RelayHost` on one table. After `signal` has aborted, they must start no statement or publish. */
 export interface EventSource<Event> {
   readonly batchSize: number
+  /** Asked before the poll of an idle relay, which is skipped if the answer is false. */
+  mayHaveDue(signal: AbortSignal): Promise<boolean> | boolean
   /** Leases no events of `skippedTopics`. */
   leaseDue(signal: AbortSignal, skippedTopics: readonly string[]): Promise<readonly Event[]>
   publish(event: Event, signal: AbortSignal): Promise<void>

@@ -1,3 +1,4 @@
+import { dueSql } from '../log/work-lease.ts'
 import { withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { tableIn } from '../resource/table-names.ts'
@@ -80,6 +81,19 @@ export class EventStore {
   /** Deletes from the table with this qualified name. */
   remove(name: string, ids: readonly string[], signal?: AbortSignal): Promise<void> {
     return withSession(this.#database, (session) => this.sql.events.remove(session, name, ids), signal)
+  }
+
+  /** Those of the tables that have due events, of any topic. */
+  async tablesWithDue(
+    tables: readonly EventTableName[],
+    signal: AbortSignal,
+  ): Promise<readonly EventTableName[]> {
+    const columns = tables.map(
+      (table) =>
+        `case when exists (select 1 from ${this.nameOf(table)} where ${dueSql(this.sql.nowMs)}) then 'yes' end as ${table}`,
+    )
+    const [row] = await this.query<Record<EventTableName, unknown>>(`select ${columns}`, [], signal)
+    return tables.filter((table) => row![table] !== null)
   }
 
   /** Those of the ids whose events are in the table. */

@@ -17,6 +17,7 @@ export interface KeyedEventsSetup extends PollOptions {
   /** Most keys in one batch. */
   readonly batchSize: number
   readonly failures: FailedEvents
+  mayHaveDue(): boolean
   /** Resolves when the broker has confirmed the event. */
   publish(
     row: EventRow,
@@ -65,6 +66,7 @@ export class KeyedEvents {
     this.#world = world
     const source: EventSource<KeyBatch> = {
       batchSize: setup.batchSize,
+      mayHaveDue: setup.mayHaveDue,
       leaseDue: (signal, skipped) => this.#lease(signal, skipped),
       publish: (batch, signal) => this.#publish(batch, signal),
       remove: (batches, signal) => this.#remove(batches, signal),

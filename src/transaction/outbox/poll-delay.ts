@@ -22,6 +22,11 @@ export class PollDelay {
     this.#pollMs = pollMs
   }
 
+  /** No event was stored lately. */
+  get isIdle(): boolean {
+    return this.ms === this.#pollMs && this.#recentEvents === 0 && !this.#isBusy
+  }
+
   /** Counts a stored event. True if that has shortened the delay. */
   stored(): boolean {
     this.#recentEvents++

@@ -141,6 +141,7 @@ export class RelayTask<Event> {
 
   async #run(signal: AbortSignal): Promise<number | undefined> {
     const startedMs = this.#world.clock.monotonicMs()
+    const isIdle = this.#request === undefined && this.#delay.isIdle
     if (this.#request === undefined) {
       if (!this.#isPolling) return undefined
       this.#delay.polled()
@@ -148,7 +149,7 @@ export class RelayTask<Event> {
     }
     const batch = new Batch<Event>(signal, startedMs)
     this.#batch = batch
-    batch.query(this.#takeRequest()!, () => this.#lease(signal))
+    batch.query(this.#takeRequest()!, () => this.#lease(signal, isIdle))
     await batch.ended
     this.#lateTimer?.cancel()
     this.#lateTimer = undefined
@@ -164,9 +165,10 @@ export class RelayTask<Event> {
     return Math.max(startedMs + ms - this.#world.clock.monotonicMs(), Math.min(ms, PAUSE_MS))
   }
 
-  async #lease(signal: AbortSignal): Promise<readonly Event[]> {
+  async #lease(signal: AbortSignal, isIdle: boolean): Promise<readonly Event[]> {
     const late = this.#late
     if (late.hasResults) await late.storeResults(signal)
+    if (isIdle && !(await this.#source.mayHaveDue(signal))) return []
     return late.without(await this.#source.leaseDue(signal, late.saturatedTopics))
   }
 

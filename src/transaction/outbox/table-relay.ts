@@ -22,6 +22,8 @@ const TABLE = 'fenbu_outbox'
 const SEND_MS = 20_000
 /** Most events in one batch. */
 const SENDING_MAX = 100
+/** Poll intervals for which an idle poll of both tables replaces that of `fenbu_event`. The timers of the two relays are not exactly in step. */
+const KEYED_POLL_SLACK = 1.1
 
 export interface TableRelayOptions extends PollOptions {
   /** Duration of a coordinator lease, from which that of a work lease follows. */
@@ -46,6 +48,9 @@ export class TableRelay {
   /** False while the tables of `#keyed` are not known to exist. */
   #hasKeyedTables = false
   #isPolling = false
+  /** Start of the last `#pollBoth` that has read `fenbu_event`. */
+  #keyedPolledMs = Number.NEGATIVE_INFINITY
+  #hasPollFailed = false
 
   constructor(
     database: TableDatabase,
@@ -64,6 +69,7 @@ export class TableRelay {
     this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, names, world)
     const source: EventSource<EventRow> = {
       batchSize,
+      mayHaveDue: (signal) => this.#pollBoth(tables(), signal),
       leaseDue: async (signal, skipped) => {
         const wanted = names.filter((name) => !skipped.includes(name))
         if (wanted.length === 0) return []
@@ -86,6 +92,8 @@ export class TableRelay {
       workLeaseMs,
       batchSize: SENDING_MAX,
       failures: this.#failures,
+      // Its own poll is needed only while the other relay is busy or failing, and so misses its idle polls.
+      mayHaveDue: () => world.clock.monotonicMs() - this.#keyedPolledMs > KEYED_POLL_SLACK * options.pollMs,
       publish: (row, stored) => this.#publish(row, stored),
     }
     this.#keyed = new KeyedEvents(database, setup, world)
@@ -182,6 +190,22 @@ export class TableRelay {
       this.#keyed.closeSweep(),
       this.#monitor.close(),
     ])
+  }
+
+  /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
+  async #pollBoth(tables: readonly EventTableName[], signal: AbortSignal): Promise<boolean> {
+    // After a failure the relay tries its own table once, so that a locked or missing `fenbu_event` does not stop it.
+    if (this.#hasPollFailed) {
+      this.#hasPollFailed = false
+      return true
+    }
+    this.#hasPollFailed = true
+    const startedMs = this.#clock.monotonicMs()
+    const due = await this.#store.tablesWithDue(tables, signal)
+    this.#hasPollFailed = false
+    if (tables.includes('fenbu_event')) this.#keyedPolledMs = startedMs
+    if (due.includes('fenbu_event')) this.#keyed.relay.wake()
+    return due.includes(TABLE)
   }
 
   async #publish(row: EventRow, options: object = {}): Promise<void> {

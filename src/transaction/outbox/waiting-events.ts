@@ -1,7 +1,14 @@
 import { isSqlRefusal, missingTable, type SqlDialect } from '../../engines/index.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { locateTables } from '../resource/table-names.ts'
-import { chunksOf, EventStore, type EventTableName, IDS_MAX, listOf } from './event-store.ts'
+import {
+  chunksOf,
+  EventStore,
+  type EventTableName,
+  IDS_MAX,
+  listOf,
+  type TopicBacklog,
+} from './event-store.ts'
 import type { StoredOptions } from './stored-event.ts'
 
 /** An event in the outbox, without its body. */
@@ -23,6 +30,8 @@ export interface WaitingEvent extends StoredOptions {
 export interface EventFilter {
   readonly messageIds?: readonly string[] | undefined
   readonly topic?: string | undefined
+  /** True for only those with a recorded failure. */
+  readonly hasFailed?: boolean
 }
 
 interface Row {
@@ -79,19 +88,65 @@ export class WaitingEvents {
   }
 
   /** The committed events that match, oldest first, and those of a key in their order. */
-  async list({ messageIds, topic }: EventFilter): Promise<readonly WaitingEvent[]> {
+  async list({ messageIds, topic, hasFailed }: EventFilter): Promise<readonly WaitingEvent[]> {
     const events: Numbered[] = []
+    const read = (
+      table: EventTableName,
+      idCondition: string,
+      ids: readonly string[],
+    ): Promise<readonly Numbered[]> => {
+      const conditions = [`e.message_id ${idCondition}`, ...(hasFailed ? [this.#hasFailedSql] : [])]
+      if (topic !== undefined) conditions.push(`e.topic = $${ids.length + 1}`)
+      return this.#read(
+        table,
+        conditions.join(' and '),
+        'e.message_id',
+        topic === undefined ? ids : [...ids, topic],
+      )
+    }
     for (const table of this.#tables) {
       if (messageIds)
         for (const ids of chunksOf([...new Set(messageIds)]))
-          events.push(...(await this.#read(table, `in ${listOf(ids)}`, ids, topic)))
+          events.push(...(await read(table, `in ${listOf(ids)}`, ids)))
       else
         for (let after: string | undefined = ''; after !== undefined; ) {
-          const page = await this.#read(table, '> $1', [after], topic)
+          const page = await read(table, '> $1', [after])
           events.push(...page)
           after = page.length === IDS_MAX ? page.at(-1)!.messageId : undefined
         }
     }
+    return oldestFirst(events)
+  }
+
+  /** For each topic, its events, those of them that have failed or are older than `overdueMs`, and the age of the oldest. */
+  async count(overdueMs: number): Promise<readonly (TopicBacklog & { readonly stuck: number })[]> {
+    const topics = new Map<string, TopicBacklog & { readonly stuck: number }>()
+    for (const table of this.#tables) {
+      const { source, ageMs } = this.#store.eventsSql(table, this.hasFailures)
+      const stuck = `count(case when ${this.#isStuckSql(table, overdueMs)} then 1 end)`
+      const text = `select e.topic as topic, count(*) as events, ${stuck} as stuck, max(${ageMs}) as age from ${source} group by e.topic`
+      for (const row of await this.#store.query<Record<'topic' | 'events' | 'stuck' | 'age', string>>(
+        text,
+        [],
+      )) {
+        const { events = 0, stuck = 0, ageMs = 0 } = topics.get(row.topic) ?? {}
+        topics.set(row.topic, {
+          topic: row.topic,
+          events: events + Number(row.events),
+          stuck: stuck + Number(row.stuck),
+          ageMs: Math.max(ageMs, Number(row.age)),
+        })
+      }
+    }
+    return [...topics.values()]
+  }
+
+  /** Up to `IDS_MAX` of the stuck events of each table, oldest first. Those that have failed are chosen first. */
+  async listStuck(overdueMs: number): Promise<readonly WaitingEvent[]> {
+    const events: Numbered[] = []
+    const order = `case when ${this.#hasFailedSql} then 0 else 1 end, age desc, e.message_id`
+    for (const table of this.#tables)
+      events.push(...(await this.#read(table, this.#isStuckSql(table, overdueMs), order, [])))
     return oldestFirst(events)
   }
 
@@ -129,11 +184,19 @@ export class WaitingEvents {
     }
   }
 
+  get #hasFailedSql(): string {
+    return this.hasFailures ? 'f.attempts > 0' : '1 = 0'
+  }
+
+  #isStuckSql(table: EventTableName, overdueMs: number): string {
+    return `(${this.#hasFailedSql} or ${this.#store.eventsSql(table, this.hasFailures).ageMs} > ${overdueMs})`
+  }
+
   async #read(
     table: EventTableName,
-    idCondition: string,
+    condition: string,
+    order: string,
     values: readonly string[],
-    topic: string | undefined,
   ): Promise<readonly Numbered[]> {
     const store = this.#store
     const { source, ageMs } = store.eventsSql(table, this.hasFailures)
@@ -147,9 +210,8 @@ export class WaitingEvents {
           ]
         : []),
     ]
-    const ofTopic = topic === undefined ? '' : `and e.topic = $${values.length + 1}`
-    const text = `select ${columns} from ${source} where e.message_id ${idCondition} ${ofTopic} order by e.message_id limit ${IDS_MAX}`
-    const rows = await store.query<Row>(text, topic === undefined ? values : [...values, topic])
+    const text = `select ${columns} from ${source} where ${condition} order by ${order} limit ${IDS_MAX}`
+    const rows = await store.query<Row>(text, values)
     return rows.map((row) => ({
       messageId: row.id,
       topic: row.topic,

@@ -5,6 +5,7 @@ import type { LastAgent } from '../log/last-agent.ts'
 import { callerOf } from '../remote/protocol.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers } from './commit-markers.ts'
+import { isSingleDml } from './proxy/transaction-control.ts'
 import type { BranchChanges, BranchLimits, Dialect, ResourceManager } from './resource-manager.ts'
 import type { Session } from './session.ts'
 
@@ -113,6 +114,10 @@ export class Branch {
     return this.#state === 'prepared' && this.problem !== undefined
   }
 
+  get hasEnded(): boolean {
+    return this.#state === 'ended'
+  }
+
   get isHeuristic(): boolean {
     return this.#state === 'heuristic'
   }
@@ -122,8 +127,11 @@ export class Branch {
     const error = this.#revocation()
     if (error) return Promise.reject(error)
     const session = this.#session!
-    const send = () => session.query<Row>(text, values)
-    return session.guard ? session.guard.send(undefined, send) : send()
+    const send = () =>
+      session.repeat && text.startsWith('insert ')
+        ? session.repeat<Row>(text, values)
+        : session.query<Row>(text, values)
+    return session.guard ? session.guard.send(isSingleDml(text) ? text : undefined, send) : send()
   }
 
   /** Runs one of fenbu's own inserts of one row. If no statement follows, it saves the commit a round trip. */

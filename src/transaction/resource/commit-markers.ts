@@ -50,7 +50,7 @@ export class CommitMarkers {
     this.#insert = insertInto(this.#table)
   }
 
-  rowFor(branchId: BranchId): MarkerInsert {
+  rowFor(branchId: BranchId): RowInsert {
     const { owner, low, high } = commitMarkerOf(branchId)
     return { text: this.#insert, values: [owner, low, high] }
   }
@@ -91,8 +91,8 @@ export interface CommitMarker extends Span {
   readonly owner: string
 }
 
-/** The last statement of a branch before its prepare. Its values are safe to inline between quotes. */
-export interface MarkerInsert {
+/** An insert of one row, as the last statement of a branch. Its text ends with `values (…)`, and its values are safe to inline between quotes. */
+export interface RowInsert {
   readonly text: string
   readonly values: readonly string[]
 }

@@ -1,6 +1,6 @@
 import type { Method } from '../../orm/internal.ts'
 import type { BranchId } from './branch-id.ts'
-import type { CommitMarkers, MarkerInsert } from './commit-markers.ts'
+import type { CommitMarkers, RowInsert } from './commit-markers.ts'
 import type { Session } from './session.ts'
 import type { TableSql } from './tables.ts'
 
@@ -104,9 +104,9 @@ export interface Dialect {
    * `inspect` and `prepare` in one round trip. False if the branch is read-only or was ended by the application;
    * `inspect` then tells which.
    */
-  prepareIfChanged?(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<boolean>
+  prepareIfChanged?(session: Session, branchId: BranchId, marker?: RowInsert): Promise<boolean>
   /** Phase one (`XA PREPARE`). Once it resolves, the branch survives a crash of the database or of this process. */
-  prepare(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<void>
+  prepare(session: Session, branchId: BranchId, marker?: RowInsert): Promise<void>
   /** Whether a prepared branch is detached from its connection, so that the connection can be reused. */
   readonly detachesPrepared: boolean
   /** Phase two (`XA COMMIT` or `XA ROLLBACK`). False if the prepared branch no longer exists. */
@@ -115,8 +115,8 @@ export interface Dialect {
   syncDecision?(decision: 'commit' | 'rollback'): Promise<void>
   /** Commits without preparing (`XA COMMIT … ONE PHASE`). */
   commitOnePhase(session: Session, branchId: BranchId): Promise<void>
-  /** Runs an insert without parameters, and commits durably, in one round trip. `inspect` comes first. */
-  commitAfter?(session: Session, branchId: BranchId, insert: string): Promise<void>
+  /** Runs the insert, and commits durably, in one round trip. `inspect` comes first. */
+  commitAfter?(session: Session, branchId: BranchId, insert: RowInsert): Promise<void>
   /** Called on another connection if the reply to `commitOnePhase` was lost. Undefined while the outcome is unknown. */
   hasCommitted(session: Session, inspect: BranchChanges): Promise<boolean | undefined>
   /** Whether `rollBack` queues behind the application's statements. Closing the connection then rolls back sooner. */

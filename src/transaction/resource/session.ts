@@ -1,5 +1,10 @@
 import type { Revocation, StatementGuard } from './proxy/statement-guard.ts'
 
+/** Not one of fenbu's errors, which some dialects take for a refusal: a statement in flight may still succeed. */
+export const RELEASED: Error = new Error('the connection was released before the statement had ended')
+
+export type OnRows = (rows: readonly unknown[]) => void
+
 /** A connection that belongs to one transaction until it is released. */
 export interface Session {
   readonly handle: unknown
@@ -12,11 +17,18 @@ export interface Session {
    */
   lend(revocation: Revocation): unknown
   query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
+  /** Like `query`, for a constant text whose plan does not depend on the data. The server may then plan it only once. */
+  repeat?<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
   /**
-   * Keeps a statement back, and sends it in one message with the next `query`. The application must send nothing in
-   * between that depends on it. Absent if the driver cannot return the rows of such a message.
+   * Defers the start of a branch. `first` is the constant text of the statement that follows it. Returns undefined if there is
+   * nothing to await. Present with `defer` and `repeat`.
    */
-  defer?(text: string, values?: readonly string[], onRows?: (rows: readonly unknown[]) => void): void
+  deferBegin?(begin: string, first: string): Promise<void> | undefined
+  /**
+   * Keeps a statement with a constant text back, and sends it in one message with the next `query`. The application must
+   * send nothing in between that depends on it. Absent if the driver cannot return the rows of such a message.
+   */
+  defer?(text: string, values?: readonly string[], onRows?: OnRows): void
   /** `isLost`: the connection is unusable and must be destroyed. */
   release(isLost: boolean): void
 }

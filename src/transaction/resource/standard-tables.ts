@@ -34,6 +34,7 @@ interface SqlFragments
  */
 export function standardTables(fragments: SqlFragments): TableSql {
   const { alone = (session) => session } = fragments
+  const inserts = new Map<string, string>()
   return {
     ...(fragments.schemaOf && { schemaOf: fragments.schemaOf }),
     nowMs: fragments.nowMs,
@@ -44,10 +45,9 @@ export function standardTables(fragments: SqlFragments): TableSql {
     refusesNul: fragments.refusesNul ?? false,
     insertIfAbsent(session, table, rows) {
       const columns = Object.keys(rows[0]!)
-      const placeholders = rows.map(
-        (_, row) => `(${columns.map((_, at) => `$${row * columns.length + at + 1}`)})`,
-      )
-      const text = `insert into ${table} (${columns}) values ${placeholders} on conflict do nothing returning ${columns}`
+      const key = `${table} ${columns} ${rows.length}`
+      if (!inserts.has(key)) inserts.set(key, insertIfAbsentSql(table, columns, rows.length))
+      const text = inserts.get(key)!
       return session.query(text, rows.flatMap(Object.values))
     },
     async removeExpired(session, table, { column, before }) {
@@ -65,6 +65,14 @@ export function standardTables(fragments: SqlFragments): TableSql {
     events: eventTable(fragments),
     keyedEvents: keyedEventTable(fragments),
   }
+}
+
+function insertIfAbsentSql(table: string, columns: readonly string[], count: number): string {
+  const rows = Array.from(
+    { length: count },
+    (_, row) => `(${columns.map((_, at) => `$${row * columns.length + at + 1}`)})`,
+  )
+  return `insert into ${table} (${columns}) values ${rows} on conflict do nothing returning ${columns.at(-1)}`
 }
 
 function eventTable(fragments: SqlFragments): EventTable {

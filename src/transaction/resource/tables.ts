@@ -25,7 +25,8 @@ export interface TableSql {
   /** Creates a table and its index if absent. A role without the right to create tables can use an existing one. */
   createTable(session: Session, name: string, columns: string, index: string): Promise<void>
   /**
-   * Inserts the rows whose keys are new, within a transaction, and returns them. Waits for concurrent inserts of a key.
+   * Inserts the rows whose keys are new, within a transaction, and returns them, with at least their last column.
+   * Waits for concurrent inserts of a key.
    */
   insertIfAbsent<Row extends object>(
     session: Pick<Session, 'query'>,

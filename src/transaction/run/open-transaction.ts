@@ -170,6 +170,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     take: (branch: Branch) => Wanted,
     mayDefer = false,
   ): Promise<Wanted> {
+    const open = this.isWorking ? this.#begun.find((branch) => branch.database === database.name) : undefined
+    if (open) return Promise.resolve(take(open))
     return new Promise((resolve, reject) => {
       const refuse = (): void =>
         reject(txError('TX_OVER', `${this.gid} ended before it got ${database.name}`))
@@ -234,6 +236,16 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     // The function may have requested a database without awaiting it.
     if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
     return result
+  }
+
+  /** True if `settled` has nothing to wait for. */
+  get isSettled(): boolean {
+    const begun = this.#begun
+    return (
+      begun.length === this.branches.size &&
+      begun.every(({ hasEnded }) => hasEnded) &&
+      !this.#steps.settled(this.gid)
+    )
   }
 
   /** Resolves when all branches are completed and the steps have had their first confirm or cancel. */

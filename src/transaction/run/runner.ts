@@ -50,7 +50,7 @@ export class Runner {
         (await lossOfSteps(transaction, coordinator)) ??
         errorOf(begun, end, await Promise.all(transaction.branches.values()), coordinator)
       )
-    await this.#settled(transaction)
+    if (!transaction.isSettled) await this.#settled(transaction)
     for (const listener of transaction.commitListeners) listener()
     for (const name of transaction.publishedIn)
       this.#host.outboxes.get(name)!.wake(transaction.hasEventOptions)

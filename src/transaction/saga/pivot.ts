@@ -1,4 +1,4 @@
-import { abortable, assert, BackgroundTask, shownError, withTimeout } from '../../base/index.ts'
+import { abortable, BackgroundTask, shownError, withTimeout } from '../../base/index.ts'
 import { classifySqlError } from '../../engines/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
@@ -23,7 +23,8 @@ export interface Pivot {
   readonly database: ResourceManager
   /** The entry for the saga log. */
   readonly step: SagaStep
-  readonly table: string
+  /** Inserts the barrier row of the transaction `$1`. */
+  readonly insert: string
   /** The role whose privileges were checked. */
   readonly role: string | undefined
 }
@@ -145,7 +146,8 @@ export class Pivots {
     // Only now, because the sweep of a role without the privileges would be a lasting problem.
     await abortable(table.open(), signal)
     const step = pivotStepOf(database, table.name, identity)
-    this.#usable.set(database, { database, step, table: table.name, role })
+    const insert = `insert into ${table.name} (gid, branch, op) values ($1, '${PIVOT_NUMBER}', 'action')`
+    this.#usable.set(database, { database, step, insert, role })
   }
 
   /** Returns the role that was checked. */
@@ -187,18 +189,12 @@ export class PivotAgent implements LastAgent {
   }
 
   async commit(session: Session, { transaction }: CommitRecord): Promise<void> {
-    assert(/^[\w/-]+$/.test(transaction), 'transaction ids are safe to inline in SQL')
     const { dialect } = this.#pivot.database
     const branchId = { transaction, database: this.database }
     this.hasSent = true
-    const insert = `insert into ${this.#pivot.table} (gid, branch, op) values`
-    if (dialect.commitAfter)
-      return dialect.commitAfter(
-        session,
-        branchId,
-        `${insert} ('${transaction}', '${PIVOT_NUMBER}', 'action')`,
-      )
-    await session.query(`${insert} ($1, '${PIVOT_NUMBER}', 'action')`, [transaction])
+    const { insert: text } = this.#pivot
+    if (dialect.commitAfter) return dialect.commitAfter(session, branchId, { text, values: [transaction] })
+    await session.query(text, [transaction])
     await dialect.commitOnePhase(session, branchId)
   }
 

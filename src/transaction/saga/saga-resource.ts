@@ -40,7 +40,7 @@ export function sagaResource({ log, actions, pivots, settle, isSettling }: SagaH
       settle({ gid, decision, steps: steps!, attempt: 0, ageMs: 0 }, calls.context, calls)
       return true
     }
-    // The recovery scan lists such a saga as open until it is deleted.
+    // The recovery scan may have listed such a saga as open.
     if (isSettling(gid)) return false
     const saga = await log.decide(gid, decision, steps)
     if (saga) settle(saga, calls.context)
@@ -88,7 +88,8 @@ export function sagaResource({ log, actions, pivots, settle, isSettling }: SagaH
       await decide(session, transaction, 'cancel')
     },
     async recover(_session, database) {
-      const open = await log.undecided()
+      // The sagas that this process is about to delete need no recovery.
+      const open = (await log.undecided()).filter((gid) => !isSettling(gid))
       return open.map((gid) => {
         const transaction = gid as TransactionId
         const { coordinator } = parseTransactionId(transaction)!

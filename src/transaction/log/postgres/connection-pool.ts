@@ -25,19 +25,26 @@ export class ConnectionPool {
     return new ConnectionPool(engines.map((engine) => inSchema(engine, schema)))
   }
 
-  async query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
-    const free = this.#free.pop()
-    // All are busy: queue on one of them, round robin.
-    if (free === undefined)
-      return this.#engines[this.#next++ % this.#engines.length]!.query<Row>(text, values)
-    try {
-      return await free.query<Row>(text, values)
-    } finally {
-      this.#free.push(free)
-    }
+  query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+    return this.#withEngine((engine) => engine.query<Row>(text, values))
+  }
+
+  repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+    return this.#withEngine((engine) => engine.repeat<Row>(name, text, values))
   }
 
   async close(): Promise<void> {
     await Promise.all(this.#engines.map((engine) => engine.close()))
+  }
+
+  async #withEngine<Result>(action: (engine: LogEngine) => Promise<Result>): Promise<Result> {
+    const free = this.#free.pop()
+    // All are busy: queue on one of them, round robin.
+    if (free === undefined) return action(this.#engines[this.#next++ % this.#engines.length]!)
+    try {
+      return await action(free)
+    } finally {
+      this.#free.push(free)
+    }
   }
 }

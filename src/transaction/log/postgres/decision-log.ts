@@ -10,7 +10,7 @@ import type { ResourceManager } from '../../resource/resource-manager.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
 import type { CommitRecord, LastAgent } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
-import { SqlSagaLog } from '../sql-saga-log.ts'
+import { type Query, SqlSagaLog } from '../sql-saga-log.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
 import { checkNoLogLeftBehind, inSchema, type LogEngine } from './log-schema.ts'
@@ -90,9 +90,12 @@ export class PostgresDecisionLog implements DecisionLog {
     names: readonly string[],
     own: readonly string[],
   ): Promise<readonly CoordinatorLease[]> {
-    await this.#engine.query(statements.CAP_LEASES)
     const values = [this.#databases, this.#leaseMs, names, own]
-    const rows = await this.#engine.query<CoordinatorRow>(statements.ACQUIRE_EXPIRED, values)
+    const rows = await this.#engine.repeat<CoordinatorRow>(
+      'fenbu_acquire',
+      statements.ACQUIRE_EXPIRED,
+      values,
+    )
     return Promise.all(rows.map((row) => this.#leaseOf(row)))
   }
 
@@ -101,7 +104,7 @@ export class PostgresDecisionLog implements DecisionLog {
   }
 
   async known(names: readonly string[]): Promise<readonly string[]> {
-    const rows = await this.#engine.query<{ name: string }>(statements.KNOWN, [names])
+    const rows = await this.#engine.repeat<{ name: string }>('fenbu_known', statements.KNOWN, [names])
     return rows.map(({ name }) => name)
   }
 
@@ -208,8 +211,10 @@ async function createTables(
   }
 }
 
-function sagasOf(connections: Pick<LogEngine, 'query'>, leaseMs: number): SagaLog {
-  return new SqlSagaLog((text, values) => connections.query(text, values), statements.SAGA_SQL, leaseMs)
+function sagasOf(connections: Pick<LogEngine, 'query' | 'repeat'>, leaseMs: number): SagaLog {
+  const query: Query = (text, values, name) =>
+    name ? connections.repeat(name, text, values) : connections.query(text, values)
+  return new SqlSagaLog(query, statements.SAGA_SQL, leaseMs)
 }
 
 class PostgresLease implements CoordinatorLease {
@@ -298,7 +303,7 @@ class PostgresLease implements CoordinatorLease {
   async renew(): Promise<boolean> {
     const values = [this.name, this.#leaseMs, this.#epoch]
     // It may overtake queued writes, because each checks the epoch itself. A later release does not overtake it.
-    const rows = await this.#engine.query(statements.RENEW, values, { isRenewal: true })
+    const rows = await this.#engine.repeat('fenbu_renew', statements.RENEW, values, { isRenewal: true })
     this.#startForgetting()
     return rows.length > 0
   }

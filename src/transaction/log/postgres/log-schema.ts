@@ -32,7 +32,7 @@ export function inSchema(engine: LogEngine, schema: string | undefined): LogEngi
   const qualified = (text: string): string => text.replace(TABLE, `"${schema}".$&`)
   return {
     query: (text, ...rest) => engine.query(qualified(text), ...rest),
-    repeat: (name, text, values) => engine.repeat(name, qualified(text), values),
+    repeat: (name, text, ...rest) => engine.repeat(name, qualified(text), ...rest),
     close: () => engine.close(),
   }
 }

@@ -62,12 +62,18 @@ export const SAGA_SQL: SagaSql = {
 
 const LEASE_ENDS = `clock_timestamp() + $2::bigint * interval '1 ms'`
 
+/** Shortens leases that end more than their duration from now: they were granted before the clock was set back. */
+const CAP_LEASES = `capped as (
+  update fenbu_coordinator set lease_ends = clock_timestamp() + lease_ms * interval '1 ms'
+  where lease_ends > clock_timestamp() + lease_ms * interval '1 ms'
+), `
+
 /**
  * Acquires leases by incrementing the epoch, which waits for the previous owner's writes in flight and fences later
  * ones. Parameters: databases, lease in ms. Only a process that has all databases of a coordinator can recover it.
  */
-function acquireSql(which: string): string {
-  return `with free as (
+function acquireSql(which: string, also = ''): string {
+  return `with ${also}free as (
   select name from fenbu_coordinator where databases <@ $1 and ${which} for update skip locked
 )
 update fenbu_coordinator as lease set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
@@ -80,15 +86,12 @@ export const ACQUIRE_ANY: string = acquireSql('(lease_ends is null or lease_ends
 /** Parameters: databases, lease in ms, ids that have prepared branches, ids to skip. */
 export const ACQUIRE_EXPIRED: string = acquireSql(
   '(lease_ends < now() or (lease_ends is null and name = any($3::text[]))) and name <> all($4::text[])',
+  CAP_LEASES,
 )
 
 /** Parameters: databases, lease in ms. */
 export const CREATE_COORDINATOR: string = `insert into fenbu_coordinator
 values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch::text, ${POSTGRES_ON_DISK}`
-
-/** Shortens leases that end more than their duration from now: they were granted before the clock was set back. */
-export const CAP_LEASES = `update fenbu_coordinator set lease_ends = clock_timestamp() + lease_ms * interval '1 ms'
-where lease_ends > clock_timestamp() + lease_ms * interval '1 ms'`
 
 /** Parameter: coordinator ids. */
 export const KNOWN = 'select name from fenbu_coordinator where name = any($1::text[])'

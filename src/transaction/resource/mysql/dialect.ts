@@ -9,7 +9,7 @@ import {
 } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { BranchId } from '../branch-id.ts'
-import type { MarkerInsert } from '../commit-markers.ts'
+import type { RowInsert } from '../commit-markers.ts'
 import type { BranchLimits, Dialect, PreparedBranch } from '../resource-manager.ts'
 import type { Session } from '../session.ts'
 import { acquireLockSql, isHandedOver, releaseLockSql } from './handover.ts'
@@ -91,7 +91,7 @@ export const mysqlDialect: Dialect = {
     return { hasChanged: true }
   },
 
-  async prepare(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<void> {
+  async prepare(session: Session, branchId: BranchId, marker?: RowInsert): Promise<void> {
     if (marker) await session.query(marker.text, marker.values)
     await session.query(`xa end ${xidOf(branchId)}`)
     await session.query(`xa prepare ${xidOf(branchId)}`)

@@ -22,7 +22,7 @@ import { postgresGuard } from '../postgres/session.ts'
 import { type BoundKysely, kyselyProxy } from '../proxy/kysely.ts'
 import { splitStatements } from '../proxy/split-statements.ts'
 import type { StatementGuard } from '../proxy/statement-guard.ts'
-import type { Session } from '../session.ts'
+import { RELEASED, type Session } from '../session.ts'
 import { ConnectionQueue } from './connection-queue.ts'
 
 /** Errors after which MySQL may have rolled back everything. */
@@ -32,9 +32,6 @@ const MAY_ROLL_BACK: readonly SqlErrorKind[] = [
   'deadlock',
   'serialization',
 ]
-
-/** Not one of fenbu's errors, which some dialects take for a refusal: a statement in flight may still succeed. */
-const RELEASED = new Error('the connection was released before the statement had ended')
 
 /** Kysely lends a connection for as long as a callback runs. */
 export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Promise<Session> {

@@ -7,12 +7,13 @@ import {
 } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { BranchId } from '../branch-id.ts'
-import type { MarkerInsert } from '../commit-markers.ts'
+import type { RowInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
 import type { Session } from '../session.ts'
+import type { Statement } from '../tables.ts'
 import { gidOf, parseGid } from './gid.ts'
 import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql } from './limits.ts'
-import { selectJson } from './queries.ts'
+import { queryAfter, selectJson } from './queries.ts'
 import { postgresTables } from './tables.ts'
 
 interface PostgresChanges extends BranchChanges {
@@ -23,7 +24,7 @@ interface PostgresChanges extends BranchChanges {
 
 const ROLE = 'current_user::text'
 /** Without it, the commit of a failed transaction would roll back and still report success. */
-const UNLESS_FAILED = 'select 1; '
+const UNLESS_FAILED: Statement = ['select', []]
 /**
  * Changes when the server recovers from a crash. It then reuses the ids of lost transactions, so their status proves
  * nothing.
@@ -63,9 +64,25 @@ where gid = $1 and held.mode <> 'AccessShareLock' having not bool_or(pg_table_is
 
 /** An expression for the JSON text that `changesOf` reads. */
 const INSPECT = `json_build_array(${IS_BEGUN}, txid_current_if_assigned()::text, ${SERVER}, ${ROLE})::text as inspected`
+const SELECT_CHANGES = `select ${INSPECT}`
 
 /** Like `UNLESS_FAILED`. It also fails if the application has ended the transaction. */
-const UNLESS_ENDED = `select where ${FAILS_IF_ENDED} is null; `
+const UNLESS_ENDED: Statement = [`select where ${FAILS_IF_ENDED} is null`, []]
+
+/** Fails with a division by zero unless the branch has changes and is still open. */
+const IF_CHANGED: Statement = [
+  `select where 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int = 0`,
+  [],
+]
+
+/** The statement that follows `begin`: it sets the limits, and for a deferred start it also returns `PostgresChanges`. */
+const starts = new WeakMap<BranchLimits, Readonly<Record<'plain' | 'identifying', string>>>()
+
+const SAVEPOINT: Statement = ['savepoint fenbu', []]
+/** Keeps the marker out of a subtransaction, which would take a transaction id of its own. */
+const RELEASE: Statement = ['release fenbu', []]
+const ON_DISK = `(${POSTGRES_ON_DISK.replace(/ as \w+$/, '')}) is distinct from ''`
+const checkedTexts = new Map<string, string>()
 
 /** Branches whose transaction id was assigned at their start. Their one-phase commit needs no `inspect`. */
 const identified = new WeakMap<Session, PostgresChanges>()
@@ -85,13 +102,15 @@ export const postgresDialect: Dialect = {
 
   begin(session: Session, _: BranchId, limits: BranchLimits, mayDefer = false) {
     const begin = limits.isolation ? `begin isolation level ${limits.isolation}` : 'begin'
-    if (!mayDefer || !session.defer) return session.query(`${begin}; select where ${limitsSql(limits)}`)
-    session.defer(begin)
-    const identify = `select txid_current()::text as xid, ${SERVER} as server where (${limitsSql(limits)}) is not true`
-    session.defer(identify, [], ([row]) =>
-      identified.set(session, { ...(row as PostgresChanges), hasChanged: true }),
-    )
-    return undefined
+    const { plain, identifying } = startOf(limits)
+    if (!session.deferBegin) return session.query(`${begin}; ${plain}`)
+    const ready = session.deferBegin(begin, mayDefer ? identifying : plain)
+    if (!mayDefer) return ready ? ready.then(() => session.repeat!(plain)) : session.repeat!(plain)
+    session.defer!(identifying, [], ([row]) => {
+      const { xid, server } = row as PostgresChanges
+      identified.set(session, { xid, server, hasChanged: true })
+    })
+    return ready
   },
 
   async checkNotEnded(session: Session, branchId: BranchId): Promise<void> {
@@ -99,7 +118,7 @@ export const postgresDialect: Dialect = {
   },
 
   async inspect(session: Session, branchId: BranchId): Promise<PostgresChanges> {
-    const changes = changesOf((await session.query(`select ${INSPECT}`))[0])
+    const changes = changesOf((await (session.repeat?.(SELECT_CHANGES) ?? session.query(SELECT_CHANGES)))[0])
     if (changes) return changes
     throw endedWithin(branchId)
   },
@@ -108,11 +127,15 @@ export const postgresDialect: Dialect = {
 
   changesAtStart: (session) => identified.get(session),
 
-  prepareIfChanged: (session: Session, branchId: BranchId, marker?: MarkerInsert) =>
+  prepareIfChanged: (session: Session, branchId: BranchId, marker?: RowInsert) =>
     prepareIfChanged(session, gidOf(branchId), marker),
 
-  async prepare(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<void> {
-    await session.query(`${UNLESS_FAILED}${inlined(marker)}prepare transaction '${gidOf(branchId)}'`)
+  async prepare(session: Session, branchId: BranchId, marker?: RowInsert): Promise<void> {
+    await queryAfter(
+      session,
+      [marker ? checked(marker) : UNLESS_FAILED],
+      `prepare transaction '${gidOf(branchId)}'`,
+    )
   },
 
   async complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean> {
@@ -126,10 +149,9 @@ export const postgresDialect: Dialect = {
     }
   },
 
-  commitOnePhase: (session, branchId) => commit(session, branchId, ''),
+  commitOnePhase: (session, branchId) => commit(session, branchId, UNLESS_ENDED),
 
-  commitAfter: (session, branchId, insert) =>
-    commit(session, branchId, `${insert} returning ${POSTGRES_ON_DISK}, ${FAILS_IF_ENDED}; `),
+  commitAfter: (session, branchId, insert) => commit(session, branchId, checked(insert, ON_DISK)),
 
   async hasCommitted(session: Session, look: BranchChanges): Promise<boolean | undefined> {
     const { xid, server } = look as PostgresChanges
@@ -166,9 +188,28 @@ export const postgresDialect: Dialect = {
   },
 }
 
-async function commit(session: Session, branchId: BranchId, before: string): Promise<void> {
+function startOf(limits: BranchLimits): Readonly<Record<'plain' | 'identifying', string>> {
+  if (!starts.has(limits)) {
+    const condition = limitsSql(limits)
+    const identifying = `select txid_current()::text as xid, ${SERVER} as server where (${condition}) is not true`
+    starts.set(limits, { plain: `select where ${condition}`, identifying })
+  }
+  return starts.get(limits)!
+}
+
+/** The insert of one row, so that it fails outside of the branch. `also`: a condition with a side effect, which is always true. */
+function checked({ text, values }: RowInsert, also = 'true'): Statement {
+  if (!checkedTexts.has(text))
+    checkedTexts.set(
+      text,
+      `${text.replace(/values \(([^(]*)\)$/, 'select $1')} where ${FAILS_IF_ENDED} is not null and ${also}`,
+    )
+  return [checkedTexts.get(text)!, values]
+}
+
+async function commit(session: Session, branchId: BranchId, check: Statement): Promise<void> {
   try {
-    await session.query(`${UNLESS_ENDED}${before}commit`)
+    await queryAfter(session, [check], 'commit')
   } catch (error) {
     throw classifySqlError('postgres', error) === 'undefined-object' && String(error).includes(ENDED)
       ? endedWithin(branchId)
@@ -197,11 +238,11 @@ export function endedWithin({ database }: BranchId): Error {
 async function prepareIfChanged(
   session: Session,
   gid: string,
-  marker: MarkerInsert | undefined,
+  marker: RowInsert | undefined,
 ): Promise<boolean> {
   try {
-    await session.query(`savepoint fenbu; select 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int;
-${inlined(marker)}prepare transaction '${gid}'`)
+    const inserts = marker ? [checked(marker)] : []
+    await queryAfter(session, [SAVEPOINT, IF_CHANGED, RELEASE, ...inserts], `prepare transaction '${gid}'`)
     return true
   } catch (error) {
     if (classifySqlError('postgres', error) === 'no-transaction') return false
@@ -212,11 +253,4 @@ ${inlined(marker)}prepare transaction '${gid}'`)
     })
     return false
   }
-}
-
-/** The marker's insert with its values inlined: a multi-statement message takes no parameters. */
-function inlined(marker: MarkerInsert | undefined): string {
-  if (!marker) return ''
-  const insert = marker.text.replace(/\([^(]*\)$/, `('${marker.values.join(`', '`)}')`)
-  return `${insert} returning ${FAILS_IF_ENDED}; `
 }

@@ -15,21 +15,15 @@ export const ENDED = 'fenbu.ended_within'
  */
 export const FAILS_IF_ENDED: string = `current_setting(case when ${IS_BEGUN} then 'fenbu.begun' else '${ENDED}' end)`
 
-const statements = new WeakMap<BranchLimits, string>()
-
 /**
  * The condition that sets a branch's timeouts after `begin`. It is never true, and one `select` with it costs the server
  * less than four `set local` statements. A `statement_timeout` that the connection already has is kept.
  */
 export function limitsSql(limits: BranchLimits): string {
-  const known = statements.get(limits)
-  if (known) return known
   const { lockTimeoutMs, timeoutMs } = limits
   // This process enforces the timeout. The server's longer one applies if the process is frozen.
   const idleMs = Math.min(2 * timeoutMs, INT_MAX)
-  const text = `set_config('fenbu.begun', 'yes', true) is null or set_config('lock_timeout', '${lockTimeoutMs}', true) is null
+  return `set_config('fenbu.begun', 'yes', true) is null or set_config('lock_timeout', '${lockTimeoutMs}', true) is null
   or set_config('idle_in_transaction_session_timeout', '${idleMs}', true) is null
   or case when current_setting('statement_timeout') = '0' then set_config('statement_timeout', '${timeoutMs}', true) is null end`
-  statements.set(limits, text)
-  return text
 }

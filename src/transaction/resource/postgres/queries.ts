@@ -1,5 +1,6 @@
 import { assert } from '../../../base/index.ts'
 import type { Session } from '../session.ts'
+import type { Statement } from '../tables.ts'
 
 const BEGIN = 'begin isolation level read committed'
 
@@ -46,12 +47,22 @@ export function readCommitted(
 /** Replaces the parameters of one of fenbu's statements by their values, since a message with several statements takes none. */
 export function withLiterals(text: string, values: readonly unknown[] = []): string {
   if (values.length === 0) return text
-  return text.replace(PARAMETER, (found, position?: string) => {
-    if (position === undefined) return found
-    const value = values[Number(position) - 1]
-    assert(typeof value === 'string', 'only strings are inlined')
-    return PLAIN.test(value)
-      ? `'${value}'`
-      : `convert_from(decode('${Buffer.from(value).toString('hex')}', 'hex'), 'utf8')`
-  })
+  return text.replace(PARAMETER, (found, position?: string) =>
+    position === undefined ? found : literalOf(values[Number(position) - 1]),
+  )
+}
+
+export function literalOf(value: unknown): string {
+  assert(typeof value === 'string', 'only strings are inlined')
+  return PLAIN.test(value)
+    ? `'${value}'`
+    : `convert_from(decode('${Buffer.from(value).toString('hex')}', 'hex'), 'utf8')`
+}
+
+/** Sends statements with a constant text, and then one that ends the branch, in one message. */
+export function queryAfter(session: Session, before: readonly Statement[], last: string): Promise<unknown> {
+  if (!session.defer)
+    return session.query([...before.map(([text, values]) => withLiterals(text, values)), last].join('; '))
+  for (const [text, values] of before) session.defer(text, values)
+  return session.query(last)
 }

@@ -46,7 +46,8 @@ export function pgClientProxy<Target extends object>(target: Target, guard: Stat
         return { ...config, ...unprepared(sent) }
       }
       const [values, callback = config?.callback] = withoutCallback(rest)
-      if (!callback) return guard.send(text, async (sent) => client.query(translate(sent), ...values))
+      if (!callback)
+        return guard.send(text, (sent) => Promise.resolve(client.query(translate(sent), ...values)))
       const results = guard.send(text, (sent) =>
         // Old versions of the driver write the callback into the object that they are given.
         resultsOf((done) =>

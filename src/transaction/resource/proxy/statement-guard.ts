@@ -2,7 +2,13 @@ import { shownError } from '../../../base/index.ts'
 import { isReadOnlyError } from '../../../orm/internal.ts'
 import { isConflict, txError } from '../../errors.ts'
 import type { SqlSyntax } from './split-statements.ts'
-import { type Classified, type Control, classify, ISOLATION_LEVELS } from './transaction-control.ts'
+import {
+  type Classified,
+  type Control,
+  classify,
+  ISOLATION_LEVELS,
+  isSingleDml,
+} from './transaction-control.ts'
 
 /** Returns the error for a connection that the application may no longer use, or undefined while it may. */
 export type Revocation = () => Error | undefined
@@ -35,6 +41,8 @@ export class StatementGuard {
   sent = 0
   /** The server has refused a write although the application did not ask for READ ONLY. See `isReadOnlyError`. */
   isOnReadOnlyServer = false
+  /** The application has sent a statement that may have removed the prepared statements of the connection. */
+  mayHaveDeallocated = false
   readonly #connection: GuardedConnection
   /** Savepoint of the open inner transaction. */
   #savepoint: string | undefined
@@ -65,10 +73,11 @@ export class StatementGuard {
     const revoked = this.revocation()
     if (revoked) return Promise.reject(revoked)
     this.sent++
+    if (this.isIdle && !this.#rollbackOnly && typeof text === 'string' && isSingleDml(text))
+      return this.#sendPlain(text, send)
     const done =
       this.#pending++ === 0 ? this.#send(text, send) : this.#last!.then(() => this.#send(text, send))
-    const ended = (): void => void this.#pending--
-    this.#last = done.then(ended, ended)
+    this.#last = done.then(this.#ended, this.#ended)
     return done
   }
 
@@ -111,6 +120,29 @@ export class StatementGuard {
     if (this.#rollbackOnly) throw this.#rollbackOnly
   }
 
+  /** `#send` for the usual statement, with fewer promises: each costs a call of the AsyncLocalStorage hooks. */
+  #sendPlain<Text, Result>(text: Text, send: (text: Text) => Promise<Result>): Promise<Result> {
+    let done: Promise<Result>
+    this.#pending++
+    try {
+      done = Promise.resolve(send(text))
+    } catch (error) {
+      done = Promise.reject(error)
+    }
+    this.#last = done.then(this.#ended, (error) => {
+      this.#noteError(error)
+      this.#ended()
+    })
+    return done
+  }
+
+  #noteError(error: unknown): void {
+    this.noteFailure(error)
+    if (this.#connection.wasRolledBack) this.#unchecked = { error }
+  }
+
+  readonly #ended = (): void => void this.#pending--
+
   async #send<Text, Result>(text: Text, send: (text: Text | string) => Promise<Result>): Promise<Result> {
     const { syntax } = this.#connection
     this.#checkNotRevoked()
@@ -118,6 +150,7 @@ export class StatementGuard {
     const source = typeof text === 'string' ? text : ''
     const classified = this.#classify(source) ?? (await this.#classifyBySettings(source))
     const { controls, statementCount } = classified
+    this.mayHaveDeallocated ||= /\bdeallocate\b/i.test(source)
     if (this.#isolation === undefined && !this.#rollbackOnly && controls.some(({ isolation }) => isolation)) {
       this.#checkNotRevoked()
       this.#isolation = await this.#connection.isolation()
@@ -140,8 +173,7 @@ export class StatementGuard {
       if (translation) this.#savepoint = translation.open
       return result
     } catch (error) {
-      this.noteFailure(error)
-      if (this.#connection.wasRolledBack) this.#unchecked = { error }
+      this.#noteError(error)
       if (translation) this.#failed(classified, translation.used, error)
       throw error
     }

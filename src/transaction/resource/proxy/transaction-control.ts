@@ -81,9 +81,11 @@ const NO_CONTROL: Classified = { statementCount: 1, controls: [] }
 
 /** Finds the transaction control statements of a text by their leading keywords. Savepoint statements are not among them. */
 export function classify(text: string, syntax: SqlSyntax, backslashQuotes: string): Classified {
+  return isSingleDml(text) ? NO_CONTROL : classifyStatements(text, syntax, backslashQuotes)
+}
+
+export function isSingleDml(text: string): boolean {
   return SINGLE_DML.test(text) && !text.includes(';')
-    ? NO_CONTROL
-    : classifyStatements(text, syntax, backslashQuotes)
 }
 
 function classifyStatements(text: string, syntax: SqlSyntax, backslashQuotes: string): Classified {

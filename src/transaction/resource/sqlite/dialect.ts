@@ -3,7 +3,7 @@ import { isFenbuError } from '../../../base/index.ts'
 import { isSqlRefusal, missingTable, type TableDefinition } from '../../../engines/index.ts'
 import { toPromise } from '../../waiters.ts'
 import type { BranchId } from '../branch-id.ts'
-import type { MarkerInsert } from '../commit-markers.ts'
+import type { RowInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
 import type { Session } from '../session.ts'
 import { standardTables } from '../standard-tables.ts'
@@ -61,7 +61,7 @@ export class SqliteDialect implements Dialect {
     return { hasChanged: workOf(session).hasChanged() }
   }
 
-  async prepare(session: Session, { transaction, database }: BranchId, marker?: MarkerInsert): Promise<void> {
+  async prepare(session: Session, { transaction, database }: BranchId, marker?: RowInsert): Promise<void> {
     if (marker) await session.query(marker.text, marker.values)
     await workOf(session).prepare(transaction, database)
   }
