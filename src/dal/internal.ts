@@ -1,2 +1,8 @@
-export { Kysely, sql } from 'kysely'
+export type { CommandOptions } from './sharding/command.ts'
 export { abortRebalance, type RebalanceProgress, rebalance } from './sharding/rebalance.ts'
+export { verify } from './sharding/verify.ts'
+
+/** Only `fenbu dal explain` needs Kysely. */
+export function loadKysely(): Promise<typeof import('kysely')> {
+  return import('kysely')
+}

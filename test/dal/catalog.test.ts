@@ -2,11 +2,11 @@ import { expect, it } from 'vitest'
 import { CatalogCache } from '../../src/dal/sharding/catalog.ts'
 
 it.each([
-  ['1', true],
-  ['0', false],
+  ['binary', 'binary'],
+  ['6 i en-US', 'mixed'],
 ])(
   'knows the default collation if the schema changes while it asks the sources (%s)',
-  async (last, isBinary) => {
+  async (last, expected) => {
     const sourceOf = (answer) => ({
       control: {
         async use() {
@@ -15,8 +15,8 @@ it.each([
         },
       },
     })
-    const cluster = { engine: { name: 'postgres' }, sources: ['1', last].map(sourceOf) }
+    const cluster = { engine: { name: 'postgres' }, sources: ['binary', last].map(sourceOf) }
     const catalog = new CatalogCache(cluster, { sources: [], tables: new Map() }, 0)
-    expect(await catalog.isDefaultCollationBinary([0, 1])).toBe(isBinary)
+    expect(await catalog.defaultCollation([0, 1])).toBe(expected)
   },
 )

@@ -14,9 +14,10 @@ import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
  * `describe`: it closes and removes them after the tests.
  *
  * `ownMySql` starts a private MariaDB or MySQL. A rebalance needs that: it waits while `XA RECOVER` lists any branch of the
- * server, such as one of another test file. `timeZone` becomes the default zone of each PostgreSQL database.
+ * server, such as one of another test file. `timeZone` becomes the default zone of each PostgreSQL database, and
+ * the ICU `locale` its default collation.
  */
-export function databases(engine, { ownMySql = false, timeZone } = {}) {
+export function databases(engine, { ownMySql = false, timeZone, locale } = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-dal-'))
   const closers = []
   let files = 0
@@ -29,7 +30,7 @@ export function databases(engine, { ownMySql = false, timeZone } = {}) {
   const file = () => `sqlite:${join(directory, `${files++}.db`)}`
   const url = async () => {
     if (engine === 'sqlite') return file()
-    if (engine === 'postgres') return postgresIn(timeZone)
+    if (engine === 'postgres') return postgresIn(timeZone, locale)
     const build = engine === 'mysql' ? 'conda' : undefined
     if (!ownMySql) return (await sharedMariaDb(build)).url
     server ??= startRealMariaDb(build)
@@ -58,15 +59,22 @@ export function databases(engine, { ownMySql = false, timeZone } = {}) {
   }
 }
 
-async function postgresIn(timeZone) {
+async function postgresIn(timeZone, locale) {
   const { url } = await sharedPostgres()
-  if (!timeZone) return url
+  if (!timeZone && !locale) return url
   const admin = new pg.Client(url)
   await admin.connect()
-  await admin
-    .query(`alter database ${admin.database} set timezone = '${timeZone}'`)
-    .finally(() => admin.end())
-  return url
+  const name = locale ? `${admin.database}_icu` : admin.database
+  try {
+    if (locale)
+      await admin.query(
+        `create database ${name} template template0 locale_provider icu icu_locale '${locale}'`,
+      )
+    if (timeZone) await admin.query(`alter database ${name} set timezone = '${timeZone}'`)
+  } finally {
+    await admin.end()
+  }
+  return url.replace(/[^/]*$/, name)
 }
 
 /** The error with which a query, or a function, fails. */
@@ -77,4 +85,10 @@ export async function failure(action) {
   )
   if (result === undefined) throw new Error('it did not fail')
   return result
+}
+
+export async function streamed(query, chunkSize = 3) {
+  const rows = []
+  for await (const row of query.stream(chunkSize)) rows.push(row)
+  return rows
 }

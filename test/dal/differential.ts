@@ -4,7 +4,7 @@ import { preview } from '../../src/dal/index.ts'
 import { firstSeed } from '../effort.ts'
 import { databases } from './databases.ts'
 import { randomChanges } from './random-changes.ts'
-import { createTables, randomOf, randomRow, randomStatement, TABLES } from './random-statements.ts'
+import { createTables, FORMS, randomOf, randomRow, randomStatement, TABLES } from './random-statements.ts'
 
 /** The codes with which a valid statement may be refused. */
 const REFUSALS = ['DAL_CROSS_SHARD_QUERY', 'DAL_MERGE_UNSUPPORTED', 'DAL_KEY_UPDATE']
@@ -27,11 +27,11 @@ async function outcomeOf({ query, isOrdered, isStreamed }) {
 
 /**
  * Sends `count` random statements to shards and to one database. Each must give equal results or be refused. `timeZone` is
- * that of PostgreSQL's sessions.
+ * that of PostgreSQL's sessions, and `locale` that of its databases.
  */
-export function differential(engine, count, { timeoutMs, timeZone } = {}) {
-  describe(`shards against one database on ${engine}${timeZone ? ` in ${timeZone}` : ''}`, () => {
-    const made = databases(engine, { timeZone })
+export function differential(engine, count, { timeoutMs, timeZone, locale } = {}) {
+  describe(`shards against one database on ${engine}${timeZone ? ` in ${timeZone}` : ''}${locale ? ` under ${locale}` : ''}`, () => {
+    const made = databases(engine, { timeZone, locale })
 
     it(`give equal results or a typed refusal for ${count} statements`, { timeout: timeoutMs }, async ({
       annotate,
@@ -42,6 +42,7 @@ export function differential(engine, count, { timeoutMs, timeZone } = {}) {
       const [shards, other] = [made.sharded(options), made.sharded(options)]
       const nextChange = randomChanges(engine)
       for (const db of [one, shards]) await createTables(db, engine)
+      const answered = new Set()
       const tally = { refused: 0, failed: 0, merged: 0 }
       for (let index = 0; index < count; index++) {
         const seed = firstSeed * 1_000_003 + index
@@ -55,7 +56,8 @@ export function differential(engine, count, { timeoutMs, timeZone } = {}) {
           outcomeOf(statement),
           statement.written ? undefined : onOne(),
         ])
-        if (REFUSALS.includes(actual.code)) {
+        const isRefusedCopy = statement.form === 'insert … select' && actual.code === 'DAL_UNSUPPORTED'
+        if (REFUSALS.includes(actual.code) || isRefusedCopy) {
           tally.refused++
           continue
         }
@@ -69,6 +71,7 @@ export function differential(engine, count, { timeoutMs, timeZone } = {}) {
           ).toEqual(expected)
         if (expected.code) tally.failed++
         else if (plan.route === 'merge' && expected.rows.length > 0) tally.merged++
+        if (!expected.code && (statement.written || plan.route === 'merge')) answered.add(statement.form)
         if (!statement.written) continue
         const contents = (db) => outcomeOf({ query: db.selectFrom(statement.written).selectAll() })
         const [inShards, inOne] = await Promise.all([shards, one].map(contents))
@@ -78,6 +81,7 @@ export function differential(engine, count, { timeoutMs, timeZone } = {}) {
         ([name, each]) => `${name} ${((100 * each) / count).toFixed(1)} %`,
       )
       await annotate(`${engine}, ${count} statements: ${shares.join(', ')}`)
+      expect([...answered]).toEqual(expect.arrayContaining(FORMS))
       expect(tally.refused / count).toBeLessThan(0.3)
       expect(tally.failed / count).toBeLessThan(0.05)
       expect(tally.merged / count).toBeGreaterThan(0.3)

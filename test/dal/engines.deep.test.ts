@@ -1,4 +1,6 @@
 import { shardKeys } from './keys.ts'
+import { merges } from './merges.ts'
+import { orderApplication } from './order-application.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -10,6 +12,8 @@ import { sameValues } from './values.ts'
 portability('mysql')
 sameValues('mysql')
 sharding('mysql')
+merges('mysql')
+orderApplication('mysql')
 schemaChanges('mysql')
 shardKeys('mysql')
 transactionsAcrossShards('mysql')

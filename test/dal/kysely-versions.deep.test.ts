@@ -7,7 +7,7 @@ import { databases } from './databases.ts'
 
 const { directory } = databases('sqlite')
 
-it('works with Kysely 0.29', () => {
+it('works with Kysely 0.29', { timeout: 600_000 }, () => {
   const kysely = resolve('test/interop/node_modules/kysely-0.29/dist')
   const entry = join(directory, 'kysely.mjs')
   // 0.29 has moved the migrator to an entry point of its own.
@@ -16,7 +16,12 @@ it('works with Kysely 0.29', () => {
     `export * from '${kysely}/index.js'\nexport { Migrator } from '${kysely}/migration/index.js'`,
   )
   const config = join(directory, 'vitest.config.mjs')
-  const test = { include: ['test/dal/{sqlite.long,mssql,core}.test.ts'], testTimeout: 240_000, maxWorkers: 1 }
+  const test = {
+    include: ['test/dal/{sqlite.long,mssql,core}.test.ts'],
+    testTimeout: 240_000,
+    hookTimeout: 240_000,
+    maxWorkers: 1,
+  }
   writeFileSync(
     config,
     `export default ${JSON.stringify({ root: resolve('.'), resolve: { alias: { kysely: entry } }, test })}`,

@@ -1,5 +1,7 @@
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
+import { merges } from './merges.ts'
+import { orderApplication } from './order-application.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -11,6 +13,8 @@ import { sameValues } from './values.ts'
 portability('mariadb')
 sameValues('mariadb')
 sharding('mariadb')
+merges('mariadb')
+orderApplication('mariadb')
 schemaChanges('mariadb')
 shardKeys('mariadb')
 transactionsAcrossShards('mariadb')

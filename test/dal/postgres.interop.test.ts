@@ -1,5 +1,7 @@
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
+import { merges } from './merges.ts'
+import { orderApplication } from './order-application.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -11,9 +13,11 @@ import { sameValues } from './values.ts'
 portability('postgres')
 sameValues('postgres')
 sharding('postgres')
+merges('postgres')
+orderApplication('postgres')
 schemaChanges('postgres')
 shardKeys('postgres')
 transactionsAcrossShards('postgres')
 transactionSettings('postgres')
 rebalancing('postgres')
-differential('postgres', 500, { timeZone: 'Asia/Shanghai' })
+differential('postgres', 500, { timeZone: 'Asia/Shanghai', locale: 'en-US' })

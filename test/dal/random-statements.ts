@@ -40,6 +40,8 @@ const KEYS = [
 ]
 /** No two are equal under a collation that ignores case, accents or trailing spaces, so each group has one spelling. */
 const TEXTS = ['', 'a', 'B', 'a b', 'a\t', 'éc', 'Zz', "o'x", '10', '9', '张三', '李', '\uff5e', '😀']
+/** Not in alphabetical order. */
+const STATES = ['new', 'paid', 'Shipped', 'cancelled']
 const TIMES = [
   '2025-11-01T00:00:00.000',
   '2025-12-31T23:59:59.999',
@@ -78,6 +80,7 @@ const VALUES = {
   rate: (random) => random.pick(['0.00001', '0.33333', '-1.50000', '2.00000']),
   paid: (random) => random.chance(0.5),
   region: (random) => random.below(5),
+  state: (random) => random.pick(STATES),
 }
 const COLUMNS = Object.keys(VALUES)
 const NUMBERS = ['qty', 'price', 'rate', 'region']
@@ -85,10 +88,18 @@ const SHARDED = ['orders', 'orders', 'orders', 'items', 'ledger', 'tags', 'event
 const keyOf = (table) => TABLES[table].key ?? 'id'
 
 export async function createTables(db, engine) {
+  const isMysql = engine === 'mariadb' || engine === 'mysql'
+  const label = isMysql ? sql`varchar(20) collate utf8mb4_bin` : 'varchar(20)'
   // `note` has MySQL's default collation, which ignores case; SQLite gets a similar one.
-  const label =
-    engine === 'mariadb' || engine === 'mysql' ? sql`varchar(20) collate utf8mb4_bin` : 'varchar(20)'
-  const note = engine === 'sqlite' ? sql`varchar(20) collate nocase` : 'varchar(20)'
+  const note =
+    { sqlite: sql`varchar(20) collate nocase`, postgres: sql`varchar(20) collate "zh-x-icu"` }[engine] ??
+    'varchar(20)'
+  if (engine === 'postgres') await db.schema.createType('state').asEnum(STATES).execute()
+  const state = isMysql
+    ? sql`enum(${sql.join(STATES.map(sql.lit))})`
+    : engine === 'postgres'
+      ? sql`state`
+      : 'text'
   const types = {
     id: 'integer',
     user_id: 'bigint',
@@ -102,6 +113,7 @@ export async function createTables(db, engine) {
     rate: 'decimal(12, 5)',
     paid: 'boolean',
     region: 'integer',
+    state,
   }
   for (const table of Object.keys(TABLES)) {
     const create = COLUMNS.reduce(
@@ -163,12 +175,20 @@ function translated(random, eb, alias, other) {
   ])()
 }
 
+/** A table to combine with this one. Some choices cannot work across shards. */
+function partnerOf(random, table, alias) {
+  const canJoin = (table === 'orders' || table === 'items') && alias !== 'derived'
+  return canJoin || random.chance(0.4)
+    ? random.pick(['items', 'items', 'orders', 'regions', 'regions', 'ledger'])
+    : 'regions'
+}
+
 function withFilters(random, query, table, alias) {
   let filtered = query
   for (let count = random.pick([0, 0, 1, 1, 1, 2]); count > 0; count--)
     filtered = filtered.where((eb) => condition(random, eb, table, alias))
   if (!random.chance(0.15)) return filtered
-  const other = random.pick(['items', 'items', 'orders', 'regions', 'ledger'])
+  const other = partnerOf(random, table, alias)
   return filtered.where((eb) => {
     const inner = eb
       .selectFrom(`${other} as s`)
@@ -185,15 +205,58 @@ function withFilters(random, query, table, alias) {
   })
 }
 
+/** A window function whose order leaves no ties. Most are partitioned by the key. */
+function randomWindow(random, table, alias) {
+  const [key, other] = [`${alias}.${keyOf(table)}`, `${alias}.${random.pick(COLUMNS)}`]
+  const partition = random.pick([[key], [key], [key], [other, key], [other]])
+  const order = [`${alias}.${random.pick(COLUMNS)}`, `${alias}.id`, key]
+  const over = (window) => order.reduce((each, column) => each.orderBy(column), window.partitionBy(partition))
+  return random.pick([
+    (eb) => eb.fn.agg('row_number').over(over),
+    (eb) => eb.fn.agg('lag', [`${alias}.qty`]).over(over),
+    (eb) => eb.fn.sum(`${alias}.qty`).over(over),
+    (eb) => eb.fn.countAll().over((window) => window.partitionBy(partition)),
+  ])
+}
+
+/** A SELECT with all columns of a table, of which `qty` may be computed. The key and `id` stay unique. */
+function derivedSelect(random, db, table, depth = 0) {
+  const isNested = depth === 0 && random.chance(0.15)
+  const from = db.selectFrom(isNested ? derivedSelect(random, db, table, 1).as('d') : `${table} as d`)
+  const query = withFilters(random, from, table, 'd')
+  const others = COLUMNS.filter((name) => name !== 'qty').map((name) => `d.${name}`)
+  const withQty = (expression) => query.select(others).select((eb) => expression(eb).as('qty'))
+  const unique = [`d.${keyOf(table)}`, 'd.id']
+  return random.pick([
+    () => query.selectAll(),
+    () => query.selectAll('d'),
+    () => withQty((eb) => eb.ref('d.qty')).distinct(),
+    () => withQty(randomWindow(random, table, 'd')),
+    () => withQty(randomWindow(random, table, 'd')),
+    () => withQty((eb) => eb.fn.max('d.qty')).groupBy(others),
+    () => withQty((eb) => eb.ref('r.qty')).leftJoin('regions as r', 'r.id', 'd.region'),
+    () => {
+      const sorted = unique.reduce((each, column) => each.orderBy(column), query.selectAll())
+      return random.chance(0.5) ? sorted.limit(5) : sorted
+    },
+  ])()
+}
+
 /** FROM and WHERE, with the aliases of the tables. */
 function randomSource(random, db) {
   const table = random.pick([...SHARDED, ...SHARDED, 'regions'])
-  const alias = random.chance(0.5) ? table : 't'
-  let query = db.selectFrom(alias === table ? table : `${table} as t`)
+  const form = random.chance(0.12) ? random.pick(['derived table', 'with']) : undefined
+  const alias = form ? 'derived' : random.pick([table, 't'])
+  let query =
+    form === 'with'
+      ? db.with('cte', () => derivedSelect(random, db, table)).selectFrom('cte as derived')
+      : db.selectFrom(
+          form ? derivedSelect(random, db, table).as(alias) : alias === table ? table : `${table} as t`,
+        )
   const aliases = [alias]
   for (const joined of ['j', 'k']) {
     if (!random.chance(0.25)) break
-    const other = random.pick(['items', 'items', 'orders', 'regions', 'regions', 'ledger'])
+    const other = partnerOf(random, table, alias)
     const column = other === 'regions' || random.chance(0.1) ? 'region' : 'user_id'
     const left = random.pick(aliases)
     query = query[random.pick(['innerJoin', 'innerJoin', 'leftJoin', 'leftJoin', 'rightJoin'])](
@@ -211,7 +274,7 @@ function randomSource(random, db) {
     if (random.chance(0.2)) query = query.where((eb) => condition(random, eb, other, joined))
   }
   const columns = aliases.flatMap((each) => COLUMNS.map((name) => `${each}.${name}`))
-  return { query: withFilters(random, query, table, alias), aliases, columns }
+  return { query: withFilters(random, query, table, alias), table, aliases, columns, form }
 }
 
 /** Sorts by some of `candidates`, then by `unique`, so that only one order is right. */
@@ -231,7 +294,7 @@ function ordered(random, query, candidates, unique) {
 }
 
 function rowSelect(random, db) {
-  const { query, aliases, columns } = randomSource(random, db)
+  const { query, table, aliases, columns, form } = randomSource(random, db)
   const picked = random.some(columns, 4).map((column, at) => `${column} as c${at}`)
   const computed = (eb) =>
     eb(eb.fn.coalesce(`${aliases[0]}.qty`, eb.lit(0)), '*', random.below(3)).as('product')
@@ -241,15 +304,18 @@ function rowSelect(random, db) {
       () => [eb.parens(condition(random, eb, 'orders', aliases[0], 1)).as('flag')],
       () => [eb(`${aliases[0]}.label`, '||', '!').as('joined')],
     ])()
+  const hasWindow = aliases.length === 1 && random.chance(0.15)
+  const windows = (eb) => (hasWindow ? [randomWindow(random, table, aliases[0])(eb).as('w')] : [])
   const selected = (random.chance(0.2) ? query.selectAll(aliases[0]) : query)
     .select(picked)
     .select(computed)
     .select(extra)
+    .select(windows)
   const lowered = (eb) => eb.fn('lower', [`${aliases[0]}.label`])
-  return ordered(
+  const statement = ordered(
     random,
     selected,
-    [...columns, 'c0', 'product', lowered],
+    [...columns, 'c0', 'product', lowered, ...(hasWindow ? ['w', 'w', 'w'] : [])],
     aliases.flatMap((each) => [
       `${each}.id`,
       `${each}.user_id`,
@@ -258,17 +324,78 @@ function rowSelect(random, db) {
       `${each}.device`,
     ]),
   )
+  return { ...statement, form: hasWindow ? 'window' : form }
+}
+
+/** An expression around the aggregates that `number` makes. `keys` are grouped columns. */
+function aroundAggregates(random, engine, alias, number, keys, depth = 0) {
+  const operand = () => {
+    if (depth > 0 || random.chance(0.75)) return number()
+    const inner = aroundAggregates(random, engine, alias, number, keys, 1)
+    return random.chance(0.7) ? (eb) => eb.parens(inner(eb)) : inner
+  }
+  const [a, b, small] = [operand(), operand(), 1 + random.below(3)]
+  const operator = random.pick(['+', '-', '*'])
+  const key = random.pick(keys.filter((each) => NUMBERS.includes(each.split('.')[1])))
+  const anyKey = random.pick(keys)
+  const integer = engine === 'postgres' || engine === 'sqlite' ? 'integer' : sql`signed`
+  const [qty, at] = [sql.ref(`${alias}.qty`), `${alias}.at`]
+  const when = VALUES.at(random)
+  const flag = (test) => (eb) => {
+    const choice = eb.case().when(test(eb)).then(a(eb)).else(eb.lit(0)).end()
+    // Whether MySQL prints a bare CASE as 0 or 0.00 depends on its query plan.
+    return engine === 'mysql' ? eb.parens(eb(choice, '*', eb.lit(1))) : choice
+  }
+  return random.pick([
+    (eb) => eb(a(eb), operator, b(eb)),
+    (eb) => eb(a(eb), operator, small),
+    (eb) => eb(a(eb), '/', eb.lit(small)),
+    (eb) => eb(a(eb), '/', eb.fn('nullif', [eb.fn.count(`${alias}.qty`), eb.lit(0)])),
+    (eb) => eb.fn('round', [eb.fn.avg(qty), sql.lit(small)]),
+    (eb) => eb.fn('round', [a(eb)]),
+    (eb) => eb.fn('abs', [a(eb)]),
+    (eb) => eb.fn.coalesce(a(eb), b(eb), sql.lit(0.5)),
+    (eb) => eb.cast(eb.fn.countAll(), integer),
+    (eb) => eb.cast(eb.fn.avg(qty), 'decimal(12, 1)'),
+    (eb) => sql`${a(eb)} * 100.0 / nullif(count(*), 0)`,
+    () => sql`round(avg(${qty} * 2), 1) + COUNT(distinct ${qty})`,
+    () => (engine === 'postgres' ? sql`count(*)::int` : sql`coalesce(sum(${qty}), 0)`),
+    flag((eb) => eb(b(eb), '>', eb.lit(small))),
+    flag((eb) => eb(eb.fn.max(at), '>=', when)),
+    flag((eb) => eb(eb.fn.min(`${alias}.label`), '<', 'b')),
+    ...(anyKey ? [flag((eb) => eb(anyKey, 'is', null))] : []),
+    ...(key ? [(eb) => eb(eb(key, '+', eb.lit(1)), '*', a(eb))] : []),
+  ])
 }
 
 function groupSelect(random, db, engine) {
-  const { query, aliases, columns } = randomSource(random, db)
+  const { query, aliases, columns, form: sourceForm } = randomSource(random, db)
   const keys = random.chance(0.35) ? [] : random.some(columns, 2)
+  let form = sourceForm
   const number = () => `${random.pick(aliases)}.${random.pick(NUMBERS)}`
   const comparable = () => random.pick(columns.filter((column) => !/(?:paid|device)$/.test(column)))
   // SQLite adds decimals as doubles, so the last digit depends on the order of the rows.
   const exact = () =>
     engine === 'sqlite' ? `${aliases[0]}.qty` : random.pick([number(), number(), `${aliases[0]}.user_id`])
+  const numeric = () => {
+    const column = engine === 'sqlite' ? exact() : number()
+    const [name, any] = [random.pick(['sum', 'sum', 'avg', 'min', 'max', 'count']), comparable()]
+    const factor = sql.raw(random.pick(['2', '0.5', '1.0']))
+    return random.pick([
+      (eb) => eb.fn[name](column),
+      (eb) => eb.fn[name](column),
+      (eb) => eb.fn(name, [column]),
+      () => sql([`${name}(`, ' * (', '))'], sql.ref(column), factor),
+      (eb) => eb.fn.countAll(),
+      (eb) => eb.fn.count(any).distinct(),
+    ])
+  }
+  const computed = () => {
+    form ??= 'expression around aggregates'
+    return aroundAggregates(random, engine, aliases[0], numeric, keys)
+  }
   const aggregate = () => {
+    if (random.chance(0.25)) return random.pick([computed, computed, numeric])()
     const [any, summed, name] = [comparable(), exact(), random.pick(['min', 'max'])]
     return random.pick([
       (eb) => eb.fn.countAll(),
@@ -276,19 +403,15 @@ function groupSelect(random, db, engine) {
       (eb) => eb.fn.count(any),
       (eb) => eb.fn.count(any).distinct(),
       (eb) => eb.fn.sum(summed),
-      (eb) => eb.fn.sum(summed),
+      () => sql`sum(${sql.ref(summed)})`,
+      // Whether MariaDB rounds each quotient or only their sum depends on its query plan.
+      () => sql`sum(${sql.ref(`${aliases[0]}.qty`)} / ${sql.lit(engine === 'mariadb' ? 4 : 7)})`,
       (eb) => eb.fn.avg(summed),
       (eb) => eb.fn.avg(summed),
       (eb) => eb.fn[name](any),
       (eb) => eb.fn[name](any),
       (eb) => eb.fn.coalesce(eb.fn.sum(summed), eb.lit(0)),
-      ...(random.chance(0.2)
-        ? [
-            (eb) => eb.fn.sum(summed).distinct(),
-            () => sql`sum(${sql.ref(summed)})`,
-            (eb) => eb(eb.fn.countAll(), '+', 1),
-          ]
-        : []),
+      ...(random.chance(0.2) ? [(eb) => eb.fn.sum(summed).distinct()] : []),
     ])
   }
   const aggregates = Array.from({ length: 1 + random.below(3) }, aggregate)
@@ -296,18 +419,54 @@ function groupSelect(random, db, engine) {
     .select(keys.map((key, at) => `${key} as g${at}`))
     .select((eb) => aggregates.map((each, at) => each(eb).as(`a${at}`)))
   for (const [at, key] of keys.entries()) grouped = grouped.groupBy(random.chance(0.3) ? `g${at}` : key)
-  if (random.chance(0.3)) {
+  const candidates = ['a0', aggregate(), ...keys]
+  if (!sourceForm && random.chance(0.15)) {
+    form = 'column of a grouped primary key'
+    const other = random.pick(['regions', 'regions', 'items'])
+    const [left, right] = other === 'items' ? ['user_id', 'user_id'] : ['region', 'id']
+    const [primaryKey, dependent] = [[...new Set([`p.${right}`, 'p.id'])], `p.${random.pick(COLUMNS)}`]
+    grouped = grouped[random.pick(['innerJoin', 'leftJoin'])](
+      `${other} as p`,
+      `p.${right}`,
+      `${aliases[0]}.${left}`,
+    )
+      .select(`${dependent} as dependent`)
+      .groupBy(primaryKey)
+    keys.push(...primaryKey)
+    candidates.push('dependent', dependent)
+  }
+  if (random.chance(0.35)) {
+    const compared = () => random.pick(['>', '<=', '=', '!='])
+    const simple = (eb) =>
+      eb(eb.fn[random.pick(['count', 'sum', 'min', 'avg'])](`${aliases[0]}.qty`), compared(), random.below(4))
     const test = (eb) =>
-      eb(
-        eb.fn[random.pick(['count', 'sum', 'min', 'avg'])](`${aliases[0]}.qty`),
-        random.pick(['>', '<=', '=', '!=']),
-        random.below(4),
-      )
+      random.pick([
+        simple,
+        simple,
+        simple,
+        () => eb(computed()(eb), compared(), eb.lit(random.below(4))),
+        () => eb(numeric()(eb), compared(), numeric()(eb)),
+        () =>
+          eb(
+            eb.fn.sum(engine === 'sqlite' ? exact() : `${aliases[0]}.price`),
+            compared(),
+            VALUES.price(random),
+          ),
+        () => eb(eb.fn.max(`${aliases[0]}.seen`), compared(), VALUES.seen(random)),
+        () => eb.between(eb.fn.countAll(), 1, 1 + random.below(3)),
+        () => eb(eb.fn.countAll(), 'in', [1, 2 + random.below(3)]),
+        () => sql`count(*) = 1 or min(${sql.ref(`${aliases[0]}.qty`)}) < 0`,
+      ])(eb)
     grouped = grouped.having((eb) =>
-      random.pick([test(eb), eb.or([test(eb), test(eb)]), eb.not(eb.parens(test(eb)))]),
+      random.pick([
+        () => test(eb),
+        () => eb.or([test(eb), test(eb)]),
+        () => eb.and([test(eb), test(eb)]),
+        () => eb.not(eb.parens(test(eb))),
+      ])(),
     )
   }
-  return ordered(random, grouped, ['a0', aggregate(), ...keys], keys)
+  return { ...ordered(random, grouped, candidates, keys), form }
 }
 
 function distinctSelect(random, db) {
@@ -331,7 +490,9 @@ function otherSelect(random, db) {
   const query = random.pick([
     () => side().union(side()),
     () => db.selectFrom(side().as('derived')).select((eb) => eb.fn.countAll().as('n')),
-    () => db.with('cte', side).selectFrom('cte').selectAll(),
+    () => db.with('once', side).selectFrom('once').selectAll(),
+    () => db.with('twice', side).selectFrom(['twice', 'twice as again']).select('twice.qty'),
+    () => db.selectFrom(side().distinct().as('derived')).selectAll(),
     () => withFilters(random, db.selectFrom('orders').select(['id', count]), 'orders', 'orders'),
     () =>
       withFilters(
@@ -379,17 +540,79 @@ function write(random, db) {
   }
 }
 
+/** A write that names the key, but leaves each row in its shard unless it is refused. */
+function keyWrite(random, db) {
+  const table = random.pick(SHARDED)
+  const key = keyOf(table)
+  const row = randomRow(random, table, 7 * random.below(12))
+  const other = random.chance(0.8) ? row[key] : VALUES[key](random)
+  const changes = { [key]: row[key], qty: row.qty }
+  const update = () =>
+    db
+      .updateTable(table)
+      .set(changes)
+      .where(key, '=', other)
+      .where((eb) => condition(random, eb, table, table))
+  const upsert = () =>
+    db
+      .insertInto(table)
+      .values([row, { ...row, [key]: other, id: row.id + 7 }])
+      .onConflict((builder) => builder.columns([key, 'id']).doUpdateSet(changes))
+  return { query: random.pick([update, update, upsert])(), written: table, form: 'update that keeps the key' }
+}
+
+function insertSelect(random, db) {
+  const from = random.pick(SHARDED)
+  const table = random.pick([from, from, 'items', 'orders'])
+  const key = keyOf(table)
+  const rows = withFilters(random, db.selectFrom(`${from} as c`), from, 'c')
+  const id = (base) => (eb) => eb(base(eb), '+', eb.lit(400 + random.below(100_000))).as('id')
+  const copy = rows.select([`c.${key}`, id((eb) => eb.ref('c.id')), 'c.qty'])
+  const select = random.pick([
+    () => copy,
+    () => copy,
+    () => copy.where(`c.${keyOf(from)}`, '=', VALUES[keyOf(from)](random)),
+    () =>
+      copy
+        .orderBy('c.id')
+        .orderBy(`c.${keyOf(from)}`)
+        .limit(2),
+    () =>
+      rows
+        .select([`c.${key}`, id((eb) => eb.fn.max('c.id')), (eb) => eb.fn.countAll().as('n')])
+        .groupBy(`c.${key}`),
+  ])()
+  return {
+    query: db.insertInto(table).columns([key, 'id', 'qty']).expression(select),
+    written: table,
+    form: 'insert … select',
+  }
+}
+
+/** The forms that every run must see answered across shards. */
+export const FORMS = [
+  'derived table',
+  'with',
+  'window',
+  'expression around aggregates',
+  'column of a grouped primary key',
+  'update that keeps the key',
+  'insert … select',
+]
+
 /** The same seed gives the same statement for any `db`. */
 export function randomStatement(seed, db, engine) {
   const random = randomOf(seed)
   const kinds = [
-    ...Array(7).fill(rowSelect),
-    ...Array(7).fill(groupSelect),
+    ...Array(9).fill(rowSelect),
+    ...Array(11).fill(groupSelect),
     distinctSelect,
     distinctSelect,
     otherSelect,
     write,
     write,
+    keyWrite,
+    insertSelect,
   ]
   const statement = random.pick(kinds)(random, db, engine)
   return { ...statement, isStreamed: !statement.written && random.chance(0.15) }

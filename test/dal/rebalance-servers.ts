@@ -11,7 +11,7 @@ export function rebalanceOnServer(engine) {
     const made = databases(engine, { ownMySql: true })
     const isPostgres = engine === 'postgres'
 
-    it('waits for a read-only transaction, which still sees every row', async () => {
+    it(`waits for a read-only transaction on ${engine}, which still sees every row`, async () => {
       const { before, after } = await twoFullSources(made, 30)
       const report = await made
         .plain(before.sources.ds1)

@@ -235,7 +235,7 @@ export function sharding(engine) {
             .onConflict((c) => c.column('id').doNothing()),
       ],
       [
-        'INSERT … SELECT',
+        'INSERT … SELECT without a list of columns',
         'DAL_UNSUPPORTED',
         () => db.insertInto('orders').expression(db.selectFrom('orders').selectAll()),
       ],
@@ -287,14 +287,14 @@ export function sharding(engine) {
         }),
       ],
       [
-        'a raw aggregate',
+        'an unknown aggregate in raw SQL',
         'DAL_MERGE_UNSUPPORTED',
-        () => db.selectFrom('orders').select(sql`max(id)`.as('n')),
+        () => db.selectFrom('orders').select(sql`stddev(id)`.as('n')),
       ],
       [
-        'an aggregate as a plain function',
+        'an unknown aggregate as a plain function',
         'DAL_MERGE_UNSUPPORTED',
-        () => db.selectFrom('orders').select((eb) => eb.fn('sum', ['id']).as('n')),
+        () => db.selectFrom('orders').select((eb) => eb.fn('stddev', ['id']).as('n')),
       ],
       [
         'an ungrouped column',
@@ -602,7 +602,7 @@ export function sharding(engine) {
       })
     })
 
-    it('groups text as its collation does, or refuses it', async () => {
+    it('groups text as its collation does', async () => {
       const type =
         { sqlite: sql`text collate nocase`, postgres: sql`text collate "und-x-icu"` }[engine] ?? 'varchar(20)'
       await db.schema.alterTable('items').addColumn('word', type).execute()
@@ -615,8 +615,8 @@ export function sharding(engine) {
         return expect(
           (await words.distinct().orderBy('word').execute()).map(({ word }) => word.toLowerCase()),
         ).toEqual(['a', 'b'])
-      for (const query of [words.distinct(), words.orderBy('word')])
-        expect(await failure(query)).toMatchObject({ code: 'DAL_COLLATION' })
+      const sorted = await words.distinct().orderBy('word').execute()
+      expect(sorted.map(({ word }) => word)).toEqual(['a', 'A', 'b', 'B'])
       expect(
         (await words.orderBy('word', (order) => order.collate('C')).execute()).map(({ word }) => word),
       ).toEqual(['A', 'B', 'a', 'b'])
@@ -649,7 +649,7 @@ export function sharding(engine) {
       expect(averages[0]).toEqual(averages[1])
     })
 
-    it('refuses to sort an enum, whose order is not that of its text', async () => {
+    it('sorts an enum by its declared order, not by its text', async () => {
       if (engine === 'postgres') await db.schema.createType('size').asEnum(['small', 'large']).execute()
       await db.schema
         .alterTable('items')
@@ -658,7 +658,11 @@ export function sharding(engine) {
       await db.updateTable('items').set({ size: 'small' }).execute()
       const sizes = db.selectFrom('items').select('size')
       expect(await sizes.distinct().execute()).toEqual([{ size: 'small' }])
-      expect(await failure(sizes.orderBy('size'))).toMatchObject({ code: 'DAL_MERGE_UNSUPPORTED' })
+      await db
+        .insertInto('items')
+        .values(KEYS.map((user_id) => ({ user_id, order_id: 1, size: 'large' })))
+        .execute()
+      expect(await sizes.distinct().orderBy('size').execute()).toEqual([{ size: 'small' }, { size: 'large' }])
     })
 
     it('serves the other shards while one is down, and never returns a partial result', async () => {

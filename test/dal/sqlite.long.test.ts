@@ -6,6 +6,8 @@ import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
 import { databases } from './databases.ts'
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
+import { merges } from './merges.ts'
+import { orderApplication } from './order-application.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
@@ -17,6 +19,8 @@ import { sameValues } from './values.ts'
 portability('sqlite')
 sameValues('sqlite')
 sharding('sqlite')
+merges('sqlite')
+orderApplication('sqlite')
 schemaChanges('sqlite')
 shardKeys('sqlite')
 transactionsAcrossShards('sqlite')

@@ -56,6 +56,18 @@ export function sameValues(engine) {
       }
     })
 
+    it('refuses a parameter that has no JSON text', async () => {
+      const circular = {}
+      circular.self = circular
+      for (const name of [{ total: { cents: 1n } }, circular])
+        expect(await failure(db.updateTable('item').set({ name }))).toMatchObject({
+          code: 'DAL_UNSUPPORTED',
+          outcome: 'not-executed',
+          message: expect.stringContaining('bigint'),
+        })
+      expect(await resultOf((eb) => eb.ref('name'))).toBe('Éa_[*')
+    })
+
     it('returns a sum of integers as a number, and keeps a bigint as text', async () => {
       expect(await resultOf((eb) => eb('id', '-', 6))).toBe(0)
       expect(await resultOf((eb) => eb.ref('big'))).toBe('0')

@@ -169,7 +169,8 @@ export const DAL_MUTANTS: readonly Mutant[] = [
     replace: 'void source',
     why: 'A reader with the old layout would miss the moved rows.',
     tests: ['test/dal/rebalance-safety.deep.test.ts'],
-    title: 'waits for a read-only transaction',
+    // On MySQL the test starts its own server, which can exceed the time limit of a mutant run.
+    title: 'waits for a read-only transaction on postgres',
   },
   {
     id: 'dal: aborts a rebalance during its cleanup',

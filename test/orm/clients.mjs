@@ -13,7 +13,7 @@ const MODULES = join(import.meta.dirname, '../interop/node_modules')
  * the ORM's model, `raw(tx, sql)` and `close()`. Prisma also has `insertIfAbsent(tx, id)`, one operation of several statements.
  */
 export function openClient(name, url) {
-  const dialect = /^\w+/.exec(url)[0].replace('mariadb', 'mysql')
+  const dialect = /^\w+/.exec(url)[0].replace('mariadb', 'mysql').replace('postgresql', 'postgres')
   return CLIENTS[name](dialect, dialect === 'sqlite' ? url.slice('sqlite:'.length) : url)
 }
 

@@ -2,9 +2,9 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import { Command, Option } from 'commander'
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { isFenbuError, shown, shownError } from '../../base/index.ts'
 import type { ShardedOptions } from '../../dal/index.ts'
-import type { RebalanceProgress } from '../../dal/internal.ts'
+import type { CommandOptions, RebalanceProgress } from '../../dal/internal.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../json-file.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -24,10 +24,12 @@ const BAR_INTERVAL_MS = 100
 const WAIT_INTERVAL_MS = 5_000
 
 const EXAMPLES = `
-The configuration is the argument of sharded(): a JSON file, or a module that exports it as default.
+The configuration is the argument of sharded() or shards(): a JSON file, or a module that exports it as default.
+That of shards() needs no client.
 
 Examples:
   fenbu dal explain --config shards.js "db.selectFrom('orders').selectAll().where('user_id', '=', 7)"
+  fenbu dal verify --config shards.js                  the exit code is 1 if a row is in the wrong shard
   fenbu dal rebalance --config shards.js --dry-run     count the rows that a new source would get
   fenbu dal rebalance --config shards.js               move them; stop the application first
   fenbu dal rebalance --config shards.js --abort       return to the old layout after an interruption`
@@ -36,16 +38,21 @@ export function dalCommand(): Command {
   const subcommand = (name: string, description: string): Command =>
     new Command(name)
       .description(description)
-      .requiredOption('--config <file>', 'the options of sharded()')
+      .requiredOption('--config <file>', 'the options of sharded() or shards()')
       .option('--json', 'print JSON')
       .addHelpText('after', EXAMPLES)
   return new Command('dal')
-    .description('Show how queries are routed to shards, and add shards.')
+    .description('Show how queries are routed to shards, verify shards, and add shards.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
       subcommand('explain', 'Show the route and the SQL of a query without running it.')
         .argument('<query>', 'a Kysely query as JavaScript; it can use db, sql and route')
         .action(explainQuery),
+    )
+    .addCommand(
+      subcommand('verify', 'Find rows that are not in the shard of their key. It only reads.').action(
+        verifyShards,
+      ),
     )
     .addCommand(
       subcommand('rebalance', 'Move rows to the shards that the configuration adds. Run it again to resume.')
@@ -67,7 +74,7 @@ export function dalCommand(): Command {
 
 async function explainQuery(code: string, { config, json }: Flags): Promise<void> {
   const { Kysely, sql, sharded, preview, route } = await loadDal()
-  const dialect = sharded(await readConfig(config))
+  const dialect = sharded((await readConfig(config)) as ShardedOptions)
   // A query that ends in execute() must not run.
   const driver = Object.assign(dialect.createDriver(), {
     init: () => Promise.reject(invalidQuery('it calls execute(); leave that out')),
@@ -97,8 +104,30 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
   )
 }
 
+async function verifyShards({ config, json }: Flags): Promise<void> {
+  const { verify } = await import('../../dal/internal.ts')
+  const show = progressBar()
+  const tables = await verify(await readConfig(config), (done, total) =>
+    show({ phase: 'verify', done, total }),
+  ).finally(() => showStatusLine(''))
+  if (json) printJson({ tables })
+  else
+    print(
+      ...tables.flatMap(({ name, rows, misplacedRows, examples }) => [
+        `${name}: ${rows} rows, ${misplacedRows} misplaced`,
+        ...examples.map(
+          ({ key, foundIn, belongsIn }) =>
+            `  the key ${shown(key)} in ${foundIn} ${belongsIn === null ? 'has no shard' : `belongs in ${belongsIn}`}`,
+        ),
+      ]),
+    )
+  const count = tables.reduce((sum, { misplacedRows }) => sum + misplacedRows, 0)
+  if (count > 0) throw cliError('CLI_ROWS_MISPLACED', `${count} rows are not in the shard of their key`)
+  if (!json) print('Every row is in the shard of its key.')
+}
+
 async function rebalanceShards({ config, json, dryRun, timeoutMs }: Flags): Promise<void> {
-  const { rebalance } = await loadDal()
+  const { rebalance } = await import('../../dal/internal.ts')
   const result = await rebalance(await readConfig(config), {
     dryRun: dryRun === true,
     onProgress: progressBar(),
@@ -118,7 +147,7 @@ async function rebalanceShards({ config, json, dryRun, timeoutMs }: Flags): Prom
 }
 
 async function abortMove({ config, json, timeoutMs }: Flags): Promise<void> {
-  const { abortRebalance } = await loadDal()
+  const { abortRebalance } = await import('../../dal/internal.ts')
   const result = await abortRebalance(await readConfig(config), { timeoutMs, onWait: waitMessages() })
   if (json) return printJson(result)
   print(
@@ -156,17 +185,22 @@ function progressBar(): (progress: RebalanceProgress) => void {
 
 async function loadDal() {
   try {
-    return { ...(await import('../../dal/index.ts')), ...(await import('../../dal/internal.ts')) }
+    const { Kysely, sql } = await (await import('../../dal/internal.ts')).loadKysely()
+    return { ...(await import('../../dal/index.ts')), Kysely, sql }
   } catch (cause) {
     if ((cause as { readonly code?: unknown }).code !== 'ERR_MODULE_NOT_FOUND') throw cause
     const { engineError } = await import('../../engines/index.ts')
-    throw engineError('ENGINE_DRIVER_MISSING', 'fenbu dal needs the package "kysely" (npm i kysely)', {
-      cause,
-    })
+    throw engineError(
+      'ENGINE_DRIVER_MISSING',
+      'fenbu dal explain needs the package "kysely" (npm i kysely)',
+      {
+        cause,
+      },
+    )
   }
 }
 
-async function readConfig(file: string): Promise<ShardedOptions> {
+async function readConfig(file: string): Promise<CommandOptions> {
   const config = /\.jsonc?$/i.test(file)
     ? await readJsonFile('--config', file)
     : await import(pathToFileURL(resolve(file)).href).then(

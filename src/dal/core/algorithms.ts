@@ -1,5 +1,6 @@
 import type { ColumnKind } from './catalog.ts'
 import { BUCKETS, bucketOf, bucketOwners } from './hash.ts'
+import { untypedKey } from './key-text.ts'
 import { DAY_MS, daysOf } from './time.ts'
 
 /** One actual table: `<logical name>_<suffix>` in the source of that index. */
@@ -13,6 +14,8 @@ export type IntervalUnit = 'day' | 'month' | 'year'
 /** An algorithm as the layout records it. */
 export type AlgorithmSpec =
   | { readonly type: 'hash'; readonly tablesPerSource: number }
+  /** The hash chooses only the source, whose one table has no suffix. For `shards()`. */
+  | { readonly type: 'source' }
   /** `fingerprint` holds the function's results for fixed keys, so that a changed function is noticed. */
   | { readonly type: 'function'; readonly tablesPerSource: number; readonly fingerprint: string }
   | {
@@ -47,6 +50,13 @@ export function algorithmOf(spec: AlgorithmSpec, sources: number, shardFunction?
     const shards = periods.slice(0, -1).map(({ name }, index) => ({ source: index % sources, suffix: name }))
     const bounds = periods.map(({ startMs }) => BigInt(startMs))
     return ordered(spec, ['time', 'instant'], shards, bounds)
+  }
+  if (spec.type === 'source') {
+    const shards = Array.from({ length: sources }, (_, source) => ({ source, suffix: '' }))
+    const owners = bucketOwners(sources)
+    // The caller of `of(key)` names no table, so the source must not depend on the type of a column.
+    const shardOf = (key: string): Shard | undefined => shards[owners[bucketOf(untypedKey(key))]!]
+    return { spec, shards, keyKinds: [...HASHABLE, 'folded-text'], shardOf }
   }
   const { tablesPerSource } = spec
   const shards = Array.from({ length: sources * tablesPerSource }, (_, index) => ({

@@ -11,6 +11,7 @@ interface NodeKinds {
   AddIndexNode: K.AddIndexNode
   AndNode: K.AndNode
   BinaryOperationNode: K.BinaryOperationNode
+  CastNode: K.CastNode
   CheckConstraintNode: K.CheckConstraintNode
   ColumnDefinitionNode: K.ColumnDefinitionNode
   ColumnNode: K.ColumnNode
@@ -86,18 +87,22 @@ export function nodesOf(root: Node, descend: (node: Node) => boolean = () => tru
   return nodes
 }
 
-/** A copy of a tree in which `replace` has been applied to each node, children first. */
+/** A tree in which `replace` has been applied to each node, children first. */
 export function transformed(node: Node, replace: (node: Node) => Node): Node {
-  const children = new Set<unknown>()
-  eachChild(node, (child) => children.add(child))
-  const copyOf = (member: unknown): unknown => {
-    if (Array.isArray(member)) return member.map(copyOf)
-    return children.has(member) ? transformed(member as Node, replace) : member
-  }
-  if (children.size === 0) return replace(node)
-  return replace(
-    Object.fromEntries(Object.entries(node).map(([key, member]) => [key, copyOf(member)])) as unknown as Node,
-  )
+  return replace(withChildren(node, (child) => transformed(child, replace)))
+}
+
+/** The node with `replace` applied to its direct children: a copy, unless they all stay. */
+export function withChildren(node: Node, replace: (child: Node) => Node): Node {
+  let replaced: Map<unknown, Node> | undefined
+  eachChild(node, (child) => {
+    const replacement = replace(child)
+    if (replacement !== child) replaced = (replaced ?? new Map()).set(child, replacement)
+  })
+  if (!replaced) return node
+  const copyOf = (member: unknown): unknown =>
+    Array.isArray(member) ? member.map(copyOf) : (replaced!.get(member) ?? member)
+  return Object.fromEntries(Object.entries(node).map(([key, each]) => [key, copyOf(each)])) as unknown as Node
 }
 
 export function isWrite(node: Node): boolean {

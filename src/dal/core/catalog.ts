@@ -46,6 +46,7 @@ export interface ColumnInfo {
   readonly changesOnUpdate?: boolean
   /** The column is computed from others and cannot be written. */
   readonly isGenerated: boolean
+  readonly isInPrimaryKey: boolean
 }
 
 /** The columns of configured tables, by logical table and column name. */

@@ -38,13 +38,39 @@ export class Conditions {
       if (analysis.occurrences.length > 1)
         for (const conjunct of this.#conjunctsOf(filter.condition)) this.#findLinks(conjunct, filter)
     }
-    // Each pass carries a restriction across at least one more link.
-    for (let pass = 1; pass < analysis.occurrences.length; pass++)
-      for (const { from, to } of this.links) this.#restrict(to, this.shardsOf(from))
+    this.#propagate()
   }
 
   shardsOf(occurrence: Occurrence): Shards {
     return this.#shards.get(occurrence)
+  }
+
+  /** Adds a link that no condition states. */
+  follow(from: Occurrence, to: Occurrence): void {
+    this.links.push({ from, to })
+    this.#propagate()
+  }
+
+  /** True if the statement is an UPDATE of one table whose WHERE requires the key to equal this value. */
+  keepsKey(value: unknown): boolean {
+    const { root, scopes } = this.#analysis
+    if (!is(root, 'UpdateQueryNode') || root.joins || !root.where) return false
+    const [target] = scopes[0]!.occurrences
+    const column = keyColumnOf(target!.table, this.#catalog)
+    const key = comparedKey(value, column, this.#flavor)
+    const requiresKey = (node: Node): boolean => {
+      if (!is(node, 'BinaryOperationNode') || operatorOf(node) !== '=') return false
+      const operand = unwrapRaw(node.rightOperand)
+      const isKey = keyOwner(node.leftOperand, scopes[0]!) === target && is(operand, 'ValueNode')
+      return isKey && comparedKey(operand.value, column, this.#flavor) === key
+    }
+    return key !== undefined && this.#conjunctsOf(root.where.where).some(requiresKey)
+  }
+
+  /** Each pass carries a restriction across at least one more link. */
+  #propagate(): void {
+    for (let pass = 1; pass < this.#analysis.occurrences.length; pass++)
+      for (const { from, to } of this.links) this.#restrict(to, this.shardsOf(from))
   }
 
   #restrict(occurrence: Occurrence, shards: Shards): void {

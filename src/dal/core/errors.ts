@@ -24,6 +24,8 @@ export type DalErrorCode =
   | 'DAL_DDL_INCOMPLETE'
   | 'DAL_SCHEMA_CHANGING'
   | 'DAL_TABLE_MISSING'
+  | 'DAL_EACH_FAILED'
+  | 'DAL_VERIFY_FAILED'
   | 'DAL_LAYOUT_MISMATCH'
   | 'DAL_REBALANCING'
   | 'DAL_REBALANCE_FAILED'
@@ -97,7 +99,8 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   },
   DAL_COLLATION: {
     outcome: 'not-executed',
-    meaning: 'Text from several shards would be compared under a collation that fenbu cannot reproduce.',
+    meaning:
+      'Text from several shards would be compared under a collation that fenbu cannot reproduce, or that differs between them.',
     remedy: 'Give the column or the expression a binary collation, such as "C" or utf8mb4_bin.',
   },
   DAL_ROW_BUDGET: {
@@ -145,7 +148,19 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   DAL_TABLE_MISSING: {
     outcome: 'not-executed',
     meaning: 'A configured table, or its shard key column, does not exist in the databases.',
-    remedy: 'Run the migrations through the sharded dialect, and check the names in `tables`.',
+    remedy:
+      'Run the migrations through the sharded dialect, or for `shards()` in every source, and check the names in `tables`.',
+  },
+  DAL_EACH_FAILED: {
+    outcome: 'unknown',
+    meaning: 'The function given to `each` failed for some sources. Its work in the others is not undone.',
+    remedy:
+      'The message names the sources, and the cause is the first error. Make writes idempotent, or use `tx.use`.',
+  },
+  DAL_VERIFY_FAILED: {
+    outcome: 'not-executed',
+    meaning: 'A database refused a read of `fenbu dal verify`.',
+    remedy: 'Use a role that can read every row of the sharded tables, also under row-level security.',
   },
   DAL_LAYOUT_MISMATCH: {
     outcome: 'not-executed',

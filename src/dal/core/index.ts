@@ -17,6 +17,7 @@ export {
   MYSQL_UUID_COMMENT,
   SQLITE_UUID_TYPE,
 } from './catalog.ts'
+export { evaluationOf } from './computation.ts'
 export {
   actualConstraintName,
   isLongName,
@@ -40,14 +41,22 @@ export {
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
-export { checkKeyKind, isCapitalUuid, keyColumnOf, storedKey, storedUuid } from './keys.ts'
+export {
+  canonicalKey,
+  checkKeyKind,
+  isCapitalUuid,
+  keyColumnIn,
+  keyColumnOf,
+  shardOfStored,
+  storedUuid,
+} from './keys.ts'
 export { actualName, Layout, type ShardedTable, specOf, type Table, type TableSpec } from './layout.ts'
-export { type KeyedRow, Merger } from './merge.ts'
+export { type Computed, type Group, type KeyedRow, Merger, type Ranking } from './merge.ts'
 export { hiddenName, type MergePlan } from './merge-plan.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
 export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { Analysis } from './scopes.ts'
-export type { RawRow, RawValue, ValueType } from './sort-keys.ts'
+export type { DefaultCollation, RawRow, RawValue, ValueType } from './sort-keys.ts'
 export { parseMs } from './time.ts'
 export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

@@ -19,13 +19,8 @@ export function splitInsert(
   table: ShardedTable,
   key: ColumnInfo,
 ): Map<Shard, InsertPart> {
-  if (node.values && !is(node.values, 'ValuesNode'))
-    throw dalError(
-      'DAL_UNSUPPORTED',
-      `INSERT … SELECT cannot be routed to the shards of ${table.name}; select the rows first, then insert them as values`,
-    )
   const index = columnIndex(node, table.key)
-  if (index < 0 || !node.values) throw keyMissing(table, 'the insert has no such column')
+  if (index < 0 || !is(node.values, 'ValuesNode')) throw keyMissing(table, 'the insert has no such column')
   const rows = node.values.values
   const byShard = new Map<Shard, number[]>()
   rows.forEach((row, position) => {
@@ -49,6 +44,15 @@ export function splitInsert(
     positions,
   })
   return new Map([...byShard].map(([shard, positions]) => [shard, partOf(positions)]))
+}
+
+/** True if every row of the insert has this key. */
+export function hasOnlyKey(node: K.InsertQueryNode, key: ColumnInfo, given: unknown): boolean {
+  const [index, canonical] = [columnIndex(node, key.name), canonicalKey(given, key)]
+  if (canonical === undefined || index < 0 || !is(node.values, 'ValuesNode')) return false
+  return node.values.values
+    .map((row) => unwrapRaw(rowNodes(row)[index]!))
+    .every((entry) => is(entry, 'ValueNode') && canonicalKey(entry.value, key) === canonical)
 }
 
 /** The shard in which a row with this key is stored. Fails with `DAL_KEY_INVALID`. */
@@ -91,16 +95,17 @@ export function countDefaults(node: K.InsertQueryNode, name: string): number {
 
 /** The insert with the next of `ids` wherever a row leaves the column to its default. */
 export function withIds(node: K.InsertQueryNode, name: string, ids: readonly unknown[]): K.InsertQueryNode {
-  if (node.values && !is(node.values, 'ValuesNode')) return node
   const isListed = columnIndex(node, name) >= 0
   const columns = isListed ? node.columns! : [...(node.columns ?? []), column(name)]
   const index = isListed ? columnIndex(node, name) : columns.length - 1
   let used = 0
-  const rows = (node.values?.values.map(rowNodes) ?? [[]]).map((entries): K.ValueListNode => {
-    const values = [...entries]
-    if (!isListed || isDefault(values[index]!)) values[index] = value(ids[used++])
-    return { kind: 'ValueListNode', values }
-  })
+  const rows = ((node.values as K.ValuesNode | undefined)?.values.map(rowNodes) ?? [[]]).map(
+    (entries): K.ValueListNode => {
+      const values = [...entries]
+      if (!isListed || isDefault(values[index]!)) values[index] = value(ids[used++])
+      return { kind: 'ValueListNode', values }
+    },
+  )
   return withRows({ ...node, columns, defaultValues: false }, rows)
 }
 

@@ -1,9 +1,12 @@
+import type { Shard } from './algorithms.ts'
 import type { Catalog, ColumnInfo, Flavor } from './catalog.ts'
 import { dalError } from './errors.ts'
+import { integerText, UUID } from './key-text.ts'
 import type { ShardedTable } from './layout.ts'
 import { parseMs } from './time.ts'
 
-const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i
+/** Printable ASCII without capitals. Collations that ignore case and accents still tell such texts apart. */
+const UNFOLDED = /^[ -@[-~]*$/
 const UTC_TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/
 const INT64_DIGITS = 19
 /** By the prefix of MySQL's integer type. */
@@ -21,13 +24,16 @@ export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
   const column = columns?.get(table.key)
   if (!column) {
     const what = columns ? `has no column ${table.key}, its shard key` : 'does not exist'
-    throw dalError(
-      'DAL_TABLE_MISSING',
-      `${table.name} ${what}; run the migrations through the sharded dialect`,
-    )
+    const where = table.algorithm.spec.type === 'source' ? 'in every source' : 'through the sharded dialect'
+    throw dalError('DAL_TABLE_MISSING', `${table.name} ${what}; run the migrations ${where}`)
   }
   checkKeyKind(table, column)
   return column
+}
+
+/** The same among the columns of that table. */
+export function keyColumnIn(table: ShardedTable, columns: readonly ColumnInfo[]): ColumnInfo {
+  return keyColumnOf(table, new Map([[table.name, new Map(columns.map((column) => [column.name, column]))]]))
 }
 
 export function checkKeyKind(table: ShardedTable, column: Pick<ColumnInfo, 'kind' | 'type'>): void {
@@ -50,11 +56,13 @@ export function canonicalKey(value: unknown, { kind }: ColumnInfo): string | und
   const isInteger = typeof value === 'bigint' || Number.isSafeInteger(value)
   if (kind === 'integer') {
     if (isInteger) return String(value)
-    return typeof value === 'string' && /^[+-]?\d+$/.test(value) ? String(BigInt(value)) : undefined
+    return typeof value === 'string' ? integerText(value) : undefined
   }
-  if (kind === 'text') {
+  if (kind === 'text' || kind === 'folded-text') {
     if (isInteger) return String(value)
-    return typeof value === 'string' ? withoutTrailingSpaces(value) : undefined
+    if (typeof value !== 'string') return undefined
+    if (kind === 'text' || UNFOLDED.test(value)) return withoutTrailingSpaces(value)
+    return UUID.test(value) ? value.toLowerCase() : undefined
   }
   if (kind === 'uuid') return typeof value === 'string' && UUID.test(value) ? value.toLowerCase() : undefined
   const isUtc = typeof value === 'string' && UTC_TIME.test(value) && (kind === 'time' || value.endsWith('Z'))
@@ -69,9 +77,19 @@ export function comparedKey(value: unknown, column: ColumnInfo, flavor: Flavor):
 }
 
 /** The same for a value as a session returns it. */
-export function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
+function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
   if (column.kind !== 'time' && column.kind !== 'instant') return canonicalKey(raw, column)
   return parseMs(String(raw))?.toString()
+}
+
+/** The shard in which a row with that stored key belongs. Undefined if there is none. */
+export function shardOfStored(
+  { algorithm }: ShardedTable,
+  raw: unknown,
+  column: ColumnInfo,
+): Shard | undefined {
+  const key = raw === null ? undefined : storedKey(raw, column)
+  return key === undefined ? undefined : algorithm.shardOf(key)
 }
 
 /** The canonical key that the engine stores for a canonical key. Undefined if it would not store an integer. */

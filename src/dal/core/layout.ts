@@ -24,12 +24,15 @@ export class Layout {
   /** The names of the sources, in order. */
   readonly sources: readonly string[]
   readonly tables: ReadonlyMap<string, Table>
+  /** The layout of `shards()`: each source is an ordinary database of an ORM, whose tables have no suffixes. */
+  readonly isPlain: boolean
   readonly #byWord = new Map<string, Table>()
   readonly #byLetters: ReadonlyMap<string, Table>
 
   constructor(sources: readonly string[], tables: readonly Table[]) {
     this.sources = sources
     this.tables = new Map(tables.map((table) => [table.name, table]))
+    this.isPlain = tables.some((table) => table.type === 'sharded' && table.algorithm.spec.type === 'source')
     this.#byLetters = new Map(tables.map((table) => [lettersOf(table.name), table]))
     for (const table of tables) {
       this.#byWord.set(table.name.toLowerCase(), table)
@@ -38,7 +41,7 @@ export class Layout {
     }
   }
 
-  /** The actual tables of a logical one. Their suffix is empty unless it is sharded. */
+  /** The actual tables of a logical one. Their suffix is empty unless it is sharded, and in a plain layout. */
   shardsOf(table: Table): readonly Shard[] {
     if (table.type === 'sharded') return table.algorithm.shards
     if (table.type === 'unsharded') return [{ source: table.source, suffix: '' }]

@@ -1,5 +1,12 @@
 import type * as K from 'kysely'
 import {
+  hasAggregate,
+  isAggregate,
+  ownNodesOf,
+  resultExpressionsOf,
+  withAggregateNodes,
+} from './aggregates.ts'
+import {
   aliasOf,
   column,
   columnOf,
@@ -14,10 +21,12 @@ import {
   withoutAlias,
 } from './ast.ts'
 import type { Catalog, ColumnInfo, Flavor } from './catalog.ts'
+import { type Formulas, inputNode, overInputs } from './computation.ts'
 import { keyOwner } from './conditions.ts'
 import { dalError } from './errors.ts'
-import { bindsLooserThanAnd, codeOf, topLevelCodeOf, unknownCallOf } from './raw-sql.ts'
+import { bindsLooserThanAnd, codeOf, topLevelCodeOf } from './raw-sql.ts'
 import type { Analysis, Scope } from './scopes.ts'
+import { hasRawDistinct, isAggregated, isDistinct, obstacleIn } from './shard-local.ts'
 import type { Operand } from './sort-keys.ts'
 
 /** A value of a merged row, computed from hidden columns. */
@@ -28,7 +37,26 @@ export type Term =
   | { readonly type: 'count-distinct'; readonly operand: Operand; readonly argument: Operand }
   /** `coalesce(aggregate, constant)`: if the aggregate is NULL, every shard has returned the constant as `operand`. */
   | { readonly type: 'coalesce'; readonly operand: Operand; readonly aggregate: Term }
+  /** An expression that a source evaluates. `operand.value` is its index in the computation. */
+  | { readonly type: 'computed'; readonly operand: Operand }
 
+/** A merged value that a computation uses. */
+export interface Input {
+  readonly term: Term
+  /** SQLite: the hidden column that tells whether the value of a shard is a real. A `number` does not show that. */
+  readonly isReal?: number
+  /** SQLite: the value converts a text with which it is compared. */
+  readonly hasAffinity?: boolean
+}
+
+/** The expressions around aggregates. */
+export interface Computation extends Formulas {
+  readonly inputs: readonly Input[]
+  /** The statement as it was given. */
+  readonly original: K.SelectQueryNode
+}
+
+/** A condition that the merge evaluates itself, which saves a round trip. */
 export type Having =
   | { readonly type: 'and' | 'or'; readonly left: Having; readonly right: Having }
   | { readonly type: 'not'; readonly operand: Having }
@@ -52,6 +80,7 @@ export interface Grouping {
   /** For each selected column its aggregate; undefined if any row of the group has its value. */
   readonly outputs: readonly (Term | undefined)[]
   readonly having: Having | undefined
+  readonly computation: Computation | undefined
 }
 
 export interface MergePlan {
@@ -65,6 +94,10 @@ export interface MergePlan {
   readonly limit: number | undefined
   /** The sharded tables of which `*` selects all columns. */
   readonly starred: readonly string[]
+  /** MySQL: the enum columns by whose numbers the result is sorted. */
+  readonly enums: readonly { readonly table: string; readonly column: ColumnInfo }[]
+  /** MySQL: for each hidden sum that may add quotients, the hidden column that has all its digits. */
+  readonly unrounded: ReadonlyMap<number, number>
 }
 
 export function hiddenName(index: number): string {
@@ -73,19 +106,14 @@ export function hiddenName(index: number): string {
 
 /** Rewrites a SELECT so that the results of several shards can be merged into that of one database. */
 export function planMerge(
-  root: K.SelectQueryNode,
   analysis: Analysis,
   context: { readonly catalog: Catalog; readonly flavor: Flavor },
 ): MergePlan {
+  const root = withAggregateNodes(analysis.root as K.SelectQueryNode)
   return new MergePlanner(root, analysis.scopes[0]!, context.catalog, context.flavor).plan()
 }
 
 const COMPARISONS = ['=', '!=', '<>', '<', '<=', '>', '>=']
-const COUNT_ALL: K.AggregateFunctionNode = {
-  kind: 'AggregateFunctionNode',
-  func: 'count',
-  aggregated: [raw`*`],
-}
 
 class MergePlanner {
   readonly #root: K.SelectQueryNode
@@ -98,6 +126,10 @@ class MergePlanner {
   #keys: readonly Node[] = []
   /** The arguments of `count(distinct …)`, by which the shards group in addition. */
   readonly #distinctArguments: Node[] = []
+  readonly #inputs: Input[] = []
+  readonly #computed: Node[] = []
+  readonly #enums: MergePlan['enums'][number][] = []
+  readonly #unrounded = new Map<number, number>()
   #isAggregated = false
 
   constructor(root: K.SelectQueryNode, scope: Scope, catalog: Catalog, flavor: Flavor) {
@@ -110,38 +142,37 @@ class MergePlanner {
 
   plan(): MergePlan {
     const { limit, offset, ...root } = this.#root
-    const expressions: readonly Node[] = [
-      ...this.#selections,
-      ...(root.orderBy?.items ?? []),
-      root.having ?? raw``,
-    ]
+    const expressions = resultExpressionsOf(root)
     for (const expression of expressions) this.#checkExpression(expression)
-    const first = withoutAlias(this.#selections[0] ?? raw``)
-    const fragments = nodesOf(first, (node) => is(node, 'RawNode'))
-    if (fragments.some((node) => is(node, 'RawNode') && /^\s*distinct\b/i.test(codeOf(node))))
-      this.#refuse('DISTINCT in raw SQL', 'use distinct()')
+    if (hasRawDistinct(root)) this.#refuse('DISTINCT in raw SQL', 'use distinct()')
     this.#keys = (root.groupBy?.items ?? []).map(({ groupBy }) => this.#resolve(groupBy, 'GROUP BY'))
-    this.#isAggregated = Boolean(root.groupBy ?? root.having) || expressions.some(hasAggregate)
-    const isDistinct = root.frontModifiers?.some(({ modifier }) => modifier === 'Distinct')
-    if (isDistinct && this.#isAggregated)
+    this.#isAggregated = isAggregated(root)
+    if (root.having && !root.groupBy && !expressions.some(hasAggregate))
+      this.#refuse('HAVING without GROUP BY or an aggregate', 'move the condition to WHERE')
+    if (isDistinct(root) && this.#isAggregated)
       this.#refuse('DISTINCT together with aggregates', 'leave out DISTINCT')
-    if (isDistinct) this.#keys = this.#selections.map(withoutAlias)
+    if ((isDistinct(root) || this.#isAggregated) && expressions.some(hasWindow))
+      this.#refuse('a window function beside DISTINCT or aggregates', 'move one of them to a derived table')
+    if (isDistinct(root)) this.#keys = this.#selections.map(withoutAlias)
     const isGroupLocal = this.#keys.some((key) => keyOwner(key, this.#scope)?.isNullable === false)
-    const page = {
+    const rest = {
       offset: this.#count(offset?.offset) ?? 0,
       limit: this.#count(limit?.limit),
-      starred: this.#starred(),
+      starred: starredIn(this.#scope),
+      enums: this.#enums,
+      unrounded: this.#unrounded,
     }
-    if (isDistinct || (this.#isAggregated && !isGroupLocal)) return { ...this.#planGroups(root), ...page }
+    if (isDistinct(root) || (this.#isAggregated && !isGroupLocal))
+      return { ...this.#planGroups(root), ...rest }
     const order = this.#order((node, label) => ({ type: 'value', operand: this.#operand(node, label) }))
-    return { ...this.#withHidden(root), grouping: undefined, order, ...page }
+    return { ...this.#withHidden(root), grouping: undefined, order, ...rest }
   }
 
   #planGroups({
     orderBy: _,
     having,
     ...root
-  }: K.SelectQueryNode): Omit<MergePlan, 'offset' | 'limit' | 'starred'> {
+  }: K.SelectQueryNode): Pick<MergePlan, 'node' | 'hidden' | 'grouping' | 'order'> {
     if (this.#selections.some(isStar))
       this.#refuse('selectAll() with DISTINCT or aggregates', 'list the columns')
     const clause = this.#isAggregated ? 'GROUP BY' : 'DISTINCT'
@@ -152,22 +183,26 @@ class MergePlanner {
       return void this.#checkGrouped(node, this.#label('SELECT', selected))
     })
     const order = this.#order((node, label) => this.#term(node, label))
-    if (having && !is(having.having, 'OrNode') && bindsLooserThanAnd(having.having, true))
-      this.#refuse('raw SQL in HAVING', 'use the query builder')
-    const condition = having && this.#having(having.having)
+    const isSimple = having && this.#isSimple(having.having)
+    const simple = isSimple ? this.#having(having.having) : undefined
+    const condition =
+      having && !isSimple ? this.#overInputs(having.having, this.#label('HAVING', having), true) : undefined
+    const computation =
+      condition || this.#computed.length > 0
+        ? { inputs: this.#inputs, expressions: this.#computed, condition, original: this.#root }
+        : undefined
     const items = [...(root.groupBy?.items ?? [])]
     for (const groupBy of this.#distinctArguments) items.push({ kind: 'GroupByItemNode', groupBy })
-    const node: K.SelectQueryNode =
-      items.length > 0 ? { ...root, groupBy: { kind: 'GroupByNode', items } } : root
-    return { ...this.#withHidden(node), grouping: { keys, outputs, having: condition }, order }
-  }
-
-  #starred(): string[] {
-    const { occurrences, relations } = this.#scope
-    const stars = this.#selections.filter((each) => isStar(each) && !is(each, 'RawNode')) as K.ReferenceNode[]
-    return occurrences
-      .map(({ table }) => table.name)
-      .filter((name) => stars.some(({ table }) => !table || relations.get(tableName(table))?.name === name))
+    // On a part of a group, an expression could fail where it does not on the whole, as by a division by zero.
+    const selections = (root.selections ?? []).map((each, at) =>
+      outputs[at]?.type === 'computed' ? selection(raw`null`, aliasOf(each.selection)!) : each,
+    )
+    const node: K.SelectQueryNode = {
+      ...root,
+      selections,
+      ...(items.length > 0 && { groupBy: { kind: 'GroupByNode', items } }),
+    }
+    return { ...this.#withHidden(node), grouping: { keys, outputs, having: simple, computation }, order }
   }
 
   #withHidden(node: K.SelectQueryNode): Pick<MergePlan, 'node' | 'hidden'> {
@@ -187,11 +222,19 @@ class MergePlanner {
       const label = this.#label('ORDER BY', orderBy)
       if (collation && this.#keys.length > 0 && hasAggregate(resolved))
         this.#refuse(`COLLATE in ${label}`, 'put it inside the aggregate')
-      const term = termOf(collation ? collated(resolved, collation) : resolved, label)
+      const term = termOf(collation ? collated(resolved, collation) : this.#sortedAs(resolved), label)
       // NULL is the largest value in PostgreSQL and the smallest elsewhere.
       const nullsFirst = nulls ? nulls === 'first' : isDescending === (this.#flavor === 'postgres')
       return { term, isDescending, nullsFirst }
     })
+  }
+
+  /** MySQL sorts an enum by its number, which the result and a UNION would lose. */
+  #sortedAs(node: Node): Node {
+    const found = this.#flavor === 'mysql' ? this.#declared(node) : undefined
+    if (found?.column.kind !== 'enum') return node
+    this.#enums.push(found)
+    return raw`${node} + 0`
   }
 
   /** Replaces a reference to a selected alias by its expression, which can then be selected again as a hidden column. */
@@ -245,38 +288,32 @@ class MergePlanner {
     return relations.some((relation) => this.#catalog.get(relation.name ?? '')?.has(name) ?? true)
   }
 
-  /** The declared column that an expression refers to, or that has the given name. */
   #column(node: Node, name?: string): ColumnInfo | undefined {
+    return this.#declared(node, name)?.column
+  }
+
+  /** The declared column that an expression refers to, or that has the given name. */
+  #declared(node: Node, name?: string): { alias: string; table: string; column: ColumnInfo } | undefined {
     const reference = name === undefined ? columnOf(node) : { table: undefined, column: name }
     if (!reference) return undefined
-    for (const [alias, relation] of this.#scope.relations) {
-      const column = this.#catalog.get(relation.name ?? '')?.get(reference.column)
-      if (column && (reference.table ?? alias) === alias) return column
+    for (const [alias, { name: table = '' }] of this.#scope.relations) {
+      const column = this.#catalog.get(table)?.get(reference.column)
+      if (column && (reference.table ?? alias) === alias) return { alias, table, column }
     }
     return undefined
   }
 
   #term(expression: Node, label: string): Term {
-    const node = asAggregate(expression)
+    const node = unwrapRaw(expression)
     if (!hasAggregate(node))
       return { type: 'value', operand: this.#operand(this.#checkGrouped(node, label), label) }
-    if (is(node, 'FunctionNode') && node.func === 'coalesce' && node.arguments.length === 2) {
-      const [first, fallback] = node.arguments.map(asAggregate)
-      const constant = is(fallback, 'RawNode')
-        ? Number(fallback.sqlFragments.join('?') || '?')
-        : constantOf(fallback!)
-      const isInteger = typeof constant === 'bigint' || Number.isInteger(constant)
-      const hasDistinct = nodesOf(this.#root).some(
-        (each) => is(each, 'AggregateFunctionNode') && each.distinct,
-      )
-      if (is(first, 'AggregateFunctionNode') && isInteger && !hasDistinct)
-        return { type: 'coalesce', aggregate: this.#term(first, label), operand: this.#plain(node, label) }
+    const defaulted = this.#defaultedAggregate(node)
+    if (defaulted)
+      return { type: 'coalesce', aggregate: this.#term(defaulted, label), operand: this.#plain(node, label) }
+    if (!isAggregate(node)) {
+      const value = this.#computed.push(this.#overInputs(node, label, false)) - 1
+      return { type: 'computed', operand: { value, label } }
     }
-    if (!is(node, 'AggregateFunctionNode'))
-      return this.#refuse(
-        `the expression around an aggregate in ${label}`,
-        'select the aggregates and combine them in the application',
-      )
     const func = node.func.toLowerCase()
     const [argument] = node.aggregated
     if (node.aggregated.length === 1 && argument && !node.withinGroup) {
@@ -285,13 +322,16 @@ class MergePlanner {
       if (func === 'min' || func === 'max')
         return { type: func, operand: this.#extreme(node, argument, label) }
       const operand = this.#plain(node, label)
+      if (!node.distinct && func === 'sum') this.#addUnrounded(node, operand.value)
       if (!node.distinct && (func === 'count' || func === 'sum')) return { type: func, operand }
       if (!node.distinct && func === 'avg') {
         // SQLite's sum() fails on an integer overflow, which its avg() does not.
         const sum = this.#add({ ...node, func: this.#flavor === 'sqlite' ? 'total' : 'sum' } as Node)
+        this.#addUnrounded({ ...node, func: 'sum' } as Node, sum)
         return { type: 'avg', operand, sum, count: this.#add({ ...node, func: 'count' } as Node) }
       }
-      if (func === 'count' && !node.filter && !is(unwrapRaw(argument), 'ValueNode')) {
+      // GROUP BY would take a number for a position.
+      if (func === 'count' && !node.filter && literalOf(argument) === undefined) {
         this.#distinctArguments.push(argument)
         return { type: 'count-distinct', operand, argument: this.#operand(argument, label) }
       }
@@ -302,6 +342,83 @@ class MergePlanner {
     )
   }
 
+  /** MariaDB adds quotients with more digits than it returns, so the sums of the shards may not add up. */
+  #addUnrounded(sum: Node, column: number): void {
+    if (this.#flavor === 'mysql' && nodesOf(this.#root).some(isDivision))
+      this.#unrounded.set(column, this.#add(raw`cast(${sum} as decimal(65, 30))`))
+  }
+
+  /** The aggregate of `coalesce(aggregate, integer)`, which needs no computation. */
+  #defaultedAggregate(node: Node): Node | undefined {
+    if (!is(node, 'FunctionNode') || node.func !== 'coalesce' || node.arguments.length !== 2) return undefined
+    const [first, constant] = [unwrapRaw(node.arguments[0]!), literalOf(node.arguments[1]!)]
+    const isInteger = typeof constant === 'bigint' || Number.isInteger(constant)
+    const hasDistinct = nodesOf(this.#root).some((each) => is(each, 'AggregateFunctionNode') && each.distinct)
+    return isAggregate(first) && isInteger && !hasDistinct ? first : undefined
+  }
+
+  #overInputs(expression: Node, label: string, isHaving: boolean): Node {
+    const refuse = (what: string): never =>
+      this.#refuse(`${what} in ${label}`, 'select the aggregates and combine them in the application')
+    const input = (node: Node): Node => {
+      // MySQL and SQLite know the selected aliases in HAVING.
+      const resolved = isHaving && this.#flavor !== 'postgres' ? this.#resolve(node, 'HAVING') : node
+      if (columnOf(node) && !columnOf(resolved)) return raw`(${this.#overInputs(resolved, label, false)})`
+      // Within an expression, MySQL keeps more digits of a quotient than it returns.
+      if (this.#flavor === 'mysql' && ownNodesOf(resolved).some(isDivision))
+        refuse('a division inside an aggregate or a group')
+      // MariaDB also keeps them through a derived table that it merges into the statement.
+      const isCount = isAggregate(resolved) && resolved.func.toLowerCase() === 'count'
+      if (this.#flavor === 'mysql' && !isCount && hasDerivedQuotient(this.#root))
+        refuse('a derived table that selects a division, read')
+      if (this.#flavor === 'mysql' && isAggregate(resolved) && resolved.func.toLowerCase() === 'avg') {
+        // It does so for an average too, while some versions round `sum / count`. So only its leading digits can be had.
+        if (!ownNodesOf(expression).flatMap(roundedOperandsOf).includes(node))
+          refuse('avg, unless it is directly rounded to at most 4 decimals,')
+        const [sum, count] = ['sum', 'count'].map((func) => this.#input({ ...resolved, func } as Node, label))
+        return raw`(${sum!} * 1.000000000000000 / ${count!})`
+      }
+      const isCollated = (each: Node): boolean => is(each, 'RawNode') && /\bcollate\b/i.test(codeOf(each))
+      if (this.#flavor === 'sqlite' && ownNodesOf(resolved).some(isCollated)) refuse('COLLATE')
+      return this.#input(resolved, label)
+    }
+    const isNumber = (node: Node): boolean => /^(?:integer|scalar)$/.test(this.#column(node)?.kind ?? '')
+    const isIndivisible = (node: Node): boolean =>
+      ownNodesOf(node).some((each) => this.#isKey(each) && !columnOf(each)) ||
+      ownNodesOf(node).some((each) => columnOf(each) && !isNumber(each))
+    return overInputs(expression, { input, isIndivisible, refuse })
+  }
+
+  #input(node: Node, label: string): Node {
+    const term = this.#term(node, label)
+    if (this.#flavor !== 'sqlite') return inputNode(this.#inputs.push({ term }) - 1)
+    const hasAffinity = (each: Node): boolean =>
+      is(each, 'ParensNode') ? hasAffinity(each.node) : Boolean(columnOf(each)) || is(each, 'CastNode')
+    const isReal = this.#add(raw`typeof(${node}) = 'real'`)
+    return inputNode(this.#inputs.push({ term, isReal, hasAffinity: hasAffinity(node) }) - 1)
+  }
+
+  /** True for a condition that only compares aggregates and groups with numbers or NULL. */
+  #isSimple(node: Node, isEnclosed = true): boolean {
+    if (is(node, 'ParensNode')) return this.#isSimple(node.node)
+    if (is(node, 'OrNode')) return isEnclosed && this.#isSimple(node.left) && this.#isSimple(node.right)
+    if (is(node, 'AndNode')) return this.#isSimple(node.left, false) && this.#isSimple(node.right, false)
+    if (is(node, 'UnaryOperationNode'))
+      return operatorOf(node) === 'not' && !is(node.operand, 'AndNode') && this.#isSimple(node.operand, false)
+    if (!is(node, 'BinaryOperationNode') || bindsLooserThanAnd(node, true)) return false
+    const [operator, constant] = [operatorOf(node) ?? '', constantOf(node.rightOperand)]
+    const isNumber = typeof constant === 'bigint' || Number.isFinite(constant)
+    const isTest =
+      constant === null
+        ? operator === 'is' || operator === 'is not'
+        : isNumber && COMPARISONS.includes(operator)
+    if (!isTest) return false
+    const left = unwrapRaw(
+      columnOf(node.leftOperand) ? this.#resolve(node.leftOperand, 'HAVING') : node.leftOperand,
+    )
+    return isAggregate(left) || !hasAggregate(left) || this.#defaultedAggregate(left) !== undefined
+  }
+
   #having(node: Node): Having {
     if (is(node, 'ParensNode')) return this.#having(node.node)
     if (is(node, 'AndNode') || is(node, 'OrNode'))
@@ -310,27 +427,18 @@ class MergePlanner {
         left: this.#having(node.left),
         right: this.#having(node.right),
       }
-    if (is(node, 'UnaryOperationNode') && operatorOf(node) === 'not' && !is(node.operand, 'AndNode'))
-      return { type: 'not', operand: this.#having(node.operand) }
-    if (is(node, 'BinaryOperationNode')) {
-      const [operator, constant] = [operatorOf(node) ?? '', constantOf(node.rightOperand)]
-      const term = (): Term =>
-        this.#term(this.#resolve(node.leftOperand, 'HAVING'), this.#label('HAVING', node.leftOperand))
-      if (constant === null && operator === 'is') return { type: 'null', term: term() }
-      if (constant === null && operator === 'is not')
-        return { type: 'not', operand: { type: 'null', term: term() } }
-      if (COMPARISONS.includes(operator) && (typeof constant === 'bigint' || Number.isFinite(constant)))
-        return { type: 'compare', term: term(), operator, constant: constant as number | bigint }
-    }
-    return this.#refuse(
-      'this HAVING condition',
-      'compare an aggregate with a number, or move the condition to WHERE',
-    )
+    if (is(node, 'UnaryOperationNode')) return { type: 'not', operand: this.#having(node.operand) }
+    const { leftOperand, rightOperand } = node as K.BinaryOperationNode
+    const operator = operatorOf(node as K.BinaryOperationNode)!
+    const term = this.#term(this.#resolve(leftOperand, 'HAVING'), this.#label('HAVING', leftOperand))
+    if (operator === 'is') return { type: 'null', term }
+    if (operator === 'is not') return { type: 'not', operand: { type: 'null', term } }
+    return { type: 'compare', term, operator, constant: constantOf(rightOperand) as number | bigint }
   }
 
   /** Refuses an expression whose value may differ between the rows of a group. */
   #checkGrouped(node: Node, label: string): Node {
-    const isGrouped = (each: Node): boolean => this.#keys.some((key) => isSame(each, key))
+    const isGrouped = (each: Node): boolean => this.#isKey(each) || this.#followsFromKeys(each)
     const isLoose = (each: Node): boolean => {
       if (isGrouped(each)) return false
       if (is(each, 'RawNode')) return /[\p{L}_]/u.test(codeOf(each))
@@ -344,51 +452,48 @@ class MergePlanner {
     return node
   }
 
-  #checkExpression(expression: Node): void {
-    for (const node of nodesOf(expression, isOwnLevel)) {
-      const call = asAggregate(node) === COUNT_ALL ? undefined : unknownCallOf(node)
-      if (call)
-        this.#refuse(
-          `the function ${call}, which may be an aggregate,`,
-          'write aggregates with eb.fn.sum() and the like, or apply the function in the application',
-        )
-      if (is(node, 'AggregateFunctionNode') && node.over)
-        this.#refuse('a window function', 'compute it in the application')
-      if (is(node, 'SelectQueryNode') && this.#aggregatesOuterRows(node))
-        this.#refuse('an aggregate of outer columns in a subquery', 'move it out of the subquery')
-    }
+  #isKey(node: Node): boolean {
+    return this.#keys.some((key) => isSame(node, key))
   }
 
-  /** SQL assigns an aggregate to the outer query if all its columns come from there. */
-  #aggregatesOuterRows(subquery: K.SelectQueryNode): boolean {
-    const isOuter = (node: Node): boolean => {
-      const table = columnOf(node)?.table
-      const items = [...(subquery.from?.froms ?? []), ...(subquery.joins ?? []).map((join) => join.table)]
-      const own = items.map((item) => aliasOf(item) ?? (item as K.TableNode).table?.identifier.name)
-      return table === undefined ? !subquery.from : this.#scope.relations.has(table) && !own.includes(table)
-    }
-    return nodesOf(subquery, (node) => node === subquery || isOwnLevel(node)).some((node) => {
-      const columns = is(node, 'AggregateFunctionNode') ? nodesOf(node).filter((each) => columnOf(each)) : []
-      return columns.length > 0 && columns.every(isOuter)
-    })
+  /** True for a column of a table whose whole primary key is in GROUP BY, and is unique across shards. */
+  #followsFromKeys(node: Node): boolean {
+    const found = this.#root.groupBy && this.#declared(node)
+    if (!found) return false
+    const primaryKey = [...this.#catalog.get(found.table)!.values()].filter((each) => each.isInPrimaryKey)
+    const shardKey = this.#scope.relations.get(found.alias)!.occurrence?.table.key
+    const grouped = this.#keys.map((key) => this.#declared(key)).filter((each) => each?.alias === found.alias)
+    return (
+      primaryKey.some(({ name }) => name === (shardKey ?? name)) &&
+      primaryKey.every((column) => grouped.some((each) => each!.column === column))
+    )
+  }
+
+  #checkExpression(expression: Node): void {
+    const obstacle = obstacleIn(expression, this.#scope)
+    if (obstacle) this.#refuse(...obstacle)
   }
 
   /** Selects an expression as a hidden column, with its collation unless it is known not to be text. */
   #operand(node: Node, label: string): Operand {
     const value = this.#add(node)
-    const kind = this.#column(node)?.kind
-    if (this.#cannotBeText(node)) return { value, isEnum: kind === 'enum', label }
+    if (this.#cannotBeText(node)) return { value, enumType: this.#enumTypeOf(node), label }
     // Inside min(), the helper is valid however the statement is grouped.
     const isWrapped = this.#isAggregated && !hasAggregate(node)
     const helper = collationHelper(node, this.#flavor, (inner) => (isWrapped ? raw`min(${inner})` : inner))
-    return { value, helper: this.#add(helper), isEnum: false, label }
+    return { value, helper: this.#add(helper), label }
   }
 
   #extreme(node: K.AggregateFunctionNode, argument: Node, label: string): Operand {
     const operand = this.#plain(node, label)
-    if (this.#cannotBeText(argument)) return { ...operand, isEnum: this.#column(argument)?.kind === 'enum' }
+    if (this.#cannotBeText(argument)) return { ...operand, enumType: this.#enumTypeOf(argument) }
     const wrap = (inner: Node): Node => ({ ...node, aggregated: [inner] }) as Node
     return { ...operand, helper: this.#add(collationHelper(argument, this.#flavor, wrap)) }
+  }
+
+  #enumTypeOf(node: Node): string | undefined {
+    const column = this.#column(node)
+    return column?.kind === 'enum' ? column.type : undefined
   }
 
   #cannotBeText(node: Node): boolean {
@@ -398,7 +503,7 @@ class MergePlanner {
   }
 
   #plain(node: Node, label: string): Operand {
-    return { value: this.#add(node), isEnum: false, label }
+    return { value: this.#add(node), label }
   }
 
   #add(node: Node): number {
@@ -418,7 +523,7 @@ class MergePlanner {
   }
 
   get #tables(): string {
-    return [...new Set(this.#scope.occurrences.map(({ table }) => table.name))].join(', ')
+    return [...new Set(shardedTablesOf(this.#scope))].join(', ')
   }
 
   #refuse(what: string, advice: string): never {
@@ -448,18 +553,49 @@ function collated(node: Node, collation: Node): Node {
   return raw`(${node}) ${collation}`
 }
 
-function isOwnLevel(node: Node): boolean {
-  return node.kind !== 'SelectQueryNode'
+function shardedTablesOf({ occurrences, relations }: Scope): string[] {
+  const inner = [...relations.values()].flatMap(({ derived }) => (derived ? shardedTablesOf(derived) : []))
+  return [...occurrences.map(({ table }) => table.name), ...inner]
 }
 
-/** Unwraps a fragment, and recognises the common sql`count(*)`. */
-function asAggregate(node: Node): Node {
-  const inner = unwrapRaw(node)
-  return is(inner, 'RawNode') && /^\s*count\(\*\)\s*$/i.test(inner.sqlFragments.join('?')) ? COUNT_ALL : inner
+/** The sharded tables of which `*` selects all columns, also through derived tables. */
+function starredIn({ node, relations }: Scope): string[] {
+  const selections = ((node as K.SelectQueryNode).selections ?? []).map((each) => each.selection)
+  const stars = selections.filter((each) => isStar(each) && !is(each, 'RawNode')) as K.ReferenceNode[]
+  return [...relations]
+    .filter(([alias]) => stars.some(({ table }) => !table || tableName(table) === alias))
+    .flatMap(([, { occurrence, derived }]) => (derived ? starredIn(derived) : (occurrence?.table.name ?? [])))
 }
 
-function hasAggregate(expression: Node): boolean {
-  return nodesOf(expression, isOwnLevel).some((node) => is(asAggregate(node), 'AggregateFunctionNode'))
+function hasWindow(expression: Node): boolean {
+  return ownNodesOf(expression).some((node) => is(node, 'AggregateFunctionNode') && node.over)
+}
+
+function isDivision(node: Node): boolean {
+  return is(node, 'RawNode') ? codeOf(node).includes('/') : is(node, 'OperatorNode') && node.operator === '/'
+}
+
+function hasDerivedQuotient({ from, joins = [] }: K.SelectQueryNode): boolean {
+  return [...(from?.froms ?? []), ...joins.map(({ table }) => table)]
+    .flatMap((item) => nodesOf(item))
+    .some((node) => node.kind === 'SelectionNode' && nodesOf(node).some(isDivision))
+}
+
+/** The children that a node rounds to at most 4 decimals. */
+function roundedOperandsOf(node: Node): Node[] {
+  if (is(node, 'CastNode')) {
+    const { dataType } = node.dataType as K.DataTypeNode
+    return /^decimal\(\d+, *[0-4]\)$/.test(dataType) ? [unwrapRaw(node.expression)] : []
+  }
+  if (is(node, 'FunctionNode') && node.func.toLowerCase() === 'round') {
+    const [operand, decimals] = node.arguments
+    return operand && (!decimals || /^[0-4]$/.test(String(literalOf(decimals)))) ? [unwrapRaw(operand)] : []
+  }
+  if (!is(node, 'RawNode')) return []
+  const isRounded = (_: Node, at: number): boolean =>
+    /\bround\s*\(\s*$/i.test(node.sqlFragments[at]!) &&
+    /^\s*(?:,\s*[0-4]\s*)?\)/.test(node.sqlFragments[at + 1]!)
+  return node.parameters.filter(isRounded).map(unwrapRaw)
 }
 
 function isStar(node: Node): boolean {
@@ -477,6 +613,14 @@ function outputName(node: Node): string | undefined {
 function constantOf(node: Node): unknown {
   const inner = unwrapRaw(node)
   return is(inner, 'ValueNode') ? inner.value : undefined
+}
+
+/** The same, and the number in a fragment such as sql`0`. */
+function literalOf(node: Node): unknown {
+  const inner = unwrapRaw(node)
+  if (!is(inner, 'RawNode')) return constantOf(inner)
+  const number = Number(inner.sqlFragments.join('?') || '?')
+  return Number.isNaN(number) ? undefined : number
 }
 
 /** Structural equality. A column without a table equals one with a table: the database rejects it if that is ambiguous. */

@@ -1,5 +1,7 @@
+import type { InputColumn } from './computation.ts'
 import {
   addDecimals,
+  compareDecimals,
   type Decimal,
   formatDecimal,
   mysqlAverage,
@@ -7,17 +9,23 @@ import {
   postgresAverage,
 } from './decimal.ts'
 import { dalError } from './errors.ts'
-import type { Grouping, Having, MergePlan, Term } from './merge-plan.ts'
+import type { Having, Input, MergePlan, Term } from './merge-plan.ts'
 import {
   compareKeys,
   identityOf,
+  isDefaultCollation,
   isNumeric,
   type MergeContext,
   type Operand,
+  type Purpose,
+  type Ranks,
   type RawRow,
   type RawValue,
+  rankedText,
   type SortKey,
+  type SourceOrder,
   sortKeyOf,
+  sourceOrderOf,
   type ValueType,
 } from './sort-keys.ts'
 
@@ -27,47 +35,87 @@ export interface KeyedRow {
   readonly keys: readonly SortKey[]
 }
 
+/** A column of a result, as far as a merge needs it. */
+export interface MergedColumn {
+  readonly type: ValueType
+  readonly castType?: string | undefined
+}
+
+/** The rows of the shards that belong to one row of the result. */
+export type Group = readonly RawRow[]
+
+/** The values of the computed expressions. */
+export interface Computed {
+  readonly types: readonly ValueType[]
+  /** It lacks the groups that the condition rejects. */
+  readonly rows: ReadonlyMap<Group, RawRow>
+}
+
+/** Distinct values that a source must put in order before they can be compared. */
+export interface Ranking {
+  readonly operand: Operand
+  readonly order: SourceOrder
+  readonly values: readonly string[]
+}
+
 /** The value of a term, and the helper that belongs to it. */
 type Cell = readonly [value: RawValue, helper?: RawValue | undefined]
 
-/** Combines the rows that the shards returned for `plan.node`. The merged rows still have their hidden columns. */
+/**
+ * Combines the rows that the shards returned for `plan.node`. The merged rows may still have their hidden columns. Before it
+ * compares rows, the caller must answer their `rankings` with `setRanks`.
+ */
 export class Merger {
   readonly #plan: MergePlan
-  readonly #types: readonly ValueType[]
+  readonly #columns: readonly MergedColumn[]
   /** The index of the first hidden column. */
   readonly #base: number
   readonly #context: MergeContext
-  readonly #orderKeys: readonly ((cell: Cell) => SortKey)[]
+  readonly #ranks = new Map<Operand, Ranks>()
+  #orderKeys: readonly ((cell: Cell) => SortKey)[] | undefined
 
-  constructor(plan: MergePlan, types: readonly ValueType[], context: MergeContext) {
+  constructor(plan: MergePlan, columns: readonly MergedColumn[], context: MergeContext) {
     this.#plan = plan
-    this.#types = types
-    this.#base = types.length - plan.hidden
+    this.#columns = columns
+    this.#base = columns.length - plan.hidden
     this.#context = context
-    this.#orderKeys = plan.order.map(({ term }) => this.#keyOf(term.operand, 'order'))
+    if (!plan.grouping) this.#orderKeys = this.#orderKeysOf([])
   }
 
-  /** The whole result from all rows. */
+  /** Empty unless the rows are compared by an enum or a collation of PostgreSQL. */
+  rankings(rows: readonly RawRow[]): Ranking[] {
+    if (this.#context.flavor !== 'postgres' || rows.length === 0) return []
+    return comparedIn(this.#plan).flatMap(([operand, purpose]) => {
+      const type = this.#typeOf(operand.value)
+      const order = sourceOrderOf(type, operand, this.#cell(rows[0]!, operand)[1], purpose, this.#context)
+      if (!order) return []
+      const texts = rows.map((row) => row[this.#base + operand.value]).filter((text) => text !== null)
+      return { operand, order, values: [...new Set(texts.map((text) => rankedText(text as string, type)))] }
+    })
+  }
+
+  /** Keys from before this call cannot be compared with later ones. */
+  setRanks({ operand, order, values }: Ranking, ranks: readonly number[]): void {
+    this.#ranks.set(operand, { order, byValue: new Map(values.map((value, at) => [value, ranks[at]!])) })
+    if (!this.#plan.grouping) this.#orderKeys = this.#orderKeysOf([])
+  }
+
+  /** The whole result of a plan without grouping. */
   merge(rows: readonly RawRow[]): readonly RawRow[] {
-    const { grouping, order, offset, limit } = this.#plan
-    const end = limit === undefined ? undefined : offset + limit
-    if (!grouping && order.length === 0) return rows.slice(offset, end)
-    const keyed = grouping ? this.#mergeGroups(rows, grouping) : rows.map((row) => this.keyed(row))
-    return keyed
-      .sort((a, b) => this.compare(a, b))
-      .slice(offset, end)
-      .map(({ row }) => row)
+    if (this.#plan.order.length === 0) return this.#page(rows)
+    const keyed = rows.map((row) => this.keyed(row))
+    return this.#page(keyed.sort((a, b) => this.compare(a, b))).map(({ row }) => row)
   }
 
   /** For a plan without grouping. */
   keyed(row: RawRow): KeyedRow {
     return {
       row,
-      keys: this.#plan.order.map(({ term }, at) => this.#orderKeys[at]!(this.#cell(row, term.operand))),
+      keys: this.#plan.order.map(({ term }, at) => this.#orderKeys![at]!(this.#cell(row, term.operand))),
     }
   }
 
-  compare(a: KeyedRow, b: KeyedRow): number {
+  compare(a: Pick<KeyedRow, 'keys'>, b: Pick<KeyedRow, 'keys'>): number {
     const { order } = this.#plan
     for (let at = 0; at < order.length; at++) {
       const x = a.keys[at] as SortKey
@@ -81,7 +129,9 @@ export class Merger {
     return 0
   }
 
-  #mergeGroups(rows: readonly RawRow[], { keys, outputs, having }: Grouping): KeyedRow[] {
+  /** The groups of a plan with grouping, without those that its simple HAVING rejects. */
+  groups(rows: readonly RawRow[]): Group[] {
+    const { keys, outputs, having } = this.#plan.grouping!
     const keysOf = keys.map((operand) => this.#keyOf(operand, 'equality'))
     const groups = new Map<string, RawRow[]>(keys.length === 0 ? [['[]', []]] : [])
     for (const row of rows) {
@@ -96,16 +146,79 @@ export class Merger {
         'DAL_MERGE_UNSUPPORTED',
         'a constant beside count(distinct) has no value when no shard has a row; leave the constant out',
       )
-    const kept = [...groups.values()].filter((group) => !having || this.#holds(having, group) === true)
-    return kept.map((group) => ({
-      row: outputs.map((term, at) => (term ? this.#evaluate(term, group)[0] : (group[0]![at] as RawValue))),
-      keys: this.#plan.order.map(({ term }, at) => {
-        const cell = this.#evaluate(term, group)
+    return [...groups.values()].filter((group) => !having || this.#holds(having, group) === true)
+  }
+
+  /** The inputs of the computation. Fails if one could not be sent back with its type. */
+  inputs(groups: readonly Group[]): InputColumn[] {
+    return this.#plan.grouping!.computation!.inputs.map((input) => {
+      const { operand } = input.term
+      const cells = groups.map((group) => this.#evaluate(input.term, group))
+      const refusal = (): Error =>
+        unmergeable(operand, 'combines aggregates with a value whose type or collation would be lost')
+      if (this.#context.flavor === 'sqlite') {
+        const values = cells.map(([value], at) => this.#withStorageClass(value, input, groups[at]!))
+        const isText = (value: RawValue): boolean => typeof value === 'string' || value instanceof Uint8Array
+        if (input.term.type === 'value' && values.some(isText)) throw refusal()
+        return { castType: input.hasAffinity ? 'numeric' : undefined, values }
+      }
+      const { type, castType } = this.#columns[this.#base + operand.value]!
+      const isCollated =
+        type.endsWith('text') &&
+        cells.some(([value, helper]) => value !== null && !isDefaultCollation(helper))
+      if (castType === undefined || operand.enumType !== undefined || isCollated) throw refusal()
+      return { castType, values: cells.map(([value]) => value) }
+    })
+  }
+
+  /** The groups of the result, in their order. `computed` is needed if the plan filters or sorts by a computation. */
+  select(groups: readonly Group[], computed?: Computed): Group[] {
+    const orderKeys = this.#orderKeysOf(computed?.types ?? [])
+    const keysOf = (group: Group): SortKey[] =>
+      this.#plan.order.map(({ term }, at) => {
+        const cell = this.#cellOf(term, group, computed)
         // The result of SQLite's min() and max() does not keep the collation of their argument.
         const losesCollation = this.#context.flavor === 'sqlite' && term.type !== 'value'
-        return this.#orderKeys[at]!(losesCollation ? [cell[0]] : cell)
-      }),
-    }))
+        return orderKeys[at]!(losesCollation ? [cell[0]] : cell)
+      })
+    const kept = computed ? groups.filter((group) => computed.rows.has(group)) : groups
+    const keyed = kept.map((group) => ({ group, keys: keysOf(group) }))
+    return this.#page(keyed.sort((a, b) => this.compare(a, b))).map(({ group }) => group)
+  }
+
+  rowOf(group: Group, computed?: Computed): RawRow {
+    return this.#plan.grouping!.outputs.map((term, at) =>
+      term ? this.#cellOf(term, group, computed)[0] : (group[0]![at] as RawValue),
+    )
+  }
+
+  #cellOf(term: Term, group: Group, computed: Computed | undefined): Cell {
+    if (term.type !== 'computed') return this.#evaluate(term, group)
+    return [computed!.rows.get(group)![term.operand.value] as RawValue]
+  }
+
+  #page<Row>(rows: readonly Row[]): Row[] {
+    const { offset, limit } = this.#plan
+    return rows.slice(offset, limit === undefined ? undefined : offset + limit)
+  }
+
+  #orderKeysOf(computedTypes: readonly ValueType[]): ((cell: Cell) => SortKey)[] {
+    return this.#plan.order.map(({ term: { type: kind, operand } }) => {
+      if (kind !== 'computed') return this.#keyOf(operand, 'order')
+      const type = computedTypes[operand.value]!
+      if (type.endsWith('text'))
+        throw unmergeable(operand, 'sorts by a text that is computed from aggregates')
+      return this.#keyOf(operand, 'order', type)
+    })
+  }
+
+  /** SQLite: an integer as a `bigint`, and a real as a `number`. */
+  #withStorageClass(value: RawValue, { term, isReal }: Input, group: Group): RawValue {
+    if (typeof value !== 'number' || !Number.isInteger(value)) return value
+    const isRealIn = (row: RawRow): boolean =>
+      row[this.#base + isReal!] === 1 &&
+      (term.type === 'sum' || term.type === 'avg' || this.#cell(row, term.operand)[0] === value)
+    return group.some(isRealIn) ? value : BigInt(value)
   }
 
   #evaluate(term: Term, group: readonly RawRow[]): Cell {
@@ -146,6 +259,8 @@ export class Merger {
       throw unmergeable(operand, 'adds values that are neither integers, decimals nor doubles')
     const values = group.map((row) => row[this.#base + column] as RawValue).filter((value) => value !== null)
     if (values.length === 0) return null
+    if (type === 'decimal' && group.some((row) => this.#isRounded(row, column)))
+      throw unmergeable(operand, 'adds quotients, whose sum each shard has rounded')
     const inexact = (): number => values.reduce<number>((sum, value) => sum + Number(value), 0)
     if (type === 'dynamic') {
       if (!values.every((value) => typeof value === 'bigint' || Number.isSafeInteger(value))) return inexact()
@@ -157,6 +272,13 @@ export class Merger {
     return decimals.includes(undefined)
       ? String(inexact())
       : formatDecimal((decimals as Decimal[]).reduce(addDecimals))
+  }
+
+  #isRounded(row: RawRow, column: number): boolean {
+    const unrounded = this.#plan.unrounded.get(column)
+    if (unrounded === undefined || row[this.#base + column] === null) return false
+    const [sum, exact] = [column, unrounded].map((at) => parseDecimal(row[this.#base + at] as string)!)
+    return compareDecimals(sum!, exact!) !== 0
   }
 
   #average({ operand, sum, count }: Term & { type: 'avg' }, group: readonly RawRow[]): RawValue {
@@ -186,15 +308,15 @@ export class Merger {
     const { term, operator, constant } = condition
     const key = this.#keyOf(term.operand, 'order')(this.#evaluate(term, group))
     if (key === null) return null
-    if (!isNumeric(key) || this.#typeOf(term.operand.value) === 'timestamp')
+    if (!isNumeric(key) || this.#typeOf(term.operand.value) === 'timestamp' || this.#ranks.has(term.operand))
       throw unmergeable(term.operand, 'compares a number with a value that is none')
     const difference = compareKeys(key, constant)
     if (operator === '!=' || operator === '<>') return difference !== 0
     return operator.includes(difference < 0 ? '<' : difference > 0 ? '>' : '=')
   }
 
-  #keyOf(operand: Operand, purpose: 'order' | 'equality'): (cell: Cell) => SortKey {
-    const keyOf = sortKeyOf(this.#typeOf(operand.value), operand, purpose, this.#context)
+  #keyOf(operand: Operand, purpose: Purpose, type = this.#typeOf(operand.value)): (cell: Cell) => SortKey {
+    const keyOf = sortKeyOf(type, operand, purpose, this.#context, this.#ranks.get(operand))
     return ([value, helper]) => (value === null ? null : keyOf(value, helper))
   }
 
@@ -203,12 +325,39 @@ export class Merger {
   }
 
   #typeOf(column: number): ValueType {
-    return this.#types[this.#base + column]!
+    return this.#columns[this.#base + column]!.type
   }
 
   #integer(value: number): RawValue {
     return this.#context.flavor === 'sqlite' ? value : String(value)
   }
+}
+
+/** The operands whose values a merge compares with each other. */
+function comparedIn({ grouping, order }: MergePlan): (readonly [Operand, Purpose])[] {
+  const compared = new Map<Operand, Purpose>(grouping?.keys.map((operand) => [operand, 'equality']))
+  const visit = (term: Term | undefined): void => {
+    if (term?.type === 'min' || term?.type === 'max') compared.set(term.operand, 'order')
+    else if (term?.type === 'count-distinct') compared.set(term.argument, 'equality')
+    else if (term?.type === 'coalesce') visit(term.aggregate)
+  }
+  const visitHaving = (having: Having): void => {
+    if (having.type === 'not') visitHaving(having.operand)
+    else if ('left' in having) [having.left, having.right].forEach(visitHaving)
+    else if (having.type === 'null') visit(having.term)
+    else {
+      compared.set(having.term.operand, 'order')
+      visit(having.term)
+    }
+  }
+  for (const { term } of order) {
+    if (term.type !== 'computed') compared.set(term.operand, 'order')
+    visit(term)
+  }
+  for (const term of grouping?.outputs ?? []) visit(term)
+  for (const { term } of grouping?.computation?.inputs ?? []) visit(term)
+  if (grouping?.having) visitHaving(grouping.having)
+  return [...compared]
 }
 
 function unmergeable({ label }: Operand, problem: string): Error {

@@ -1,15 +1,17 @@
 import type * as K from 'kysely'
+import { withAggregateNodes } from './aggregates.ts'
 import type { Shard } from './algorithms.ts'
-import { is, type Node, nodesOf } from './ast.ts'
+import { is, type Node } from './ast.ts'
 import type { Catalog, Flavor } from './catalog.ts'
 import { Conditions, type Shards } from './conditions.ts'
 import { dalError } from './errors.ts'
-import { shardOfValue, splitInsert } from './insert.ts'
+import { hasOnlyKey, shardOfValue, splitInsert } from './insert.ts'
+import { sourceOfInsert } from './insert-select.ts'
 import { keyColumnOf, storedUuid } from './keys.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
 import { type MergePlan, planMerge } from './merge-plan.ts'
-import { hasClause } from './raw-sql.ts'
-import type { Analysis, Occurrence } from './scopes.ts'
+import { Analysis, type Occurrence, type Scope } from './scopes.ts'
+import { globalClauseOf, hasRightJoin, isAggregated, nonLocalPartOf, withoutCtes } from './shard-local.ts'
 import { checkBroadcastWrite, checkShardedWrite } from './write-checks.ts'
 
 /** One statement for one source. */
@@ -47,11 +49,13 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
   checkRawSql(analysis, hint)
   if (target?.type === 'broadcast' && hint.source === undefined)
     return planBroadcast(analysis, target, context)
-  if (target?.type === 'sharded') {
-    checkShardedWrite(root, target)
-    if (is(root, 'InsertQueryNode')) return planInsert(analysis, root, target, context)
-  }
+  const isInsert = target?.type === 'sharded' && is(root, 'InsertQueryNode')
+  if (isInsert && (!root.values || is(root.values, 'ValuesNode')))
+    return planInsert(analysis, root, target, context)
   const conditions = new Conditions(analysis, context.catalog, context.flavor)
+  if (target?.type === 'sharded') checkShardedWrite(root, target, (value) => conditions.keepsKey(value))
+  const copied = isInsert ? sourceOfInsert(analysis, target, context.catalog) : undefined
+  if (copied) conditions.follow(copied, analysis.scopes[0]!.occurrences[0]!)
   const shardsOf = (occurrence: Occurrence): readonly Shard[] => {
     const { table } = occurrence
     let shards: Shards = conditions.shardsOf(occurrence) ?? table.algorithm.shards
@@ -64,7 +68,9 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
   const single = planSingle(analysis, shardsOf, hint)
   if (single) return single
   if (analysis.tableInRaw) throw rawSql(analysis.tableInRaw)
-  const shards = shardsOf(drivingOccurrence(analysis, conditions))
+  const inlined = is(root, 'SelectQueryNode') && withoutCtes(root)
+  if (inlined) return planQuery(new Analysis(inlined, context.layout), context, hint)
+  const shards = shardsOf(drivingOccurrence(analysis, conditions, copied))
   if (shards.length === 0)
     throw dalError(
       'DAL_CROSS_SHARD_QUERY',
@@ -72,7 +78,8 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
     )
   checkUnshardedTables(analysis, shards, context.layout)
   checkFanOut(root, namesOf(analysis))
-  if (is(root, 'SelectQueryNode')) return { type: 'merge', shards, merge: planMerge(root, analysis, context) }
+  if (copied) checkPage((root as K.InsertQueryNode).values as K.SelectQueryNode, analysis)
+  if (is(root, 'SelectQueryNode')) return { type: 'merge', shards, merge: planMerge(analysis, context) }
   return { type: 'split', units: shards.map((shard) => unitOf(shard, root)) }
 }
 
@@ -130,26 +137,52 @@ function planSingle(
   return { type: 'single', unit, isPortable }
 }
 
-/** The table of the root scope whose shard determines the shard of every other occurrence. */
-function drivingOccurrence(analysis: Analysis, { links }: Conditions): Occurrence {
+/** The table whose shard determines the shard of every other occurrence. `copied` is the one that an insert selects from. */
+function drivingOccurrence(analysis: Analysis, { links }: Conditions, copied?: Occurrence): Occurrence {
   const [scope] = analysis.scopes
-  const joins = (analysis.root as K.SelectQueryNode).joins ?? []
-  const driver =
-    scope?.node === analysis.root ? scope.occurrences.find(({ isNullable }) => !isNullable) : undefined
+  const driver = copied ?? (scope?.node === analysis.root ? driverIn(scope, analysis) : undefined)
   const reached = new Set(driver && [driver])
   for (const from of reached) for (const link of links) if (link.from === from) reached.add(link.to)
   const isWritable = is(analysis.root, 'SelectQueryNode') || analysis.target?.type === 'sharded'
-  const hasRightJoin = joins.some(({ joinType }) => joinType === 'RightJoin' || joinType === 'FullJoin')
+  const isRightJoined = hasRightJoin(analysis.root as K.SelectQueryNode)
   const stray = analysis.occurrences.find((occurrence) => !reached.has(occurrence))
-  if (driver && !stray && isWritable && !hasRightJoin) return driver
+  if (driver && !stray && isWritable && !isRightJoined) return driver
   const { table } = stray ?? driver ?? {}
   const advice = !table
     ? 'run one statement for each source'
-    : hasRightJoin
+    : isRightJoined
       ? `use a left join from ${table.name}, or filter by one value of ${table.key}`
       : `filter ${table.name} by one value of ${table.key}, join it on that key to a table that it is bound to, or run separate statements`
+  throw crossShard(analysis, advice)
+}
+
+/** A table of the scope, or else of a shard-local derived table in it, of which each row of the result has a row. */
+function driverIn(scope: Scope, analysis: Analysis): Occurrence | undefined {
+  const own = scope.occurrences.find(({ isNullable }) => !isNullable)
+  if (own || !is(scope.node, 'SelectQueryNode')) return own
+  for (const [alias, { derived }] of scope.relations) {
+    const driver = derived && driverIn(derived, analysis)
+    if (!driver) continue
+    const inner = derived.node as K.SelectQueryNode
+    const outer = withAggregateNodes(scope.node)
+    // Engines pass the order of a derived table on to an outer query that has none.
+    const passesOrder = inner.orderBy && !outer.orderBy && !isAggregated(outer)
+    const part = nonLocalPartOf(derived) ?? (passesOrder ? 'ORDER BY' : undefined)
+    if (part) throw crossShard(analysis, `remove ${part} from ${alias}, or filter by one shard key`)
+    checkPage(inner, analysis)
+    return driver
+  }
+  return undefined
+}
+
+function checkPage({ limit, offset }: K.SelectQueryNode, analysis: Analysis): void {
+  if (limit ?? offset)
+    throw crossShard(analysis, 'remove LIMIT and OFFSET from the subquery, or filter by one shard key')
+}
+
+function crossShard(analysis: Analysis, advice: string): Error {
   const message = `the statement would combine rows of ${namesOf(analysis)} from different shards; ${advice}`
-  throw dalError('DAL_CROSS_SHARD_QUERY', message)
+  return dalError('DAL_CROSS_SHARD_QUERY', message)
 }
 
 function checkUnshardedTables(analysis: Analysis, shards: readonly Shard[], { sources }: Layout): void {
@@ -163,20 +196,7 @@ function checkUnshardedTables(analysis: Analysis, shards: readonly Shard[], { so
 
 /** Refuses clauses that would apply to each shard instead of the whole result. */
 function checkFanOut(root: Node, tables: string): void {
-  const query = root as K.SelectQueryNode
-  const isSelect = is(root, 'SelectQueryNode')
-  const modifiers: readonly Node[] = [...(query.frontModifiers ?? []), ...(query.endModifiers ?? [])]
-  const fragments = nodesOf(root, (node) => node === root || node.kind !== 'SelectQueryNode')
-  const clause =
-    (query.explain && 'EXPLAIN') ||
-    (query.with && 'WITH') ||
-    (query.setOperations && 'UNION, INTERSECT or EXCEPT') ||
-    (query.distinctOn && 'DISTINCT ON') ||
-    ((query.top ?? query.fetch) && 'TOP or FETCH') ||
-    (!isSelect && (query.limit ?? query.orderBy) && 'LIMIT or ORDER BY in a write') ||
-    (query.endModifiers && (query.limit ?? query.offset) && 'a row lock with LIMIT or OFFSET') ||
-    (modifiers.some((modifier) => !(modifier as K.SelectModifierNode).modifier) && 'a raw modifier') ||
-    (fragments.some((node) => is(node, 'RawNode') && hasClause(node)) && 'a clause or comment in raw SQL')
+  const clause = globalClauseOf(root)
   if (clause)
     throw dalError(
       'DAL_MERGE_UNSUPPORTED',
@@ -190,7 +210,9 @@ function planInsert(
   table: ShardedTable,
   { layout, catalog }: PlanContext,
 ): Plan {
-  const parts = splitInsert(root, table, keyColumnOf(table, catalog))
+  const key = keyColumnOf(table, catalog)
+  checkShardedWrite(root, table, (value) => hasOnlyKey(root, key, value))
+  const parts = splitInsert(root, table, key)
   if (analysis.occurrences.length > 1)
     throw dalError(
       'DAL_CROSS_SHARD_QUERY',

@@ -20,6 +20,8 @@ const SCALAR_FUNCTIONS = new Set(
 const VOLATILE_FUNCTIONS = new Set(['now', 'rand', 'random', 'uuid', 'gen_random_uuid'])
 const CURRENT_TIME = /\b(?:current_(?:timestamp|date|time)|localtime(?:stamp)?|utc_\w+)\b|'now'/i
 const SESSION_VALUE = /\b(?:current_(?:user|role|schema|catalog)|session_user|next\s+value)\b|@@/i
+const NOT_COLUMNS =
+  /\bextract\s*\(\s*\w+\s+from\b|(?:::|\bas\s)\s*\w+(?: precision| integer)?|\w+\s*\(|\b(?:and|between|case|else|end|false|is|like|not|null|or|then|true|when)\b/gi
 const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
 
 /** The text of a fragment without string literals and comments, with `?` for each parameter. */
@@ -71,6 +73,11 @@ export function hasClause(node: RawNode): boolean {
   if (isDirection(codeOf(node))) return false
   const top = topLevelCodeOf(node)
   return top === undefined || /\b(?:limit|offset|fetch|union|intersect|except|having|by|over)\b|;/i.test(top)
+}
+
+/** False if the code has only calls, casts, operators and numbers. */
+export function mayNameColumn(code: string): boolean {
+  return /[\p{L}_"`@]/u.test(code.replace(NOT_COLUMNS, ' '))
 }
 
 /** The first call in a node itself, outside raw subqueries, that may be more than a function of one row. */

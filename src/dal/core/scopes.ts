@@ -16,8 +16,15 @@ export interface Scope {
   readonly node: Node
   readonly parent: Scope | undefined
   /** By alias, or else by table name; `name` is undefined for a derived table. */
-  readonly relations: Map<string, { readonly name?: string; readonly occurrence?: Occurrence | undefined }>
+  readonly relations: Map<string, Relation>
   readonly occurrences: Occurrence[]
+}
+
+export interface Relation {
+  readonly name?: string
+  readonly occurrence?: Occurrence | undefined
+  /** The scope of a derived table, unless it is the right side of a left join. */
+  readonly derived?: Scope | undefined
 }
 
 /** A WHERE or ON condition. Only those rows of `targets` that satisfy it can contribute to the result. */
@@ -92,15 +99,17 @@ export class Analysis {
 
   #relation(item: Node, scope: Scope, ctes: readonly string[], joinType: K.JoinType): Occurrence | undefined {
     const [node, alias] = [withoutAlias(item), aliasOf(item)]
+    const isNullable = joinType.endsWith('LeftJoin') || joinType === 'OuterApply'
     if (!is(node, 'TableNode')) {
-      if (alias !== undefined) scope.relations.set(this.#checkedAlias(alias), {})
+      const next = this.scopes.length
       this.#visit(node, /^Lateral|Apply$/.test(joinType) ? scope : scope.parent, ctes)
+      const derived = is(node, 'SelectQueryNode') && !isNullable ? this.scopes[next] : undefined
+      if (alias !== undefined) scope.relations.set(this.#checkedAlias(alias), { derived })
       return undefined
     }
     const name = tableName(node)
     if (alias !== undefined && alias !== name) this.#checkedAlias(alias)
     const table = ctes.includes(name) ? undefined : this.#table(node)
-    const isNullable = joinType.endsWith('LeftJoin') || joinType === 'OuterApply'
     const occurrence = table?.type === 'sharded' ? { table, isNullable } : undefined
     scope.relations.set(alias ?? name, { name, occurrence })
     if (occurrence) {

@@ -34,7 +34,8 @@ export interface Operand {
   readonly value: number
   /** The column that describes the collation of a text value: see `collationHelper` in merge-plan.ts. */
   readonly helper?: number | undefined
-  readonly isEnum: boolean
+  /** The type of a column that is declared as an enum. */
+  readonly enumType?: string | undefined
   /** The clause and expression, for error messages. */
   readonly label: string
 }
@@ -49,30 +50,83 @@ export type SortKey = RawValue | Decimal | Weights
 
 export interface MergeContext {
   readonly flavor: Flavor
-  /** PostgreSQL: the default collation of every source sorts by code point. */
-  readonly isDefaultCollationBinary: boolean
+  readonly defaultCollation: DefaultCollation
 }
+
+/** PostgreSQL: the default collations of the sources all sort by code point, are one other collation, or differ. */
+export type DefaultCollation = 'binary' | 'shared' | 'mixed'
+
+export type Purpose = 'order' | 'equality'
+
+/** An order that only PostgreSQL knows. The names are SQL, as the server has printed them. */
+export type SourceOrder = { readonly collation: string } | { readonly enumType: string }
+
+/** The position of each value in such an order. Equal values have the same. */
+export interface Ranks {
+  readonly order: SourceOrder
+  readonly byValue: ReadonlyMap<string, number>
+}
+
+const DEFAULT_COLLATION = '"default"'
 
 const POSTGRES_BINARY = /^(?:pg_catalog\.)?"?(?:C|POSIX|C\.utf8|C\.UTF-8|ucs_basic|pg_c_utf8)"?$/
 /** Collations with one level of weights, or without padding. */
 const MYSQL_REPRODUCIBLE =
   /^(?:utf8|utf8mb3|utf8mb4|ascii|latin1)_(?:(?:nopad_)?bin|(?:general|unicode|unicode_520|swedish|uca1400_ai)(?:_nopad)?_ci|0900_\w+)$/
 
+/** Undefined if values with this helper need no ranks from a source, or could not be compared by them either. */
+export function sourceOrderOf(
+  type: ValueType,
+  { enumType }: Operand,
+  helper: RawValue | undefined,
+  purpose: Purpose,
+  context: MergeContext,
+): SourceOrder | undefined {
+  if (context.flavor !== 'postgres') return undefined
+  if (enumType !== undefined) return type === 'other' && purpose === 'order' ? { enumType } : undefined
+  if (!type.endsWith('text') || typeof helper !== 'string' || isBytewise(helper, purpose, context))
+    return undefined
+  return helper === DEFAULT_COLLATION && context.defaultCollation === 'mixed'
+    ? undefined
+    : { collation: helper }
+}
+
+/** The text by which a value is ranked. */
+export function rankedText(raw: string, type: ValueType): string {
+  return type === 'padded-text' ? withoutTrailingSpaces(raw) : raw
+}
+
+export function isDefaultCollation(helper: RawValue | undefined): boolean {
+  return helper === DEFAULT_COLLATION
+}
+
+function isBytewise(
+  helper: RawValue | undefined,
+  purpose: Purpose,
+  { defaultCollation }: MergeContext,
+): boolean {
+  // The default collation of a database is always deterministic: only identical texts are equal.
+  if (helper === DEFAULT_COLLATION) return defaultCollation === 'binary' || purpose === 'equality'
+  return POSTGRES_BINARY.test(String(helper))
+}
+
 /** Makes the function that turns a raw value and its helper into a key. Fails if the comparison cannot be reproduced. */
 export function sortKeyOf(
   type: ValueType,
-  { isEnum, label }: Pick<Operand, 'isEnum' | 'label'>,
-  purpose: 'order' | 'equality',
-  { flavor, isDefaultCollationBinary }: MergeContext,
+  { enumType, label }: Operand,
+  purpose: Purpose,
+  context: MergeContext,
+  ranks?: Ranks,
 ): (raw: NonNullable<RawValue>, helper: RawValue | undefined) => SortKey {
   const unsupported = (problem: string): Error =>
     dalError(
       'DAL_MERGE_UNSUPPORTED',
       `${label} ${problem}; cast it to a number, a time or text, or filter by one shard key`,
     )
-  if (isEnum || type === 'enum') {
+  if (enumType !== undefined || type === 'enum') {
     if (purpose === 'equality') return (raw) => raw
-    throw unsupported('is an enum, whose order is not known across shards')
+    if (context.flavor === 'postgres' && type === 'other') return (raw) => ranks!.byValue.get(raw as string)!
+    throw unsupported('is an enum whose order is not known across shards')
   }
   switch (type) {
     case 'integer':
@@ -95,7 +149,7 @@ export function sortKeyOf(
     const message = `${label} uses the collation ${collation}, which cannot be reproduced across shards; use ${advice} in the column or in the statement`
     throw dalError('DAL_COLLATION', message)
   }
-  if (flavor === 'mysql')
+  if (context.flavor === 'mysql')
     return (_, helper) => {
       const [collation = 'unknown', pad = '', weights] = String(helper ?? 'unknown').split(':')
       if (weights === undefined || !MYSQL_REPRODUCIBLE.test(collation))
@@ -104,14 +158,15 @@ export function sortKeyOf(
       while (pad !== '' && weights.endsWith(pad, end)) end -= pad.length
       return { weights: weights.slice(0, end), pad }
     }
+  const ranked = ranks && 'collation' in ranks.order ? ranks.order.collation : undefined
   return (raw, helper) => {
-    // The default collation of a database is always deterministic: only identical texts are equal.
-    const isExact =
-      helper === '"default"'
-        ? isDefaultCollationBinary || purpose === 'equality'
-        : POSTGRES_BINARY.test(String(helper))
-    if (!isExact) refuse(helper ?? 'unknown', 'collate "C"')
-    return type === 'padded-text' ? withoutTrailingSpaces(raw as string) : raw
+    const text = rankedText(raw as string, type)
+    if (ranked === undefined ? isBytewise(helper, purpose, context) : helper === ranked)
+      return ranks ? ranks.byValue.get(text)! : text
+    return refuse(
+      helper ? `${helper} in only some shards, or with another locale in each source` : 'unknown',
+      'collate "C"',
+    )
   }
 }
 

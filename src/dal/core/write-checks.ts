@@ -7,8 +7,15 @@ import type { ShardedTable } from './layout.ts'
 import { codeOf, isVolatileDefault, volatileCallIn } from './raw-sql.ts'
 import { hasUnorderedLimit, systemColumnIn } from './row-storage.ts'
 
-/** Refuses a write that could change the shard key, or that relies on a unique index without it. */
-export function checkShardedWrite(node: Node, { name, key }: ShardedTable): void {
+/**
+ * Refuses a write that could change the shard key, or that relies on a unique index without it. `keepsKey` tells whether every
+ * row that the write updates has a given key already.
+ */
+export function checkShardedWrite(
+  node: Node,
+  { name, key }: ShardedTable,
+  keepsKey: (value: unknown) => boolean,
+): void {
   for (const update of updatesOf(node)) {
     const assigned = columnOf(update.column)?.column.toLowerCase()
     if (assigned !== undefined && assigned !== key.toLowerCase()) continue
@@ -16,6 +23,8 @@ export function checkShardedWrite(node: Node, { name, key }: ShardedTable): void
     // Every unique index includes the key, so conflicting rows have the same one.
     if (assigned && is(node, 'InsertQueryNode') && source?.table === 'excluded' && source.column === key)
       continue
+    const value = unwrapRaw(update.value)
+    if (assigned && is(value, 'ValueNode') && keepsKey(value.value)) continue
     const what = assigned ? 'sets' : 'has a raw assignment that may set'
     throw dalError(
       'DAL_KEY_UPDATE',

@@ -25,6 +25,7 @@ interface Field {
   readonly columnLength: number
   readonly characterSet: number
   readonly flags: number
+  readonly decimals: number
   /** MariaDB marks its JSON columns, which are text, in this way. */
   readonly extendedFormat?: string
   readonly extendedTypeName?: string
@@ -62,12 +63,14 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
   [246, ['decimal']],
 ])
 const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
+const UNSIGNED_FLAG = 32
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
 
 /** MySQL rounds a time to whole seconds before it stores the date; MariaDB truncates. */
 const COLUMNS = `select column_name, column_type, data_type, collation_name,
-  if(data_type = 'date', if(version() like '%MariaDB%', null, 0), datetime_precision), column_default, extra, column_comment
+  if(data_type = 'date', if(version() like '%MariaDB%', null, 0), datetime_precision), column_default, extra, column_comment,
+  column_key
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
 
 class MysqlSession extends Session {
@@ -198,15 +201,42 @@ function decodeShortInteger(raw: NonNullable<RawValue>): unknown {
 function columnOf(field: Field): ResultColumn {
   const { name, columnType, columnLength, flags, extendedFormat, extendedTypeName } = field
   if (extendedFormat === 'json') return { name, type: 'other', decode: decodeJson }
-  if (columnType === TINY && columnLength === 1) return { name, type: 'integer', decode: decodeBoolean }
+  const castType = castTypeOf(field)
+  if (columnType === TINY && columnLength === 1)
+    return { name, type: 'integer', decode: decodeBoolean, castType }
   // MySQL reports every computed integer as a BIGINT, conditions too. Only the length tells them from a real one.
   if (columnType === BIGINT && columnLength <= SAFE_DIGITS && !field.orgTable)
-    return { name, type: 'integer', decode: decodeShortInteger }
+    return { name, type: 'integer', decode: decodeShortInteger, castType }
   const known = TYPES.get(columnType)
-  if (known) return { name, type: known[0], decode: known[1] }
+  if (known) return { name, type: known[0], decode: known[1], castType }
   // MariaDB's uuid and inet6 sort by their stored bytes.
   const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
   return { name, type, decode: undefined }
+}
+
+function castTypeOf({ columnType, columnLength, decimals, flags }: Field): string | undefined {
+  const isUnsigned = (flags & UNSIGNED_FLAG) !== 0
+  switch (columnType) {
+    case TINY:
+    case 2:
+    case 3:
+    case BIGINT:
+    case 9:
+      return isUnsigned ? 'unsigned' : 'signed'
+    case 246:
+      // The length counts the sign and the point.
+      return `decimal(${Math.min(columnLength - Number(!isUnsigned) - Number(decimals > 0), 65)}, ${decimals})`
+    case 5:
+      // The text of a DOUBLE with a fixed number of decimals is rounded.
+      return decimals > 30 ? 'double' : undefined
+    case 10:
+      return 'date'
+    case 7:
+    case 12:
+      return `datetime(${Math.min(decimals, 6)})`
+    default:
+      return undefined
+  }
 }
 
 function kindOf(type: string, base: string, collation: string | null): ColumnKind {
@@ -290,7 +320,7 @@ export const mysql: BaseEngine = {
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, table))
       return rows.map((row) => {
-        const [name, type, base, collation, precision, fallback, extra, comment] = row.map((each) =>
+        const [name, type, base, collation, precision, fallback, extra, comment, key] = row.map((each) =>
           each instanceof Uint8Array ? Buffer.from(each).toString() : (each as string | null),
         )
         const isUuid = type === 'char(36)' && collation === 'ascii_bin'
@@ -303,6 +333,7 @@ export const mysql: BaseEngine = {
           cutsToFit: true,
           uuid: !isUuid ? undefined : comment!.endsWith(MYSQL_UUID_COMMENT) ? 'lower-case' : 'as-given',
           isGenerated,
+          isInPrimaryKey: key === 'PRI',
           hasVolatileDefault:
             /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
           // MariaDB quotes a literal, and prints no default as NULL.

@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
@@ -8,7 +9,7 @@ import { AdvisoryLocks, type LockConnection } from './postgres-locks.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
-import { decodeBoolean, decodeJson, decodeTime } from './values.ts'
+import { decodeBoolean, decodeJson, decodeTime, jsonParameter } from './values.ts'
 
 interface Result {
   readonly command: string
@@ -25,24 +26,24 @@ interface Client {
 }
 
 /** By type OID. Other types are decoded by the parsers of `pg`. */
-const TYPES = new Map<number, readonly [ValueType, Decode?]>([
-  [16, ['ordered', decodeBoolean]],
-  [20, ['integer']],
-  [21, ['integer', Number]],
-  [23, ['integer', Number]],
-  [25, ['text']],
-  [114, ['other', decodeJson]],
-  [700, ['float', Number]],
-  [701, ['double', Number]],
-  [1042, ['padded-text']],
-  [1043, ['text']],
-  [1082, ['timestamp', decodeTime]],
-  [1083, ['ordered']],
-  [1114, ['timestamp', decodeTime]],
-  [1184, ['timestamp', decodeTime]],
-  [1700, ['decimal']],
-  [2950, ['ordered']],
-  [3802, ['other', decodeJson]],
+const TYPES = new Map<number, readonly [ValueType, castType: string, Decode?]>([
+  [16, ['ordered', 'bool', decodeBoolean]],
+  [20, ['integer', 'int8']],
+  [21, ['integer', 'int2', Number]],
+  [23, ['integer', 'int4', Number]],
+  [25, ['text', 'text']],
+  [114, ['other', 'json', decodeJson]],
+  [700, ['float', 'float4', Number]],
+  [701, ['double', 'float8', Number]],
+  [1042, ['padded-text', 'bpchar']],
+  [1043, ['text', 'varchar']],
+  [1082, ['timestamp', 'date', decodeTime]],
+  [1083, ['ordered', 'time']],
+  [1114, ['timestamp', 'timestamp', decodeTime]],
+  [1184, ['timestamp', 'timestamptz', decodeTime]],
+  [1700, ['decimal', 'numeric']],
+  [2950, ['ordered', 'uuid']],
+  [3802, ['other', 'jsonb', decodeJson]],
 ])
 const BYTEA = 17
 
@@ -64,7 +65,8 @@ const KINDS: Readonly<Record<string, ColumnKind>> = {
 const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesce(b.typname, t.typname), t.typtype,
   greatest(a.atttypmod, t.typtypmod),
   coalesce(c.collisdeterministic, true), a.attgenerated <> '',
-  a.attidentity <> '', case when a.attgenerated = '' then pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) end
+  a.attidentity <> '', case when a.attgenerated = '' then pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) end,
+  exists (select from pg_constraint where conrelid = a.attrelid and contype = 'p' and a.attnum = any (conkey))
 from pg_attribute a join pg_type t on t.oid = a.atttypid left join pg_type b on b.oid = t.typbasetype
   left join pg_collation c on c.oid = a.attcollation left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
 where a.attrelid = to_regclass($1) and a.attnum > 0 and not a.attisdropped order by a.attnum`
@@ -127,7 +129,7 @@ class PostgresSession extends Session {
     const { command, rowCount, rows, fields } = Array.isArray(results) ? results.at(-1)! : results
     const columns = fields.map(({ name, dataTypeID }): ResultColumn => {
       const known = TYPES.get(dataTypeID)
-      if (known) return { name, type: known[0], decode: known[1] }
+      if (known) return { name, type: known[0], decode: known[2], castType: known[1] }
       return { name, type: dataTypeID === BYTEA ? 'ordered' : 'other', decode: parserOf(dataTypeID) }
     })
     const isWrite =
@@ -227,8 +229,11 @@ async function connectForLocks(url: string, options: PoolOptions): Promise<LockC
 /** `pg` would send a `Date` in local time, whose offset a column without time zone ignores. */
 function parameterOf(value: unknown): unknown {
   if (typeof value !== 'object') return value
-  if (value instanceof Date) return value.toISOString()
-  return Array.isArray(value) ? value.map(parameterOf) : value
+  if (types.isDate(value)) return value.toISOString()
+  if (Array.isArray(value)) return value.map(parameterOf)
+  // `pg` has its own rules for these, and writes any other object as JSON.
+  const isNative = value === null || ArrayBuffer.isView(value) || 'toPostgres' in value
+  return isNative ? value : jsonParameter(value)
 }
 
 async function openDriverPool(url: string, { size, connectTimeoutMs }: PoolOptions) {
@@ -268,13 +273,25 @@ export const postgres: BaseEngine = {
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, quoted('postgres', table)))
       return (rows as string[][]).map(
-        ([name, type, base, category, modifier, isDeterministic, isGenerated, isIdentity, fallback]) => ({
+        ([
+          name,
+          type,
+          base,
+          category,
+          modifier,
+          isDeterministic,
+          isGenerated,
+          isIdentity,
+          fallback,
+          isKey,
+        ]) => ({
           name: name!,
           type: type!,
           kind:
             category === 'e' ? 'enum' : isDeterministic === 'f' ? 'folded-text' : (KINDS[base!] ?? 'other'),
           precision: base!.startsWith('timestamp') && modifier !== '-1' ? Number(modifier) : undefined,
           isGenerated: isGenerated === 't',
+          isInPrimaryKey: isKey === 't',
           default: fallback ?? undefined,
           hasVolatileDefault: isIdentity === 't' || isVolatileDefault(fallback ?? ''),
         }),

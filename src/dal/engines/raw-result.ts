@@ -8,6 +8,8 @@ export interface ResultColumn {
   readonly type: ValueType
   /** Undefined if the raw value is the JavaScript value. */
   readonly decode: Decode | undefined
+  /** The target of a CAST that turns a raw value into one of the column's type again, if there is one. */
+  readonly castType?: string | undefined
 }
 
 /** The result of a statement before its values are decoded. */

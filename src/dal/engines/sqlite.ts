@@ -365,6 +365,7 @@ export const sqlite: BaseEngine = {
           kind: await kindOf(session, table, name as string, type),
           uuid: type === SQLITE_UUID_TYPE ? 'lower-case' : /^uuid$/i.test(type) ? 'as-given' : undefined,
           isGenerated: hidden !== 0,
+          isInPrimaryKey: pk !== 0,
           hasVolatileDefault: isRowId || isVolatileDefault(String(fallback)),
           default: (fallback as string | null) ?? undefined,
           countsFor: isRowId ? [null] : undefined,

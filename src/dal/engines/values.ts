@@ -1,5 +1,5 @@
 import type { QueryResult } from 'kysely'
-import { shown } from '../../base/index.ts'
+import { shown, shownError } from '../../base/index.ts'
 import { dalError, parseMs, type RawRow } from '../core/index.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 
@@ -51,9 +51,19 @@ export function decoderOf(declared: string): Decode | undefined {
 export function scalarParameter(value: unknown, formatDate: (iso: string) => string = String): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   if (value instanceof Date) return formatDate(value.toISOString())
-  if (!Array.isArray(value)) return JSON.stringify(value)
+  if (!Array.isArray(value)) return jsonParameter(value)
   const message = `a parameter is ${shown(value)}, which only PostgreSQL has; pass JSON.stringify(array) for JSON, or sql.join(array) for a list`
   throw dalError('DAL_UNSUPPORTED', message)
+}
+
+/** Fails with `DAL_UNSUPPORTED` for an object that has no JSON text. */
+export function jsonParameter(value: object): string {
+  try {
+    return JSON.stringify(value)
+  } catch (cause) {
+    const message = `a parameter is an object that cannot be written as JSON (${shownError(cause)}); convert each bigint to a string or a number, and remove circular references`
+    throw dalError('DAL_UNSUPPORTED', message, { cause })
+  }
 }
 
 /** Turns a raw result into Kysely's. `overrides` holds decoders by column name. */

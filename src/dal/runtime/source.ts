@@ -65,6 +65,7 @@ export class LazyPool {
 /** One primary database. */
 export class Source {
   readonly name: string
+  readonly url: string
   readonly pool: LazyPool
   /** For the layout, the catalog and health checks, which must not wait for connections that transactions hold. */
   readonly control: LazyPool
@@ -75,6 +76,7 @@ export class Source {
 
   constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
     this.name = options.label
+    this.url = url
     this.pool = new LazyPool(engine, url, options, checkOpen)
     this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)
     this.#openParticipant = async () => {

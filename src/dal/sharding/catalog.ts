@@ -1,12 +1,24 @@
 import { isFenbuError } from '../../base/index.ts'
-import { actualName, type Catalog, type ColumnInfo, type Layout, type Table } from '../core/index.ts'
+import {
+  actualName,
+  type Catalog,
+  type ColumnInfo,
+  type DefaultCollation,
+  type Layout,
+  type Table,
+} from '../core/index.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { StarColumns } from './result-columns.ts'
 import { SchemaWatch } from './schema-watch.ts'
 
-/** True for a database of libc whose default collation is the order of code points. `to_jsonb` covers old servers. */
-const IS_BINARY = `select (datcollate ~* '^(C|POSIX|C\\.UTF-?8)$' and pg_encoding_to_char(encoding) = 'UTF8'
-  and coalesce(to_jsonb(d) ->> 'datlocprovider', 'c') <> 'i')::int from pg_database d where datname = current_database()`
+/**
+ * `binary` for a database of libc whose default collation is the order of code points, and otherwise the settings of its locale.
+ * `to_jsonb` covers the columns that only some versions have.
+ */
+const COLLATION = `select case when datcollate ~* '^(C|POSIX|C\\.UTF-?8)$' and pg_encoding_to_char(encoding) = 'UTF8' and provider <> 'i'
+  then 'binary' else concat_ws(' ', encoding, provider, coalesce(locale, lower(replace(datcollate::text, '-', ''))), rules) end
+from pg_database d, lateral (select coalesce(j ->> 'datlocprovider', 'c'), coalesce(j ->> 'datlocale', j ->> 'daticulocale'),
+  j ->> 'daticurules' from to_jsonb(d) j) as l(provider, locale, rules) where datname = current_database()`
 
 /** Reads the columns of configured tables from one of their actual tables, and keeps them until a schema change is noticed. */
 export class CatalogCache {
@@ -15,7 +27,7 @@ export class CatalogCache {
   readonly #cluster: Cluster
   readonly #layout: Layout
   readonly #tables = new Map<string, ReadonlyMap<string, ColumnInfo>>()
-  readonly #isBinary: (boolean | undefined)[] = []
+  readonly #collations: (string | undefined)[] = []
 
   readonly #replicaLagMs: number
   #version = 0
@@ -84,19 +96,20 @@ export class CatalogCache {
   #noteChange(): void {
     this.#version++
     this.#changedAtMs = performance.now()
-    this.#isBinary.length = 0
+    this.#collations.length = 0
     this.stars.clear()
   }
 
-  async isDefaultCollationBinary(sources: readonly number[]): Promise<boolean> {
-    if (this.#cluster.engine.name !== 'postgres') return false
+  /** Only for PostgreSQL. */
+  async defaultCollation(sources: readonly number[]): Promise<DefaultCollation> {
+    const found = new Set<string>()
     for (const source of sources) {
+      const { control } = this.#cluster.sources[source]!
       // Each answer is used at once, because a schema change clears the cache.
-      this.#isBinary[source] ??=
-        (await this.#cluster.sources[source]!.control.use((session) => session.scalar(IS_BINARY))) === '1'
-      if (!this.#isBinary[source]) return false
+      this.#collations[source] ??= String(await control.use((session) => session.scalar(COLLATION)))
+      found.add(this.#collations[source])
     }
-    return true
+    return found.size > 1 ? 'mixed' : found.has('binary') ? 'binary' : 'shared'
   }
 
   /** Asks the next source if one is down. */

@@ -1,16 +1,9 @@
 import type { SelectQueryNode } from 'kysely'
 import { render, type Statement } from '../compile/template.ts'
-import {
-  ast,
-  hiddenName,
-  type KeyedRow,
-  type MergePlan,
-  type Merger,
-  type RawRow,
-  type Shard,
-} from '../core/index.ts'
+import { ast, hiddenName, type KeyedRow, type MergePlan, type RawRow, type Shard } from '../core/index.ts'
 import type { Engine } from '../engines/engine.ts'
 import type { RawResult } from '../engines/raw-result.ts'
+import type { SourceMerge } from './source-merge.ts'
 
 /**
  * One statement for each source. The actual tables of a source are joined by UNION ALL, which gives them one snapshot and
@@ -32,13 +25,19 @@ export function fanOutStatements(
   }
   const template = compile(rowsMax)
   const isMysql = engine.name === 'mysql'
+  // An arm without a limit needs no order, and MariaDB refuses a window function there.
+  const { orderBy: _, ...unordered } = merge.node
+  const armTemplate =
+    isMysql && rowsMax === undefined
+      ? engine.compile(unordered, { sharded, sharesParameters: true })
+      : template
   const statements = new Map<number, Statement>()
   for (const source of new Set(shards.map((shard) => shard.source))) {
     // In the order in which a schema change reaches them: see `StarColumns`.
     const own = shards
       .filter((shard) => shard.source === source)
       .sort((a, b) => Number(a.suffix) - Number(b.suffix))
-    const units = own.map(({ suffix }) => render(template, () => suffix))
+    const units = own.map(({ suffix }) => render(own.length > 1 ? armTemplate : template, () => suffix))
     if (units.length === 1) {
       statements.set(source, units[0]!)
       continue
@@ -71,7 +70,7 @@ export async function* mergeStreams(
   streams: readonly AsyncIterator<RawResult>[],
   first: readonly RawResult[],
   pick: readonly ((rows: readonly RawRow[]) => readonly RawRow[])[],
-  merger: Merger,
+  merge: SourceMerge,
   { offset, limit = Infinity }: MergePlan,
   size: number,
 ): AsyncGenerator<readonly RawRow[]> {
@@ -83,16 +82,22 @@ export async function* mergeStreams(
     head: undefined as KeyedRow | undefined,
   }))
   const live = new Set(cursors)
+  const { merger } = merge
   let chunk: RawRow[] = []
+  let hasNewRows = true
   for (let taken = 0; taken < offset + limit; taken++) {
-    let best: (typeof cursors)[number] | undefined
-    for (const cursor of live) {
+    for (const cursor of live)
       while (cursor.at === cursor.rows.length && live.has(cursor)) {
         const next = await cursor.stream.next()
         if (next.done) live.delete(cursor)
-        else [cursor.rows, cursor.at] = [cursor.pick(next.value.rows), 0]
+        else [cursor.rows, cursor.at, hasNewRows] = [cursor.pick(next.value.rows), 0, true]
       }
-      if (!live.has(cursor)) continue
+    // Ranks hold only among the values that were ranked together.
+    if (hasNewRows && (await merge.rank([...live].flatMap(({ rows, at }) => rows.slice(at)))))
+      for (const cursor of live) cursor.head = undefined
+    hasNewRows = false
+    let best: (typeof cursors)[number] | undefined
+    for (const cursor of live) {
       cursor.head ??= merger.keyed(cursor.rows[cursor.at]!)
       if (!best || merger.compare(cursor.head, best.head!) < 0) best = cursor
     }

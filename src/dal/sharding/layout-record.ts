@@ -10,6 +10,8 @@ import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 const { raw, value } = ast
 
 const VERSION = 1
+/** The version of a plain layout. Release cb9c403 would look for tables with suffixes, and refuses this version. */
+export const PLAIN_VERSION = 2
 /** A process reads the record of a source again before it uses that source, if its last read is older than this. */
 export const RECHECK_MS = 1_000
 
@@ -44,9 +46,9 @@ export async function readRecord(session: Session): Promise<LayoutRecord | undef
   if (!(await tableExists(session, 'fenbu_layout'))) return undefined
   const text = await session.scalar('select layout from fenbu_layout')
   const record = text === undefined ? undefined : (JSON.parse(text as string) as LayoutRecord)
-  if (!record || record.version === VERSION) return record
+  if (!record || record.version === VERSION || record.version === PLAIN_VERSION) return record
   throw mismatch(
-    `${session.label} has a layout of version ${record.version}, and this fenbu reads version ${VERSION}; upgrade fenbu`,
+    `${session.label} has a layout of version ${record.version}, and this fenbu reads up to version ${PLAIN_VERSION}; upgrade fenbu`,
   )
 }
 
@@ -78,10 +80,15 @@ export class LayoutGuard {
   readonly #wanted: Placement
   readonly #checkedAtMs: number[] = []
   readonly #checks: (Promise<void> | undefined)[] = []
+  readonly #version: number
+  readonly #checkNew: (table: string) => Promise<void>
   #id: string | undefined
 
-  constructor(cluster: Cluster<BaseEngine>, layout: Layout) {
+  /** `checkNew` runs before a table is recorded. By default it refuses a table that exists without suffixes. */
+  constructor(cluster: Cluster<BaseEngine>, layout: Layout, checkNew?: (table: string) => Promise<void>) {
     this.#cluster = cluster
+    this.#version = layout.isPlain ? PLAIN_VERSION : VERSION
+    this.#checkNew = checkNew ?? ((table) => this.#checkUnused(table))
     this.#wanted = describeLayout(layout)
   }
 
@@ -110,6 +117,14 @@ export class LayoutGuard {
     return this.#checks[source]
   }
 
+  /** Compares the records of all sources, and records nothing. */
+  async checkAll(): Promise<void> {
+    const records = await Promise.all(this.#cluster.sources.map(({ control }) => control.use(readRecord)))
+    this.#id ??= records[0]?.id
+    for (const [source, record] of records.entries())
+      this.#compare(source, record ?? this.#refuseEmpty(source))
+  }
+
   /** Fails unless a session is connected to that source. */
   async checkSession(source: number, session: Session): Promise<void> {
     this.#compare(source, (await readRecord(session)) ?? this.#refuseEmpty(source))
@@ -133,9 +148,9 @@ export class LayoutGuard {
     // Another process may have started meanwhile.
     if (!records[0] && records.some(Boolean) && !(await read(0))) this.#refuseEmpty(0)
     for (const name of Object.keys(this.#wanted.tables))
-      if (!records.some((record) => record?.tables[name])) await this.#checkUnused(name)
+      if (!records.some((record) => record?.tables[name])) await this.#checkNew(name)
     const first = await this.#ensure(0, {
-      version: VERSION,
+      version: this.#version,
       id: randomUUID(),
       source: sources[0]!.name,
       state: 'creating',
@@ -184,6 +199,7 @@ export class LayoutGuard {
   #compare(source: number, record: LayoutRecord): void {
     const { sources, tables } = this.#wanted
     const name = sources[source]!
+    if (record.version !== this.#version) throw otherPlacement(name, record)
     if (record.state === 'copying' || record.state === 'cleaning')
       throw dalError(
         'DAL_REBALANCING',
@@ -211,6 +227,15 @@ export class LayoutGuard {
       `${this.#wanted.sources[source]} has no recorded layout, but other sources have; correct its URL, or restore it from a backup`,
     )
   }
+}
+
+/** The error for a configuration of `shards()` on the databases of `sharded()`, or the reverse. */
+export function otherPlacement(source: string, { version }: LayoutRecord): Error {
+  const owner =
+    version === PLAIN_VERSION
+      ? 'shards(), whose tables have no suffixes'
+      : 'sharded(), whose tables have suffixes'
+  return mismatch(`${source} has the layout of ${owner}; use that function, or correct the URL`)
 }
 
 export function mismatch(message: string): Error {

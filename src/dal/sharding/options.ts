@@ -110,20 +110,8 @@ export function resolveShardedOptions<Kind extends BaseEngine>(
     ...DIALECT_OPTIONS,
   ])
   const { sources, tables, transactions, crossSourceWrites } = options
-  checkRecord(WHERE, 'sources', sources, '{ name: url, … }')
+  const names = sourceNamesOf(WHERE, sources)
   checkRecord(WHERE, 'tables', tables, "{ name: { key: 'column' }, … }")
-  const names = Object.keys(sources)
-  if (names.length === 0 || names.length > SOURCES_MAX)
-    throw invalidOption(WHERE, 'sources', sources, `1 to ${SOURCES_MAX} sources`)
-  // JavaScript would sort names that are numbers, and the order of the sources matters.
-  for (const name of names)
-    if (!/^[a-z][\w-]{0,29}$/i.test(name))
-      throw invalidOption(
-        WHERE,
-        'the name of a source',
-        name,
-        'a letter, then up to 29 letters, digits, _ and -',
-      )
   const resolved = resolveOptions(WHERE, Object.entries(sources), options, engines)
   if (!resolved.engine.sharding)
     throw invalidOption(WHERE, 'the engine', resolved.engine.name, 'PostgreSQL, MySQL, MariaDB or SQLite')
@@ -148,6 +136,33 @@ export function resolveShardedOptions<Kind extends BaseEngine>(
   }
 }
 
+export function sourceNamesOf(where: string, sources: object): string[] {
+  checkRecord(where, 'sources', sources, '{ name: url, … }')
+  const names = Object.keys(sources)
+  if (names.length === 0 || names.length > SOURCES_MAX)
+    throw invalidOption(where, 'sources', sources, `1 to ${SOURCES_MAX} sources`)
+  // JavaScript would sort names that are numbers, and the order of the sources matters.
+  for (const name of names)
+    if (!/^[a-z][\w-]{0,29}$/i.test(name))
+      throw invalidOption(
+        where,
+        'the name of a source',
+        name,
+        'a letter, then up to 29 letters, digits, _ and -',
+      )
+  return names
+}
+
+export function checkTableName(where: string, name: string): void {
+  if (!/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name) || Buffer.byteLength(name) > 54 || name.startsWith('fenbu_'))
+    throw invalidOption(
+      where,
+      'the name of a table',
+      name,
+      'up to 54 bytes of letters, digits and _, not starting with fenbu_',
+    )
+}
+
 function layoutOf(sources: readonly string[], options: ShardedOptions['tables']): Layout {
   const algorithms = new Map<string, Algorithm>()
   const algorithmFor = (name: string, path: readonly string[]): Algorithm => {
@@ -168,13 +183,7 @@ function layoutOf(sources: readonly string[], options: ShardedOptions['tables'])
   }
   const tables = Object.entries(options).map(([name, table]): Table => {
     const where = `tables.${name}`
-    if (!/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name) || Buffer.byteLength(name) > 54 || name.startsWith('fenbu_'))
-      throw invalidOption(
-        WHERE,
-        'the name of a table',
-        name,
-        'up to 54 bytes of letters, digits and _, not starting with fenbu_',
-      )
+    checkTableName(WHERE, name)
     if (table === 'broadcast') return { type: 'broadcast', name }
     checkRecord(WHERE, where, table, "{ key }, { source } or 'broadcast'")
     if ('source' in table) {

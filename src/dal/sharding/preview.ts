@@ -17,7 +17,7 @@ export interface Preview {
     readonly sql: string
     readonly parameters: readonly unknown[]
   }[]
-  /** The steps that run in this process, in order. */
+  /** The steps that combine the results, in order. */
   readonly merge: readonly string[]
 }
 
@@ -56,12 +56,14 @@ export async function previewOn(router: ShardRouter, given: Query): Promise<Prev
 }
 
 function stepsOf({ grouping, order, offset, limit }: MergePlan): string[] {
-  const aggregates = grouping?.outputs.flatMap((term) => term?.type ?? []) ?? []
+  const aggregates =
+    grouping?.outputs.flatMap((term) => (term && term.type !== 'computed' ? term.type : [])) ?? []
   const steps = [
     'concatenate',
     grouping?.keys.length && 'group',
     aggregates.length > 0 && `aggregate (${aggregates.join(', ')})`,
     grouping?.having && 'filter by HAVING',
+    grouping?.computation && 'evaluate the expressions around aggregates in one source',
     order.length > 0 && 'sort',
     offset > 0 && `skip ${offset}`,
     limit !== undefined && `take ${limit}`,

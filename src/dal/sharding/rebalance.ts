@@ -2,9 +2,9 @@
 import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import { actualName, ast, dalError, type Layout } from '../core/index.ts'
-import { BASE_ENGINES } from '../engines/base-engines.ts'
 import type { Session } from '../engines/session.ts'
-import { Cluster } from '../runtime/cluster.ts'
+import { tryFileLock } from '../shards/file-lock.ts'
+import { type CommandOptions, type Configured, clusterOf, configuredBy } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete, readEntries, stepOf } from './ddl-journal.ts'
 import {
   describeLayout,
@@ -16,11 +16,12 @@ import {
   writeRecord,
 } from './layout-record.ts'
 import { failed, rehearse } from './move/engine.ts'
+import { withDeferredKeys } from './move/plain-engines.ts'
+import { checkPlainSources } from './move/plain-sources.ts'
 import { ancestorsOf, checkRelations } from './move/relations.ts'
 import { MoveSources, type Waiting } from './move/sources.ts'
 import { MoveSteps, once, shardsIn } from './move/steps.ts'
 import { forgetMoveSteps, onTables, undoMove } from './move/undo.ts'
-import { resolveShardedOptions, type ShardedOptions } from './options.ts'
 import { run, tableExists } from './own-tables.ts'
 import { TableMove } from './table-move.ts'
 
@@ -59,9 +60,8 @@ export interface AbortResult {
 }
 
 /** The recorded state when a command starts. */
-interface Start {
+interface Start extends Configured {
   readonly sources: MoveSources
-  readonly layout: Layout
   /** By source. The first is changed first and becomes ready last. */
   readonly records: readonly [LayoutRecord, ...(LayoutRecord | undefined)[]]
   readonly entries: readonly Entry[]
@@ -69,7 +69,7 @@ interface Start {
 
 /** Changes the recorded layout to the configured one. After a crash, the same call resumes. */
 export function rebalance(
-  options: ShardedOptions,
+  options: CommandOptions,
   { dryRun = false, onProgress = () => {}, ...waiting }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
   return withLock(options, waiting, (start) => new Rebalance(start, onProgress).run(dryRun))
@@ -77,7 +77,7 @@ export function rebalance(
 
 /** Returns to the old layout, unless the cleanup has begun. It takes the new configuration, or the old one if a new source is lost. */
 export function abortRebalance(
-  options: ShardedOptions,
+  options: CommandOptions,
   waiting: Partial<Waiting> = {},
 ): Promise<AbortResult> {
   return withLock(options, waiting, async ({ sources, records, entries }) => {
@@ -94,20 +94,19 @@ export function abortRebalance(
 }
 
 async function withLock<Result>(
-  options: ShardedOptions,
+  options: CommandOptions,
   { timeoutMs = TIMEOUT_MS, onWait = () => {} }: Partial<Waiting>,
   action: (start: Start) => Promise<Result>,
 ): Promise<Result> {
-  // The lock, a reader and a writer may all be in one source.
-  const resolved = resolveShardedOptions({ ...options, poolSize: 3 }, BASE_ENGINES)
-  const cluster = new Cluster(resolved)
+  const cluster = clusterOf(options)
   const sources = new MoveSources(cluster, { timeoutMs, onWait })
   try {
     return await cluster.sources[0]!.pool.use(async (session) => {
       // Closing the pool releases it.
       await session.setMigrationLock!(true)
       const records = await readRecords(sources)
-      return action({ sources, layout: resolved.layout, records, entries: await sources.use(0, readEntries) })
+      const { layout, local } = configuredBy(options, records[0])
+      return action({ sources, layout, local, records, entries: await sources.use(0, readEntries) })
     })
   } catch (error) {
     // A driver's error has a code, and a callback's error passes unchanged.
@@ -150,6 +149,7 @@ async function readRecords(sources: MoveSources): Promise<Start['records']> {
 class Rebalance {
   readonly #sources: MoveSources
   readonly #layout: Layout
+  readonly #local: ReadonlySet<string>
   readonly #old: LayoutRecord
   readonly #target: Placement
   readonly #entries: readonly Entry[]
@@ -163,12 +163,13 @@ class Rebalance {
   #isStopped = false
 
   constructor(
-    { sources, layout, records, entries }: Start,
+    { sources, layout, local, records, entries }: Start,
     onProgress: (progress: RebalanceProgress) => void,
   ) {
     const [old] = records
     this.#sources = sources
     this.#layout = layout
+    this.#local = local
     this.#old = old
     this.#entries = entries
     this.#onProgress = onProgress
@@ -208,17 +209,34 @@ class Rebalance {
       await this.#plan(state === 'cleaning', isDryRun)
     }
     if (isDryRun) return this.#result()
-    if (state === 'cleaning') {
-      // Release cb9c403 had no fence.
-      await this.#fence()
-      await this.#plan(true)
-    } else await this.#copy().catch((error) => this.#giveUp(error))
-    await this.#clean()
+    const unlock = await this.#excludeClients()
+    try {
+      if (state === 'cleaning') {
+        // Release cb9c403 had no fence.
+        await this.#fence()
+        await this.#plan(true)
+      } else await this.#copy().catch((error) => this.#giveUp(error))
+      await this.#clean()
+    } finally {
+      unlock?.()
+    }
     return this.#result()
+  }
+
+  /** On SQLite, `shards()` compares the layout only when it starts, and holds a lock until it is closed. */
+  async #excludeClients(): Promise<(() => void) | undefined> {
+    if (!this.#layout.isPlain || this.#sources.flavor !== 'sqlite') return undefined
+    const { names, firstUrl } = this.#sources
+    return this.#sources.until(`a process has ${names[0]} open with shards()`, 'stop the application', () =>
+      tryFileLock(firstUrl, 'exclusive'),
+    )
   }
 
   /** Counts the rows and runs every check. It leaves the databases unchanged. Only a dry run tries rows: a copy fails in the same way. */
   async #plan(isCleaning: boolean, isDryRun = false): Promise<void> {
+    const { isPlain } = this.#layout
+    if (isPlain && !isCleaning)
+      await checkPlainSources(this.#sources, this.#old, { layout: this.#layout, local: this.#local })
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(
       (name) =>
@@ -232,7 +250,7 @@ class Rebalance {
     )
     for (const move of moves) await move.survey(isCleaning)
     if (!isCleaning) for (const move of moves) await move.planTables((source) => this.#started.has(source))
-    this.#parents = await checkRelations(this.#sources, moves)
+    this.#parents = await checkRelations(this.#sources, moves, isPlain)
     // A table has more ancestors than its parent, unless they are in a cycle.
     const depths = new Map(moves.map((move) => [move, ancestorsOf(move, this.#parents).add(move).size]))
     this.#moves = moves.toSorted((a, b) => depths.get(a)! - depths.get(b)!)
@@ -240,6 +258,12 @@ class Rebalance {
   }
 
   async #rehearse(source: number, withRows: boolean): Promise<void> {
+    if (this.#layout.isPlain && withRows && source >= this.#old.sources.length && !this.#started.has(source))
+      return this.#sources.write(source, (session) =>
+        rehearse(session, async () => {
+          for (const move of this.#moves) await move.tryRows(source, session)
+        }),
+      )
     if (!this.#moves.some(({ newTables }) => newTables.some(({ shard }) => shard.source === source))) return
     await this.#sources.write(source, (session) =>
       rehearse(session, async () => {
@@ -254,7 +278,7 @@ class Rebalance {
 
   /** Gives a new source the schemas and types. */
   async #createTypes(source: number, session: Session): Promise<void> {
-    if (source < this.#old.sources.length) return
+    if (source < this.#old.sources.length || this.#layout.isPlain) return
     for (const { seq, change } of this.#entries)
       if (change.table === undefined) await applyChange(session, seq, change, { source, suffix: '' })
     await this.#sources.use(0, async (first) => this.#sources.engine.copyTypes?.(first, session))
@@ -293,12 +317,29 @@ class Rebalance {
       await this.#sources.write(source, (session) => this.#createTypes(source, session))
     const tables = this.#moves.flatMap((move) => move.newTables)
     for (const table of tables) await table.create()
-    const copied = this.#progress('copy', this.#moves)
-    for (const move of this.#moves) await move.copy(copied)
+    await this.#copyRows(this.#progress('copy', this.#moves))
+    if (this.#layout.isPlain) for (const move of this.#moves) await move.raiseCounters()
     for (const table of tables) await table.finish('complete')
     for (const table of tables) await table.finish('foreignKeys')
     const verified = this.#progress('verify', this.#moves)
     for (const move of this.#moves) await move.verify(verified)
+  }
+
+  /** The tables of a plain layout have their foreign keys already. On PostgreSQL, a cycle of them needs one transaction. */
+  async #copyRows(step: (rows: number) => void): Promise<void> {
+    const cyclic = this.#moves.flatMap((move) =>
+      ancestorsOf(move, this.#parents).has(move) ? [move.table.name] : [],
+    )
+    if (!this.#layout.isPlain || this.#sources.flavor !== 'postgres' || cyclic.length === 0) {
+      for (const move of this.#moves) await move.copy(step)
+      return
+    }
+    for (const source of [...this.#sources.names.keys()].slice(this.#old.sources.length))
+      await this.#sources.write(source, (session) =>
+        withDeferredKeys(session, cyclic, async () => {
+          for (const move of this.#moves) await move.copyInto(source, session, step)
+        }),
+      )
   }
 
   /** Returns to the old layout, unless the same command can continue from here. */

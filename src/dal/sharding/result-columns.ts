@@ -1,7 +1,8 @@
 // While a schema change has reached only some shards, their results have different columns.
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { isUnionMismatch } from '../../engines/index.ts'
-import { actualName, dalError, type Layout, type RawRow, type Shard } from '../core/index.ts'
+import { statementOf } from '../compile/template.ts'
+import { actualName, dalError, type Layout, type MergePlan, type RawRow, type Shard } from '../core/index.ts'
 import type { RawResult, ResultColumn } from '../engines/raw-result.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 
@@ -18,7 +19,11 @@ export function sharedColumns(
   results: readonly RawResult[],
   tables: string,
 ): { columns: RawResult['columns']; pick: readonly ((rows: readonly RawRow[]) => readonly RawRow[])[] } {
-  const { columns } = results.reduce((a, b) => (b.columns.length < a.columns.length ? b : a))
+  const narrowest = results.reduce((a, b) => (b.columns.length < a.columns.length ? b : a))
+  const enums = results.flatMap((result) => result.columns.filter(({ type }) => type === 'enum'))
+  const columns = narrowest.columns.map(
+    (column) => enums.find((each) => isSameColumn(each, column)) ?? column,
+  )
   const pick = results.map(({ columns: own }) => {
     const isSame = own.length === columns.length && own.every((each, at) => isSameColumn(each, columns[at]!))
     if (isSame) return (rows: readonly RawRow[]) => rows
@@ -44,9 +49,11 @@ export function aligned(results: readonly RawResult[], tables: string): RawResul
   return results.map((result, at) => ({ ...result, columns, rows: pick[at]!(result.rows) }))
 }
 
-/** A type of PostgreSQL that the application has defined has another id in each database, and so its own parser. */
 function isSameColumn(a: ResultColumn, b: ResultColumn): boolean {
-  if (a.name !== b.name || a.type !== b.type) return false
+  // On MariaDB and MySQL, an enum can become text in a UNION, which only a source with several of the shards runs.
+  const typeOf = ({ type }: ResultColumn): string => (type === 'enum' ? 'text' : type)
+  if (a.name !== b.name || typeOf(a) !== typeOf(b)) return false
+  // A type of PostgreSQL that the application has defined has another id in each database, and so its own parser.
   return a.decode === b.decode || (a.type === 'other' && String(a.decode) === String(b.decode))
 }
 
@@ -54,6 +61,27 @@ function isSameColumn(a: ResultColumn, b: ResultColumn): boolean {
 export function unionError(error: unknown, tables: string): unknown {
   const isMismatch = !isFenbuError(error) && isUnionMismatch(error)
   return isMismatch ? schemaChanging(tables, `have different columns (${shownError(error)})`, error) : error
+}
+
+/**
+ * MySQL: the numbers of an enum can be compared only if all actual tables list its values in one order. Call it after the
+ * statement: a change that the statement saw in part shows as a type other than the planned one.
+ */
+export async function checkEnums(
+  { sources }: Cluster,
+  layout: Layout,
+  enums: MergePlan['enums'],
+  source: number,
+): Promise<void> {
+  for (const { table, column } of enums) {
+    const shards = layout.shardsOf(layout.tables.get(table)!).filter((shard) => shard.source === source)
+    const sql = `select column_type from information_schema.columns
+  where table_schema = database() and column_name = ? and table_name in (${shards.map(() => '?')})`
+    const statement = statementOf(sql, column.name, ...shards.map((shard) => actualName(table, shard)))
+    const { rows } = await sources[source]!.control.use((session) => session.query(statement))
+    if (rows.some(([type]) => String(Buffer.from(type as string)) !== column.type))
+      throw schemaChanging(table, `disagree on the values of the enum ${column.name}`)
+  }
 }
 
 /**

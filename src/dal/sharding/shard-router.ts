@@ -12,7 +12,6 @@ import {
   isPlainRead,
   keyColumnOf,
   type Layout,
-  Merger,
   type Node,
   namesOf,
   type Plan,
@@ -36,7 +35,8 @@ import { LayoutGuard, mismatch } from './layout-record.ts'
 import { LookupCache } from './lookup-cache.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
-import { aligned, schemaChanging, sharedColumns, unionError } from './result-columns.ts'
+import { aligned, checkEnums, schemaChanging, sharedColumns, unionError } from './result-columns.ts'
+import { SourceMerge, type UseSession } from './source-merge.ts'
 
 /** Rows that a stream fetches from a source at a time, at least. */
 const FETCH_ROWS_MIN = 250
@@ -246,9 +246,12 @@ export class ShardRouter implements Router {
       const first = await settled(streams.map(async (stream) => (await stream.next()).value as RawResult))
       for (const [at, check] of checks.entries()) await check(first[at]!)
       const shared = sharedColumns(first, namesOf(planned.analysis))
-      const { merger, columns } = await this.#mergerOf(planned as MergePlanned, shared)
-      for await (const rows of mergeStreams(streams, first, shared.pick, merger, plan.merge, size))
-        yield { columns, rows }
+      // A second connection could wait for those that the streams hold.
+      const merge = await this.#mergeOf(planned as MergePlanned, shared, (action) =>
+        action(leases[0]!.session),
+      )
+      for await (const rows of mergeStreams(streams, first, shared.pick, merge, plan.merge, size))
+        yield { columns: merge.columns, rows }
     } catch (error) {
       const { analysis } = planned
       throw withTables(plan.type === 'merge' ? unionError(error, namesOf(analysis)) : error, analysis)
@@ -381,6 +384,11 @@ export class ShardRouter implements Router {
         : undefined
     if (!id) return { node }
     const { column, from } = id
+    const { values, into } = node as InsertQueryNode
+    if (values && !ast.is(values, 'ValuesNode') && countDefaults(node as InsertQueryNode, column) > 0) {
+      const message = `INSERT … SELECT cannot generate ${ast.tableName(into!)}.${column}; select it too, or insert the rows as values`
+      throw dalError('DAL_UNSUPPORTED', message)
+    }
     const ids: unknown[] = []
     for (let left = countDefaults(node as InsertQueryNode, column); left > 0; left--)
       ids.push(await (typeof from === 'function' ? from() : from.take()))
@@ -504,11 +512,12 @@ export class ShardRouter implements Router {
       const message = `merging the shards of ${namesOf(planned.analysis)} needs more than ${maxMergeRows} rows in memory; ${advice}, or raise maxMergeRows`
       throw dalError('DAL_ROW_BUDGET', message)
     }
-    const { merger, columns } = await this.#mergerOf(planned, results[0]!)
-    return { columns, rows: merger.merge(rows) }
+    const { source } = planned.plan.shards[0]!
+    const use: UseSession = (action) => connection.use(source, this.#accessOf(planned, source), action)
+    return (await this.#mergeOf(planned, results[0]!, use)).result(rows)
   }
 
-  /** Returns the checks for the result of each source, if `*` needs them. */
+  /** Returns the checks for the result of each source, if `*` or an enum needs them. */
   async #beforeMerge(
     { plan: { merge, shards } }: MergePlanned,
     statements: readonly (readonly [source: number, Statement])[],
@@ -516,26 +525,42 @@ export class ShardRouter implements Router {
     // The results of SQLite do not show that a sort key has become text, and the check needs no round trip there.
     if (this.cluster.engine.name === 'sqlite' && merge.hidden > 0)
       await this.#catalog.watch.checkNow(shards[0]!.source)
-    if (merge.starred.length === 0) return []
-    return settled(statements.map(([source]) => this.#catalog.stars.expect(merge.starred, shards, source)))
+    if (merge.starred.length === 0 && merge.enums.length === 0) return []
+    return settled(
+      statements.map(async ([source]) => {
+        const checkStars = await this.#catalog.stars.expect(merge.starred, shards, source)
+        return async (result: RawResult) => {
+          await checkStars(result)
+          await checkEnums(this.cluster, this.layout, merge.enums, source)
+        }
+      }),
+    )
   }
 
-  async #mergerOf(
-    { plan }: MergePlanned,
+  async #mergeOf(
+    { plan, analysis }: MergePlanned,
     { columns }: Pick<RawResult, 'columns'>,
-  ): Promise<{ merger: Merger; columns: RawResult['columns'] }> {
+    use: UseSession,
+  ): Promise<SourceMerge> {
+    const { engine } = this.cluster
     const hasText = columns
       .slice(columns.length - plan.merge.hidden)
       .some(({ type }) => type.endsWith('text'))
-    const isDefaultCollationBinary =
-      hasText && (await this.#catalog.isDefaultCollationBinary(plan.shards.map(({ source }) => source)))
-    const context = { flavor: this.cluster.engine.name as Flavor, isDefaultCollationBinary }
-    const merger = new Merger(
-      plan.merge,
-      columns.map(({ type }) => type),
-      context,
-    )
-    return { merger, columns: columns.slice(0, columns.length - plan.merge.hidden) }
+    const defaultCollation =
+      hasText && engine.name === 'postgres'
+        ? await this.#catalog.defaultCollation(plan.shards.map(({ source }) => source))
+        : 'mixed'
+    const { suffix } = plan.shards[0]!
+    const compile = (node: Node): Statement =>
+      render(engine.compile(node, { sharded: this.sharded }), () => suffix)
+    const context = {
+      flavor: engine.name as Flavor,
+      defaultCollation,
+      tables: namesOf(analysis),
+      compile,
+      use,
+    }
+    return new SourceMerge(plan.merge, columns, context)
   }
 
   /** Checks that the databases which the application's coordinator has under the sources' names are those sources. */

@@ -4,18 +4,19 @@ import { statementOf } from '../compile/template.ts'
 import {
   actualName,
   type ColumnInfo,
-  keyColumnOf,
+  keyColumnIn,
   type Layout,
   type RawRow,
   type RawValue,
   type Shard,
-  storedKey,
+  shardOfStored,
   type Table,
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { stateOfStep } from './ddl-journal.ts'
-import { failed } from './move/engine.ts'
+import { failed, PROBE, runAll } from './move/engine.ts'
 import { duplicateIn, type Model, NewTable } from './move/new-table.ts'
+import { PLAIN_ENGINES } from './move/plain-engines.ts'
 import type { MoveSources } from './move/sources.ts'
 import { isSameShard, type MoveSteps, once, without } from './move/steps.ts'
 import { tableExists } from './own-tables.ts'
@@ -96,10 +97,7 @@ export class TableMove {
       this.#transfers.push(...this.added.map((to) => ({ from, to, rows })))
       return
     }
-    this.#key = keyColumnOf(
-      table,
-      new Map([[table.name, new Map(this.#columns.map((column) => [column.name, column]))]]),
-    )
+    this.#key = keyColumnIn(table, this.#columns)
     for (const from of present)
       await this.#eachMovedKey(from, async (moved) => {
         for (const { to, rows } of moved) this.#transferOf(from, to).rows += rows
@@ -158,17 +156,41 @@ export class TableMove {
     return tried
   }
 
+  /** In a plain layout, tries the rows of several old shards that may violate a unique index. The caller rolls back. */
+  async tryRows(source: number, session: Session): Promise<void> {
+    const transfers = this.#transfers.filter(({ to }) => to.source === source)
+    if (transfers.length < 2) return
+    const { uniques } = await this.#sources.engine.definitionOf(session, this.table.name)
+    if (uniques.every((columns) => columns.includes(this.#key!.name))) return
+    // PostgreSQL cannot switch the foreign keys of the table off.
+    const hasProbe = this.#sources.flavor === 'postgres'
+    if (hasProbe)
+      await runAll(session, [`create table ${PROBE} (like ${this.#nameOf(transfers[0]!.to)} including all)`])
+    for (const transfer of transfers)
+      await this.#transfer(session, transfer, hasProbe ? PROBE : this.table.name, () => {})
+    if (hasProbe) await runAll(session, [`drop table ${PROBE}`])
+  }
+
   /** Each transfer is one transaction in its target, which also records that it is done. */
   async copy(step: Step): Promise<void> {
-    for (const transfer of this.#transfers) {
-      const { from, to, rows } = transfer
-      const hasRun = await this.#sources.write(to.source, (session) =>
-        once(session, this.#steps.nameOf(this.table.name, from, to), () =>
-          this.#transfer(session, transfer, actualName(this.table.name, to), step),
-        ),
-      )
-      if (!hasRun) step(rows)
-    }
+    for (const transfer of this.#transfers)
+      await this.#sources.write(transfer.to.source, (session) => this.#copyOnce(session, transfer, step))
+  }
+
+  /** Like `copy` for one source, within the transaction of its session. */
+  async copyInto(source: number, session: Session, step: Step): Promise<void> {
+    for (const transfer of this.#transfers)
+      if (transfer.to.source === source) await this.#copyOnce(session, transfer, step)
+  }
+
+  /** Lets the counters of the tables that the user has created continue above those of the old shards. */
+  async raiseCounters(): Promise<void> {
+    const engine = PLAIN_ENGINES[this.#sources.flavor]
+    for (const to of this.prepared)
+      for (const from of this.old)
+        await this.#sources.write(to.source, (target) =>
+          this.#use(from, (origin) => engine.raiseCounters(origin, target, this.table.name)),
+        )
   }
 
   /** Compares the count and checksum of each new shard with those of the rows that belong there. */
@@ -200,7 +222,7 @@ export class TableMove {
     for (const from of this.#origins()) {
       let left = this.#transfers.reduce((sum, each) => sum + (each.from === from ? each.rows : 0), 0)
       const others = referrers.flatMap((other) =>
-        other.#key ? [{ table: actualName(other.table.name, from), key: other.#key.name }] : [],
+        other.#key ? [{ table: actualName(other.table.name, from), key: other.#key }] : [],
       )
       await this.#eachMovedKey(from, async (moved) => {
         const table = actualName(this.table.name, from)
@@ -215,6 +237,14 @@ export class TableMove {
       // These were deleted together with the rows to which they refer.
       if (left > 0) step(left)
     }
+  }
+
+  async #copyOnce(session: Session, transfer: Transfer, step: Step): Promise<void> {
+    const { from, to, rows } = transfer
+    const hasRun = await once(session, this.#steps.nameOf(this.table.name, from, to), () =>
+      this.#transfer(session, transfer, actualName(this.table.name, to), step),
+    )
+    if (!hasRun) step(rows)
   }
 
   #transfer(session: Session, { from, to }: Transfer, table: string, step: Step): Promise<void> {
@@ -277,9 +307,7 @@ export class TableMove {
   /** Empty if the key stays in its shard. */
   #destinationsOfKey(from: Shard, selected: RawValue): readonly Shard[] {
     const stored = this.#sources.engine.keyOf(selected)
-    const key = stored === null ? undefined : storedKey(stored, this.#key!)
-    const to =
-      key !== undefined && this.table.type === 'sharded' ? this.table.algorithm.shardOf(key) : undefined
+    const to = this.table.type === 'sharded' ? shardOfStored(this.table, stored, this.#key!) : undefined
     if (to && isSameShard(to, from)) return []
     if (to && this.added.includes(to)) return [to]
     const problem = to
@@ -312,7 +340,9 @@ export class TableMove {
 
   async #checkEmpty(shard: Shard): Promise<void> {
     if (await this.#scalar(shard, `select 1 from ${this.#nameOf(shard)} limit 1`))
-      throw failed(`${this.#labelOf(shard)} is a new shard, but exists and has rows; drop or rename it`)
+      throw failed(
+        `${this.#labelOf(shard)} is a new shard, but exists and has rows; ${this.#layout.isPlain ? 'delete them, also if a migration has inserted them' : 'drop or rename it'}`,
+      )
   }
 
   /** The order does not matter, because rows are read and written by column name. */

@@ -59,7 +59,7 @@ export interface KeyRows {
   readonly column: ColumnInfo
   readonly keys: readonly RawValue[]
   /** Tables in a cycle of foreign keys with `table`. An engine that cannot suspend these deletes their rows as well. */
-  readonly referrers: readonly { readonly table: string; readonly key: string }[]
+  readonly referrers: readonly { readonly table: string; readonly key: ColumnInfo }[]
 }
 
 export interface ForeignKey {

@@ -136,10 +136,11 @@ export const postgresMoves: MoveEngine = {
   /** PostgreSQL checks foreign keys at the end of a statement. */
   async deleteKeys(session, { table, column, keys, referrers }) {
     const rows = `from ${quote(table)} where ${quote(column.name)} in (${keys.map((_, at) => `$${at + 1}`).join(', ')})`
-    const others = referrers.map(
-      (other, at) =>
-        `fenbu_${at} as (delete from ${quote(other.table)} where ${quote(other.key)} in (select ${quote(column.name)} ${rows}))`,
-    )
+    const others = referrers.map(({ table: other, key }, at) => {
+      // In a plain layout, one key can be a UUID or an integer in one table and text in another.
+      const cast = key.kind === column.kind ? '' : '::text'
+      return `fenbu_${at} as (delete from ${quote(other)} where ${quote(key.name)}${cast} in (select ${quote(column.name)}${cast} ${rows}))`
+    })
     await session.query({
       sql: `${others.length > 0 ? `with ${others.join(', ')} ` : ''}delete ${rows}`,
       parameters: keys,

@@ -1,6 +1,8 @@
-import { actualName, type Shard } from '../../core/index.ts'
+import { shown } from '../../../base/index.ts'
+import { actualName, type Shard, type ShardedTable } from '../../core/index.ts'
+import { quoted, type Session } from '../../engines/session.ts'
 import type { TableMove } from '../table-move.ts'
-import { type ForeignKey, failed, type Trigger } from './engine.ts'
+import { type ForeignKey, failed, type Trigger, textRows } from './engine.ts'
 import type { MoveSources } from './sources.ts'
 
 /** An actual table of a configured one. */
@@ -16,6 +18,7 @@ interface Place {
 export async function checkRelations(
   sources: MoveSources,
   moves: readonly TableMove[],
+  isPlain: boolean,
 ): Promise<Map<TableMove, Set<TableMove>>> {
   const parents = new Map(moves.map((move) => [move, new Set<TableMove>()]))
   const { engine } = sources
@@ -28,9 +31,15 @@ export async function checkRelations(
       for (const key of await engine.foreignKeys(session)) {
         const [child, parent] = [places.get(key.table), places.get(key.parent)]
         if (child && parent) parents.get(child.move)!.add(parent.move)
-        if (!canMove(key, child, parent))
+        const [from, to] = [child?.move.table, parent?.move.table]
+        if (isPlain && source > 0 && to?.type === 'broadcast' && child?.move.loses(child.shard))
+          await checkSameParents(sources, session, key)
+        if (canMove(key, child, parent)) continue
+        if (isPlain && from?.type === 'sharded' && to?.type === 'sharded')
+          await checkSameKeys(session, key, from, to)
+        else
           throw failed(
-            `the foreign key from ${name}.${key.table} to ${key.parent} would cross shards after the move; drop it`,
+            `the foreign key from ${name}.${key.table} to ${key.parent} would cross shards after the move; ${isPlain ? "give both tables a key, make the parent 'broadcast', or " : ''}drop it`,
           )
       }
       for (const trigger of await engine.triggers(session))
@@ -46,8 +55,8 @@ export async function checkRelations(
       }
     })
   }
-  // Only a table that the rebalance creates gets its foreign keys after its rows.
-  for (const move of sources.flavor === 'postgres' ? moves : [])
+  // Only a table that the rebalance creates gets its foreign keys after its rows. Those of a plain layout are deferred.
+  for (const move of sources.flavor === 'postgres' && !isPlain ? moves : [])
     if (move.prepared.length > 0 && ancestorsOf(move, parents).has(move))
       throw failed(
         `${sources.labelOf(move.table.name, move.prepared[0]!)} exists already, and its foreign keys form a cycle; drop it, so that the rebalance creates it`,
@@ -81,6 +90,51 @@ function canMove(
     staysInSource &&
     !(parent && (parent.move.loses(parent.shard) || parent.move.removed.includes(parent.shard)))
   )
+}
+
+/** A new source gets the broadcast rows of the first. The application writes each copy, and may have given them other ids. */
+async function checkSameParents(sources: MoveSources, session: Session, key: ForeignKey): Promise<void> {
+  const [child, parent] = [key.table, key.parent].map((name) => quoted(sources.flavor, name))
+  const all = `select ${key.targets.map((target) => textOf(session, 'p', target)).join(', ')} from ${parent} p`
+  const copied = await sources.use(0, (first) => textRows(first, all))
+  const known = new Set(copied.map((row) => JSON.stringify(row)))
+  const used = await textRows(
+    session,
+    `${all} where exists (select 1 from ${child} c where ${joinOf(session, key)})`,
+  )
+  const missing = used.find((row) => !known.has(JSON.stringify(row)))
+  if (missing)
+    throw failed(
+      `${session.label}.${key.table} refers to the row ${shown(missing.join(', '))} of the broadcast table ${key.parent}, which ${sources.names[0]} lacks; give all copies the same rows, with the same ids`,
+    )
+}
+
+function textOf({ engine: { name } }: Session, alias: string, column: string): string {
+  return `cast(${alias}.${quoted(name, column)} as ${name === 'mysql' ? 'binary' : 'text'})`
+}
+
+/** The condition that joins the child `c` with the parent `p`. */
+function joinOf({ engine: { name } }: Session, { columns, targets }: ForeignKey): string {
+  return columns
+    .map((column, at) => `c.${quoted(name, column)} = p.${quoted(name, targets[at]!)}`)
+    .join(' and ')
+}
+
+/** The foreign keys of an ORM seldom include the shard key, so the rows themselves must show that they stay together. */
+async function checkSameKeys(
+  session: Session,
+  key: ForeignKey,
+  child: ShardedTable,
+  parent: ShardedTable,
+): Promise<void> {
+  const quote = (name: string): string => quoted(session.engine.name, name)
+  const [own, other] = [textOf(session, 'c', child.key), textOf(session, 'p', parent.key)]
+  const sql = `select ${own} as own, ${other} as other from ${quote(child.name)} c join ${quote(parent.name)} p on ${joinOf(session, key)} where ${own} <> ${other} limit 1`
+  const [row] = await textRows(session, sql)
+  if (row)
+    throw failed(
+      `a row of ${session.label}.${child.name} with the key ${shown(row[0])} refers to a row of ${parent.name} with the key ${shown(row[1])}, so their foreign key could cross shards after the move; change the row, or drop the foreign key`,
+    )
 }
 
 function wouldFire({ event }: Trigger, place: Place | undefined): boolean {

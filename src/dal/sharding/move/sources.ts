@@ -11,7 +11,7 @@ import { sqliteMoves } from './sqlite.ts'
 
 const ENGINES = { postgres: postgresMoves, mysql: mysqlMoves, sqlite: sqliteMoves }
 const POLL_MS = 200
-/** Transactions that a message names. */
+/** Transactions or differences that a message names. */
 const NAMED_MAX = 5
 
 export interface Waiting {
@@ -26,6 +26,7 @@ export class MoveSources {
   readonly engine: MoveEngine
   readonly flavor: Flavor
   readonly names: readonly string[]
+  readonly firstUrl: string
   readonly #cluster: Cluster<BaseEngine>
   readonly #waiting: Waiting
 
@@ -33,6 +34,7 @@ export class MoveSources {
     this.flavor = cluster.engine.name as Flavor
     this.engine = ENGINES[this.flavor]
     this.names = cluster.sources.map(({ name }) => name)
+    this.firstUrl = cluster.sources[0]!.url
     this.#cluster = cluster
     this.#waiting = waiting
   }
@@ -77,6 +79,19 @@ export class MoveSources {
   ): Promise<void> {
     const advice = `finish them with fenbu tx resolve${this.flavor === 'mysql' ? ' (they may belong to any database of the server)' : ''}`
     for (const source of sources) await this.#outlast(source, 'prepared', advice, deadlineMs)
+  }
+
+  /** Repeats `attempt` until it has a result, which another process prevents as `obstacle` says. */
+  async until<Result>(
+    obstacle: string,
+    advice: string,
+    attempt: () => Promise<Result | undefined>,
+  ): Promise<Result> {
+    for (const deadlineMs = performance.now() + this.#waiting.timeoutMs; ; ) {
+      const result = await attempt()
+      if (result !== undefined) return result
+      await this.#pause(obstacle, advice, deadlineMs)
+    }
   }
 
   /** Empty if the actual table does not exist. */
@@ -132,6 +147,6 @@ export class MoveSources {
   }
 }
 
-function listOf(items: readonly string[]): string {
+export function listOf(items: readonly string[]): string {
   return items.slice(0, NAMED_MAX).join('; ') + (items.length > NAMED_MAX ? '; …' : '')
 }

@@ -2,7 +2,7 @@ import { statementOf } from '../../compile/template.ts'
 import { actualName, ast } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { type Entry, stepOf } from '../ddl-journal.ts'
-import { type LayoutRecord, readRecord, writeRecord } from '../layout-record.ts'
+import { type LayoutRecord, PLAIN_VERSION, readRecord, writeRecord } from '../layout-record.ts'
 import { run, tableExists } from '../own-tables.ts'
 import { runAll, textRows } from './engine.ts'
 import type { MoveSources } from './sources.ts'
@@ -63,10 +63,18 @@ async function discardCopies(
     }
   }
   await onTables(session, 'drop', created)
-  await onTables(session, 'empty', filled)
+  // In a plain layout, tables that were not filled may refer to these, and the application may have set their counters.
+  await (record.version === PLAIN_VERSION ? deleteRows(session, filled) : onTables(session, 'empty', filled))
   for (const step of replayed)
     await run(session, ast.raw`delete from fenbu_step where step = ${ast.value(step)}`)
   await forgetMoveSteps(session)
+}
+
+/** PostgreSQL checks foreign keys at the end of a statement. */
+function deleteRows(session: Session, tables: readonly string[]): Promise<void> {
+  const deletes = tables.map((table) => `delete from ${quoted(session.engine.name, table)}`)
+  if (session.engine.name !== 'postgres' || deletes.length === 0) return runAll(session, deletes)
+  return runAll(session, [`with ${deletes.map((sql, at) => `fenbu_${at} as (${sql})`).join(', ')} select`])
 }
 
 export async function forgetMoveSteps(session: Session): Promise<void> {

@@ -1,0 +1,108 @@
+// Finds the parts of an expression that read several rows: aggregates and window functions.
+import type * as K from 'kysely'
+import { aliasOf, columnOf, is, type Node, nodesOf, raw, withChildren } from './ast.ts'
+import type { Scope } from './scopes.ts'
+
+const MERGEABLE = /^(?:count|sum|avg|min|max)$/i
+const CALL = /(?<![\p{L}\p{N}_.@])(count|sum|avg|min|max)\s*\((\s*distinct\b)?/iu
+/** Stands for a parameter in the text of a fragment. */
+const PARAMETER = '\0'
+
+export function isAggregate(node: Node): node is K.AggregateFunctionNode {
+  return is(node, 'AggregateFunctionNode') && !node.over
+}
+
+export function hasAggregate(expression: Node): boolean {
+  return ownNodesOf(expression).some(isAggregate)
+}
+
+/** The nodes of an expression, without those inside its subqueries. */
+export function ownNodesOf(expression: Node): Node[] {
+  return nodesOf(expression, (node) => node.kind !== 'SelectQueryNode')
+}
+
+/** The expressions of a SELECT that may hold its aggregates. */
+export function resultExpressionsOf({ selections = [], orderBy, having }: K.SelectQueryNode): Node[] {
+  return [...selections.map((each) => each.selection), ...(orderBy?.items ?? []), ...(having ? [having] : [])]
+}
+
+/** SQL assigns an aggregate to the outer query if all its columns come from there. */
+export function aggregatesOuterRows(subquery: K.SelectQueryNode, outer: Scope): boolean {
+  const isOuter = (node: Node): boolean => {
+    const table = columnOf(node)?.table
+    const items = [...(subquery.from?.froms ?? []), ...(subquery.joins ?? []).map((join) => join.table)]
+    const own = items.map((item) => aliasOf(item) ?? (item as K.TableNode).table?.identifier.name)
+    return table === undefined ? !subquery.from : outer.relations.has(table) && !own.includes(table)
+  }
+  return nodesOf(subquery, (node) => node === subquery || node.kind !== 'SelectQueryNode').some((node) => {
+    const columns = is(node, 'AggregateFunctionNode') ? nodesOf(node).filter((each) => columnOf(each)) : []
+    return columns.length > 0 && columns.every(isOuter)
+  })
+}
+
+/** The SELECT with aggregate nodes for sql`sum(…)`, `eb.fn('sum', …)` and the like. It compiles to equivalent SQL. */
+export function withAggregateNodes(select: K.SelectQueryNode): K.SelectQueryNode {
+  const { selections, orderBy, having } = select
+  return {
+    ...select,
+    // A column without an alias would get its name from the changed text.
+    ...(selections && {
+      selections: selections.map((each) => (is(each.selection, 'AliasNode') ? recognised(each) : each)),
+    }),
+    ...(orderBy && { orderBy: recognised(orderBy) }),
+    ...(having && { having: recognised(having) }),
+  } as K.SelectQueryNode
+}
+
+function recognised(given: Node): Node {
+  const isSubquery = is(given, 'RawNode') && given.sqlFragments.some((text) => /\bselect\b/i.test(text))
+  if (isSubquery || is(given, 'SelectQueryNode')) return given
+  const node = withChildren(given, recognised)
+  if (is(node, 'FunctionNode') && node.arguments.length === 1 && MERGEABLE.test(node.func))
+    return aggregateOf(node.func, node.arguments[0]!, false)
+  return is(node, 'RawNode') && node.sqlFragments.some((text) => CALL.test(text)) ? split(node) : node
+}
+
+/** Leaves a fragment as it is unless each call in it surely is an aggregate of one argument. */
+function split(node: K.RawNode): Node {
+  const text = node.sqlFragments.join(PARAMETER)
+  // Engines disagree on where a literal with a backslash, or after `#` or `$`, ends.
+  const code = text.replace(/'[^'\\\0]*'|"[^"\\\0]*"|`[^`\0]*`/g, (quoted) => '_'.repeat(quoted.length))
+  const isAmbiguous =
+    /['"`\\#$]|--|\/\*/.test(code) || node.sqlFragments.some((each) => each.includes(PARAMETER))
+  if (isAmbiguous) return node
+  const given = [...node.parameters]
+  const take = (part: string): Node[] => given.splice(0, part.split(PARAMETER).length - 1)
+  const parameters: Node[] = []
+  let [outside, at] = ['', 0]
+  for (let call = CALL.exec(code); call; call = CALL.exec(code.slice(at))) {
+    const start = at + call.index + call[0].length
+    const end = endOfArgument(code, start)
+    if (end === undefined || /^\s*all\b|\bby\b/i.test(code.slice(start, end))) return node
+    const [before, argument] = [text.slice(at, at + call.index), text.slice(start, end).trim()]
+    parameters.push(...take(before))
+    parameters.push(
+      aggregateOf(call[1]!, raw(argument.split(PARAMETER), ...take(argument)), Boolean(call[2])),
+    )
+    outside += before + PARAMETER
+    at = end + 1
+  }
+  outside += text.slice(at)
+  return outside.trim() === PARAMETER && at > 0
+    ? parameters[0]!
+    : raw(outside.split(PARAMETER), ...parameters, ...given)
+}
+
+/** The index of the parenthesis that closes a call; undefined if the call has several arguments. */
+function endOfArgument(code: string, start: number): number | undefined {
+  for (let at = start, depth = 0; at < code.length; at++) {
+    if (code[at] === '(') depth++
+    else if (code[at] === ')' && depth-- === 0) return at
+    else if (code[at] === ',' && depth === 0) return undefined
+  }
+  return undefined
+}
+
+function aggregateOf(func: string, argument: Node, distinct: boolean): K.AggregateFunctionNode {
+  return { kind: 'AggregateFunctionNode', func: func.toLowerCase(), aggregated: [argument], distinct }
+}

@@ -1,0 +1,112 @@
+import { quoted, type Session } from '../../engines/session.ts'
+import type { Configured } from '../command.ts'
+import type { Placement } from '../layout-record.ts'
+import { failed, textRows } from './engine.ts'
+import { PLAIN_ENGINES } from './plain-engines.ts'
+import { listOf, type MoveSources } from './sources.ts'
+
+/** The tables in which Prisma, Drizzle and TypeORM record migrations, with a query for the applied ones. They are never copied. */
+const HISTORIES: ReadonlyMap<string, string> = new Map([
+  [
+    '_prisma_migrations',
+    'select migration_name from _prisma_migrations where finished_at is not null and rolled_back_at is null',
+  ],
+  ['__drizzle_migrations', 'select created_at from __drizzle_migrations'],
+  ['drizzle.__drizzle_migrations', 'select created_at from drizzle.__drizzle_migrations'],
+  ['migrations', 'select name from migrations'],
+])
+
+/** The readable tables of other schemas, except those of the engine, of extensions, of fenbu and of other sources. */
+const PG_OTHER_TABLES = `select nspname, c.oid::regclass from pg_class c join pg_namespace n on n.oid = relnamespace
+where relkind in ('r', 'p') and not relispartition and nspname !~ '^(pg_|information_schema$)' and relname !~ '^(fenbu_|__drizzle_migrations$)'
+  and has_schema_privilege(n.oid, 'usage') and has_table_privilege(c.oid, 'select')
+  and not exists (select from pg_class where relnamespace = n.oid and relname = 'fenbu_layout')
+  and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`
+
+interface Schema {
+  readonly tables: readonly string[]
+  /** The tables, their parts and the applied migrations, each as text for a message. */
+  readonly parts: ReadonlySet<string>
+}
+
+/** Fails unless all sources of a plain layout have the same schema and migrations, and each table with rows has a placement. */
+export async function checkPlainSources(
+  sources: MoveSources,
+  old: Placement,
+  configured: Configured,
+): Promise<void> {
+  const { names } = sources
+  const first = await schemaOf(sources, 0, configured)
+  for (const [source, name] of [...names.entries()].slice(1)) {
+    const own = await schemaOf(sources, source, configured)
+    const only = (a: Schema, b: Schema, holder: string): string[] => {
+      const parts = [...a.parts].filter((part) => !b.parts.has(part))
+      return parts.length > 0 ? [`only ${holder} has ${listOf(parts)}`] : []
+    }
+    const differences = [...only(first, own, names[0]!), ...only(own, first, name)]
+    if (differences.length > 0)
+      throw failed(
+        `the schemas of ${names[0]} and ${name} differ: ${differences.join(', and ')}. Run the same migrations in every source, or configure a table that may differ as 'local'`,
+      )
+  }
+  for (const table of first.tables.filter((each) => !Object.hasOwn(old.tables, each)))
+    for (const [source, name] of old.sources.entries()) {
+      const sql = `select 1 from ${quoted(sources.flavor, table)} limit 1`
+      if (!(await sources.use(source, (session) => session.scalar(sql)))) continue
+      const advice = configured.layout.tables.has(table)
+        ? 'start the application once with it and the old sources'
+        : "configure it as 'local', or start the application once with { key } or 'broadcast' for it and the old sources"
+      throw failed(
+        `${name}.${table} has rows but no recorded placement, so they would stay behind; ${advice}`,
+      )
+    }
+  for (const source of sources.flavor === 'postgres' ? old.sources.keys() : [])
+    await sources.use(source, (session) => checkOtherSchemas(session, configured))
+}
+
+async function checkOtherSchemas(session: Session, { local }: Configured): Promise<void> {
+  for (const [schema, table] of await textRows(session, PG_OTHER_TABLES))
+    if (!local.has(`${schema}.*`) && (await session.scalar(`select 1 from ${table} limit 1`)))
+      throw failed(
+        `${table} in ${session.label} has rows, which would stay behind, because only the first schema of the search_path is sharded; move the table there, or configure '${schema}.*' as 'local'`,
+      )
+}
+
+function schemaOf(sources: MoveSources, source: number, { layout, local }: Configured): Promise<Schema> {
+  const engine = PLAIN_ENGINES[sources.flavor]
+  return sources.use(source, async (session) => {
+    const names = [
+      ...(await textRows(session, engine.tablesSql)).flat(),
+      ...(await drizzleHistoryOf(session)),
+    ]
+    const [tables, migrations, parts] = [[] as string[], [] as string[], [] as string[]]
+    for (const table of names.sort()) {
+      if (local.has(table) || table.startsWith('fenbu_') || table === 'typeorm_metadata') continue
+      const own = await engine.partsOf(session, table)
+      // An application may also have a table named `migrations`.
+      const isOther =
+        layout.tables.has(table) ||
+        (table === 'migrations' && !own.some((part) => /^(?:column )?\W?timestamp\W? bigint/.test(part)))
+      const history = isOther ? undefined : HISTORIES.get(table)
+      if (history)
+        migrations.push(
+          ...(await textRows(session, history)).map(([name]) => `the migration ${name} in ${table}`),
+        )
+      else {
+        tables.push(table)
+        parts.push(...own.map((part) => `${table}: ${part}`))
+      }
+    }
+    return {
+      tables,
+      parts: new Set([...migrations, ...tables.map((table) => `the table ${table}`), ...parts]),
+    }
+  })
+}
+
+/** On PostgreSQL, Drizzle keeps that table in a schema of its own. */
+async function drizzleHistoryOf(session: Session): Promise<string[]> {
+  if (session.engine.name !== 'postgres') return []
+  const sql = `select schemaname || '.' || tablename from pg_tables where (schemaname, tablename) = ('drizzle', '__drizzle_migrations')`
+  return (await textRows(session, sql)).flat()
+}

@@ -1,0 +1,198 @@
+import { checkFunction, isFenbuError, shown, shownError } from '../../base/index.ts'
+import { type OwnedClient, ownedClient } from '../../orm/internal.ts'
+import { type Algorithm, algorithmOf, type ColumnInfo, canonicalKey, dalError } from '../core/index.ts'
+import type { BaseEngine } from '../engines/engine.ts'
+import { Cluster } from '../runtime/cluster.ts'
+import { LayoutGuard, type LayoutRecord, mismatch, readRecord } from '../sharding/layout-record.ts'
+import type { Shards, ShardsOptions } from './api.ts'
+import { sqliteThrough } from './client-session.ts'
+import { tryFileLock } from './file-lock.ts'
+import { type ResolvedShardsOptions, resolveShardsOptions } from './options.ts'
+import {
+  checkCaches,
+  checkDeclaredTables,
+  checkNewTable,
+  inReachable,
+  keyAdvice,
+  keyColumnsOf,
+} from './start-checks.ts'
+
+/**
+ * Opens a client of Prisma, Drizzle or TypeORM for each source, and routes keys to them. Each source is an ordinary database of
+ * that ORM, migrated by its own tool. The first start records the layout, and a process with another one is refused.
+ *
+ * ```ts
+ * const db = await shards({
+ *   sources: { ds0: 'postgres://a/shop', ds1: 'postgres://b/shop' },
+ *   tables: { Order: { key: 'userId' } },
+ *   client: (connectionString) => new PrismaClient({ adapter: new PrismaPg({ connectionString }) }),
+ * })
+ * const orders = await (await db.of(7)).order.findMany({ where: { userId: 7 } })
+ * ```
+ */
+export async function shards<Client extends object>(options: ShardsOptions<Client>): Promise<Shards<Client>> {
+  const resolved = resolveShardsOptions(options)
+  checkFunction('shards', 'client', options.client)
+  const opened = new OpenShards<Client>(resolved)
+  try {
+    await opened.open(options)
+    return opened
+  } catch (error) {
+    await opened.close().catch(() => {})
+    throw error
+  }
+}
+
+/**
+ * On a server, a client is used only if the layout of its source was compared in the last second, over a connection of fenbu's
+ * own. On SQLite the layout is compared once, and a file lock keeps a rebalance from starting until the clients are closed.
+ */
+class OpenShards<Client extends object> implements Shards<Client> {
+  clients: Readonly<Record<string, Client>> = {}
+  readonly #options: ResolvedShardsOptions
+  readonly #isFile: boolean
+  readonly #cluster: Cluster<BaseEngine>
+  readonly #guard: LayoutGuard
+  readonly #algorithm: Algorithm
+  readonly #owned: OwnedClient<Client>[] = []
+  /** By source: the check that the client is connected to that database. It is repeated until it has succeeded. */
+  readonly #confirmations: (Promise<void> | undefined)[] = []
+  readonly #running = new Set<Promise<unknown>>()
+  #keyColumns: readonly ColumnInfo[] = []
+  #unlock: (() => void) | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(options: ResolvedShardsOptions) {
+    const { layout } = options
+    this.#options = options
+    this.#isFile = options.engine.name === 'sqlite'
+    const engine = this.#isFile
+      ? sqliteThrough((name) => this.#owned[layout.sources.indexOf(name)]!)
+      : options.engine
+    this.#cluster = new Cluster({ ...options, engine })
+    this.#guard = new LayoutGuard(this.#cluster, layout, (name) =>
+      checkNewTable(this.#cluster, layout.tables.get(name)!),
+    )
+    this.#algorithm = algorithmOf({ type: 'source' }, layout.sources.length)
+  }
+
+  async open({ sources, client }: ShardsOptions<Client>): Promise<void> {
+    const { engine, layout, createTables } = this.#options
+    if (this.#isFile) {
+      this.#unlock = await tryFileLock(this.#options.sources[0]!.primary, 'shared')
+      if (!this.#unlock)
+        throw dalError(
+          'DAL_REBALANCING',
+          `${layout.sources[0]} is being rebalanced; wait for fenbu dal rebalance`,
+        )
+    }
+    for (const [source, name] of layout.sources.entries()) {
+      const check = this.#isFile ? undefined : () => this.#checkLayout(source)
+      this.#owned.push(
+        ownedClient(`shards: the client of ${name}`, await client(String(sources[name]), name), check),
+      )
+    }
+    checkCaches(layout.sources, this.#owned)
+    const columns = await inReachable(this.#cluster, async (session) => {
+      await checkDeclaredTables(engine, session, !createTables)
+      return keyColumnsOf(engine, session, layout)
+    })
+    this.#keyColumns = columns[0]!
+    await this.#guard.open()
+    for (const source of layout.sources.keys())
+      await this.#clientOf(source).catch((error) => {
+        if (!isFenbuError(error, 'DAL_UNAVAILABLE')) throw error
+      })
+    this.clients = Object.freeze(
+      Object.fromEntries(layout.sources.map((name, at) => [name, this.#owned[at]!.client])),
+    )
+  }
+
+  async of(key: string | number | bigint): Promise<Client> {
+    for (const column of this.#keyColumns) {
+      const canonical = canonicalKey(key, column)
+      if (canonical !== undefined) return this.#clientOf(this.#algorithm.shardOf(canonical)!.source)
+    }
+    throw dalError('DAL_KEY_INVALID', `${shown(key)} is no shard key; ${keyAdvice(this.#keyColumns)}`)
+  }
+
+  async each<Result>(
+    work: (client: Client, source: string) => Result | PromiseLike<Result>,
+  ): Promise<Result[]> {
+    checkFunction('each', 'work', work)
+    const running = this.#each(work)
+    this.#running.add(running)
+    return running.finally(() => this.#running.delete(running))
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #each<Result>(
+    work: (client: Client, source: string) => Result | PromiseLike<Result>,
+  ): Promise<Result[]> {
+    const names = this.#options.layout.sources
+    const clients = await Promise.all(names.map((_, source) => this.#clientOf(source)))
+    const settled = await Promise.allSettled(
+      clients.map(async (client, source) => work(client, names[source]!)),
+    )
+    const failure = settled.find((each) => each.status === 'rejected')
+    if (!failure) return settled.map((each) => (each as PromiseFulfilledResult<Result>).value)
+    const namesOf = (status: string): string =>
+      names.filter((_, at) => settled[at]!.status === status).join(', ')
+    throw dalError(
+      'DAL_EACH_FAILED',
+      `each failed for ${namesOf('rejected')} and succeeded for ${namesOf('fulfilled') || 'no source'}; the first error: ${shownError(failure.reason)}`,
+      { cause: failure.reason },
+    )
+  }
+
+  async #clientOf(source: number): Promise<Client> {
+    if (this.#closing) throw closedError()
+    if (!this.#isFile) {
+      await this.#guard.check(source)
+      this.#confirmations[source] ??= this.#confirm(source).catch((error) => {
+        this.#confirmations[source] = undefined
+        throw error
+      })
+      await this.#confirmations[source]
+    }
+    return this.#owned[source]!.client
+  }
+
+  /** Prisma would connect again after it was closed. */
+  #checkLayout(source: number): Promise<void> | undefined {
+    return this.#cluster.isDestroyed ? Promise.reject(closedError()) : this.#guard.check(source)
+  }
+
+  /** A function `client` that ignores its URL would send every key to one database. */
+  async #confirm(source: number): Promise<void> {
+    const { name, control } = this.#cluster.sources[source]!
+    const [row] = await this.#owned[source]!.query('select layout from fenbu_layout')
+    const seen: LayoutRecord | undefined = row && JSON.parse(String(Object.values(row)[0]))
+    if (seen?.source !== name || seen.id !== (await control.use(readRecord))?.id)
+      throw mismatch(
+        `the client of ${name} is connected to another database; let it use the URL that it is given`,
+      )
+  }
+
+  async #close(): Promise<void> {
+    await Promise.allSettled(this.#running)
+    const closed = await Promise.allSettled(this.#owned.map((owned) => owned.close()))
+    this.#cluster.isDestroyed = true
+    await this.#cluster.close()
+    this.#unlock?.()
+    const failure = closed.find((each) => each.status === 'rejected')
+    if (failure) throw failure.reason
+  }
+}
+
+function closedError(): Error {
+  return dalError('DAL_UNAVAILABLE', 'the shards were closed; call shards() again')
+}

@@ -1,0 +1,139 @@
+import { invalidOption } from '../base/index.ts'
+import { type Drizzle, drizzleOrm, isDrizzle } from './drizzle.ts'
+import type { Method, Orm } from './orm.ts'
+import { isPrisma, type PrismaClient, prismaOrm } from './prisma.ts'
+import { hasMethods } from './shape.ts'
+import { type DataSource, isDataSource, typeOrm } from './typeorm.ts'
+
+/** A client that the application has opened for fenbu, which hands it out and closes it. */
+export interface OwnedClient<Client> {
+  readonly client: Client
+  /** The connection options of TypeORM's query cache in Redis, whose keys do not name the database. */
+  readonly cacheStore: object | undefined
+  /** Runs a statement without values, outside of the application's transactions. */
+  query(text: string): Promise<readonly object[]>
+  close(): Promise<void>
+}
+
+/** Returns a promise if the caller must wait, and rejects it if the client may not be used. */
+type Check = () => Promise<void> | undefined
+
+interface Parts {
+  readonly client: object
+  readonly cacheStore?: object | undefined
+  orm(): Orm | Promise<Orm>
+  close(): Promise<unknown>
+}
+
+/**
+ * Takes over a client of Prisma, Drizzle or TypeORM. `check` precedes each operation of Prisma, and each checkout from the
+ * pool of the others. Drizzle on postgres-js has no such place.
+ */
+export function ownedClient<Client extends object>(
+  where: string,
+  given: Client,
+  check?: Check,
+): OwnedClient<Client> {
+  const { client, cacheStore, orm, close } = partsOf(where, given, check)
+  let adapter: Orm | undefined
+  return {
+    client: client as Client,
+    cacheStore,
+    async query(text) {
+      adapter ??= await orm()
+      const { queryAlone, transaction, queryIn } = adapter
+      return queryAlone?.(text, []) ?? transaction(async (own) => (await queryIn(own))!(text, []))
+    },
+    close: async () => void (await close()),
+  }
+}
+
+function partsOf(where: string, client: object, check: Check | undefined): Parts {
+  if (Object(client) === client) {
+    if (isPrisma(client)) return prismaParts(client, check)
+    if (isDrizzle(client)) return drizzleParts(where, client, check)
+    if (isDataSource(client)) return typeOrmParts(where, client, check)
+  }
+  throw invalidOption(
+    where,
+    'its type',
+    client?.constructor?.name,
+    'a Prisma client, a Drizzle database or a TypeORM DataSource',
+  )
+}
+
+function prismaParts(prisma: PrismaClient, check: Check | undefined): Parts {
+  const own = prisma as PrismaClient & { $disconnect(): Promise<void>; $on?(...values: unknown[]): unknown }
+  const $allOperations = ({
+    args,
+    query,
+  }: {
+    args: unknown
+    query(args: unknown): Promise<unknown>
+  }): Promise<unknown> => check!()?.then(() => query(args)) ?? query(args)
+  // An extended client has no `$on`.
+  const client = own.$on ? { $on: own.$on.bind(own) } : {}
+  return {
+    client: check ? prisma.$extends({ query: { $allOperations }, client }) : prisma,
+    orm: () => prismaOrm(prisma),
+    close: () => own.$disconnect(),
+  }
+}
+
+function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Parts {
+  const orm = drizzleOrm(where, db)
+  if (check && orm.checkout) checkBefore(orm.checkout, check)
+  const members = [
+    db.$primary ?? db,
+    ...((db as { readonly $replicas?: readonly Drizzle[] }).$replicas ?? []),
+  ]
+  return {
+    client: db,
+    orm: () => orm,
+    close: () => Promise.all(members.map(({ $client }) => closeDriver($client))),
+  }
+}
+
+function typeOrmParts(where: string, source: DataSource, check: Check | undefined): Parts {
+  const own = source as DataSource & {
+    readonly driver: object
+    readonly entityMetadatas: readonly { readonly target: { useDataSource?(source: null): void } }[]
+    destroy(): Promise<void>
+  }
+  // TypeORM binds a `BaseEntity` to the source that was initialized last, where its `save()` would then write every row.
+  for (const { target } of own.entityMetadatas) target.useDataSource?.(null)
+  if (check) checkBefore([own.driver, 'obtainMasterConnection'], check)
+  const { cache } = source.options as {
+    readonly cache?: { readonly type?: string; readonly options?: unknown }
+  }
+  return {
+    client: source,
+    cacheStore: cache?.type?.includes('redis') ? { options: cache.options } : undefined,
+    orm: () => typeOrm(where, source),
+    close: async () => (source.isInitialized ? own.destroy() : undefined),
+  }
+}
+
+/** The method either takes a callback or returns a promise. */
+function checkBefore([target, name]: Method, check: Check): void {
+  const own = Object.getOwnPropertyDescriptor(target, name)
+  function checked(this: unknown, ...values: unknown[]): unknown {
+    // Looked up on each call: instrumentation may patch the prototype later.
+    const proceed = (): unknown =>
+      Reflect.apply(own?.value ?? Object.getPrototypeOf(target)[name], this, values)
+    const [pending, callback] = [check(), values[0]]
+    if (!pending) return proceed()
+    if (typeof callback !== 'function') return pending.then(proceed)
+    pending.then(proceed).catch((error) => callback(error))
+    return undefined
+  }
+  Reflect.defineProperty(target, name, { value: checked, writable: true, configurable: true })
+}
+
+async function closeDriver(driver: object): Promise<unknown> {
+  const own = driver as { promise(): typeof own; end(options?: object): unknown; close(): unknown }
+  if (hasMethods(own, 'promise')) return own.promise().end()
+  // Without a timeout, postgres-js waits for ever for a statement whose connection has closed.
+  if (hasMethods(own, 'unsafe')) return own.end({ timeout: 5 })
+  return hasMethods(own, 'end') ? own.end() : own.close()
+}
