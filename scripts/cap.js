@@ -26,7 +26,11 @@ else {
     `Five servers, split 3 against 2 from second ${splitMs / 1000} to ${healMs / 1000} (simulated, seed ${seed}).`,
   )
   console.log('Each server has a client that adds a visitor and reads the count, ten times a second.\n')
-  console.log(`${textTable(results)}\n\n${textPlot(results, CAP_TIMES)}`)
+  console.log(`${textTable(results)}\n`)
+  console.log(
+    'The AP map loses nothing because its writes have disjoint keys. Of two concurrent writes to one key, it keeps one.\n',
+  )
+  console.log(textPlot(results, CAP_TIMES))
 }
 if (svg) writeFileSync(svg, svgPlot(results, CAP_TIMES))
 if (write) {

@@ -7,6 +7,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { textPlot } from '../../scripts/cap/plots.js'
 import { markdownTable } from '../../scripts/cap/tables.js'
 
+it('npm run cap says why its AP map loses nothing', async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, ['scripts/cap.js'])
+  expect(stdout).toMatch(/AP map .* 0 \/ \d+.*its writes have disjoint keys/s)
+})
+
 it('npm run cap shows the trade-off that the page on CAP describes', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-cap-'))
   onTestFinished(() => rm(folder, { recursive: true }))

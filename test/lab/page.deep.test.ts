@@ -10,6 +10,15 @@ import { type Lab, openLab } from './lab-server.ts'
 import { visitLab } from './visit.ts'
 
 const SIDEWAYS = 'document.documentElement.scrollWidth - innerWidth'
+/** The texts that are wider than their place in a row, logs that wrap, and labels that leave their diagram. */
+const CLIPPED = `[
+  ...[...document.querySelectorAll('.logs :is(.state, .detail)')].filter((node) => node.scrollWidth > node.clientWidth),
+  ...[...document.querySelectorAll('.logs .machine li')].filter((node) => node.offsetTop > node.parentNode.firstChild.offsetTop),
+  ...[...document.querySelectorAll('.note text')].filter((node) => {
+    const [label, sheet] = [node, node.closest('svg')].map((one) => one.getBoundingClientRect())
+    return label.left < sheet.left || label.right > sheet.right
+  }),
+].map((node) => node.textContent)`
 
 describe('the lab in Chromium', () => {
   let lab: Lab
@@ -140,7 +149,14 @@ describe('the lab in Chromium', () => {
     })
   })
 
-  test.each(['raft/1/275500/crash:1@275000', '2pc/1/300000', 'lock-fencing/1/400000', 'gallery'])(
+  test.each([
+    'raft/1/275500/crash:1@275000',
+    '2pc/1/300000',
+    'lock-fencing/1/400000',
+    'raft-figure-8/1/1830000',
+    '3pc-late-abort/1/600000',
+    'gallery',
+  ])(
     'can be read in light and in dark colours: text has a contrast of 4.5 at least (%s)',
     async (address) => {
       await visit(address, async (page) => {
@@ -188,6 +204,52 @@ describe('the lab in Chromium', () => {
       })
     },
   )
+
+  test('a Raft scenario shows timers that run down, votes, and the reason of a refusal', async () => {
+    await visit('raft-short-log/1/900000', async (page) => {
+      const timerMs = async () => Number.parseInt(await page.locator('.peer small').last().textContent(), 10)
+      const before = await timerMs()
+      await page.locator('#instant').fill('910000')
+      expect(await timerMs()).toBe(before - 10)
+      await page.locator('.steps button').nth(3).click()
+      expect(await page.locator('.peer').last().locator('[data-granted]').count()).toBe(2)
+      await page.locator('[data-node="3"]').getByText('voted for n5').waitFor()
+      for (const part of ['.story', '.diagram'])
+        await page.locator(part).getByText('refuses n5: last index 1 < 2').first().waitFor()
+    })
+  })
+
+  test.each(SCENARIOS.filter(({ group }) => group === 'raft'))(
+    '$name has no text that is cut off or covered, at any step, at phone width',
+    async ({ name }) => {
+      await visit(`${name}/1/0`, async (page) => {
+        await page.setViewportSize({ width: 360, height: 740 })
+        for (const language of ['中文', 'English']) {
+          await page.getByRole('button', { name: language }).click()
+          for (const step of await page.locator('.steps button').all()) {
+            await step.dispatchEvent('click')
+            expect(await page.evaluate(CLIPPED), language).toEqual([])
+          }
+        }
+      })
+    },
+  )
+
+  test.each(['3pc-split', '3pc-late-abort'])('"Next step" leads %s to its violation', async (name) => {
+    await visit(`${name}/1/0`, async (page) => {
+      while (await page.locator('#next-step:not([aria-disabled])').count())
+        await page.locator('#next-step').click()
+      expect(await page.locator('.pill').first().textContent()).toBe('Violated: all decide alike')
+      const overdue = name === '3pc-late-abort' ? ['ABORT is still in flight'] : []
+      expect(await page.locator('.arrow text').allTextContents()).toEqual(overdue)
+      // The diagram is dimmed below the playback position.
+      const dimmed = await page.locator('.future').first().boundingBox()
+      for (const label of await page.locator('.arrow text').all()) {
+        const { y, height } = await label.boundingBox()
+        expect(y + height / 2).toBeLessThan(dimmed.y)
+      }
+    })
+  })
 
   test('a click on the space-time diagram goes to that moment', async () => {
     await visit('2pc-fault-tolerance/1/0', async (page) => {

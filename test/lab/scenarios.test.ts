@@ -19,6 +19,7 @@ const committed = (nodes) =>
   nodes.map(({ entries, commitIndex }) =>
     entries.map(({ index, text }) => (index <= commitIndex ? text : '')).join(''),
   )
+const values = (nodes) => nodes.map(({ entries }) => entries.map(({ text }) => text).join(''))
 const names = (sent) => [...new Set(sent.map((label) => label.replace(/\(.*/, '')))]
 
 describe.each(SCENARIOS)('$name', ({ name, group }) => {
@@ -124,7 +125,7 @@ describe('the outcome of', () => {
   test('zab-order: where Paxos chooses nothing, ZAB commits both writes in their order', () => {
     const [paxos, zab] = run('zab-order')
     expect(paxos.results).toEqual([])
-    expect(zab.sent.slice(0, 2)).toEqual(['PROPOSE(1:2, a)', 'PROPOSE(1:3, b)'])
+    expect(zab.sent.slice(0, 2)).toEqual(['PROPOSE(1:1, a)', 'PROPOSE(1:2, b)'])
     expect([zab.results, committed(zab.end)]).toEqual([
       ['executed', 'executed'],
       ['ab', 'ab', 'ab'],
@@ -140,27 +141,50 @@ describe('the outcome of', () => {
     expect(znodes(zab.end)).toEqual(Array(3).fill('/config b 1'))
   })
 
-  test('leader-crash: under each protocol another node takes over, and no write is lost', () => {
-    const scenes = run('leader-crash')
-    expect(scenes.map(({ stepMs }) => stepMs('crashed'))).toEqual([900, 900, 900])
-    for (const { at, end, results, violation } of scenes) {
-      const [before, after] = [at('committed'), end].map((nodes) =>
-        nodes.findIndex(({ role }) => role === 'leader'),
-      )
-      expect([at('elected')[before].role, end[before].role]).toEqual(['down', 'follower'])
-      expect(end[after].epoch).toBeGreaterThan(at('committed')[before].epoch)
-      expect([results, committed(end), violation]).toEqual([
+  test('leader-crash: the survivors differ, and each protocol keeps the committed write and drops the other', () => {
+    for (const { at, stepMs, end, results, violation } of run('leader-crash')) {
+      expect([stepMs('crashed'), values(at('crashed'))]).toEqual([830, ['a', '', 'ab']])
+      expect([results, values(end), committed(end), violation]).toEqual([
         ['executed', 'executed'],
-        ['ab', 'ab', 'ab'],
+        ['ac', 'ac', 'ac'],
+        ['ac', 'ac', 'ac'],
         undefined,
       ])
     }
-    expect(scenes.map(({ sent }) => names(sent))).toEqual([
-      expect.arrayContaining(['RequestVote']),
-      expect.arrayContaining(['NOTIFICATION', 'DIFF']),
-      expect.arrayContaining(['Prepare', 'CatchUp']),
-    ])
   })
+
+  test('leader-crash: the counter of a zxid restarts in the new epoch, as in ZooKeeper', () => {
+    const [, { end, sent }] = run('leader-crash')
+    expect(end[0].entries.map(({ zxid, text }) => zxid + text)).toEqual(['1:0', '1:1a', '2:0', '2:1c'])
+    expect([...new Set(sent.join().match(/\b2:\d+/g))]).toEqual(['2:0', '2:1'])
+  })
+
+  test('raft-figure-8: an entry on a majority is overwritten, unless an entry of the new term has followed it', () => {
+    const [d, e] = run('raft-figure-8')
+    for (const { at } of [d, e]) {
+      const hasA = at('c').map(({ entries }) =>
+        entries.some(({ text, isDurable }) => text === 'a' && isDurable),
+      )
+      expect([hasA, committed(at('c'))]).toEqual([[true, true, true, true, false], Array(5).fill('')])
+    }
+    expect([values(d.at('overwritten')), d.results, d.violation]).toEqual([Array(5).fill(''), [], undefined])
+    expect([committed(e.at('kept')), e.violation]).toEqual([Array(5).fill('a'), undefined])
+  })
+
+  test.each(SCENARIOS.filter(({ group }) => group === 'raft'))(
+    '$name: a node campaigns within one tick of the time that its timer has shown',
+    ({ name }) => {
+      for (const { spaceTime, at } of run(name)) {
+        const campaigns = spaceTime.notes.filter(({ remark }) => remark?.type === 'campaigns')
+        expect(campaigns).not.toEqual([])
+        for (const { node, atMicros } of campaigns) {
+          const lateMs = atMicros / 1000 - at(atMicros / 1000 - 0.01)[node].timer.expiresMs
+          expect(lateMs).toBeGreaterThan(-0.01)
+          expect(lateMs).toBeLessThan(20.01)
+        }
+      }
+    },
+  )
 
   test('2pc-blocking: a second transaction fails on the lock that the first holds', () => {
     const [{ at, end, results }] = run('2pc-blocking')
@@ -226,10 +250,10 @@ describe('the outcome of', () => {
 
   test('lock-fencing: the stale write is accepted without the token check, and rejected with it', () => {
     const [unfenced, fenced] = run('lock-fencing')
-    const values = ({ end }) => end[3].writes.map(({ value, token }) => `${value}${token}`)
+    const writes = ({ end }) => end[3].writes.map(({ value, token }) => `${value}${token}`)
     expect(fenced.at('expired').map(({ token }) => token)).toEqual([undefined, 1, 2, undefined])
-    expect([values(unfenced), unfenced.violation]).toEqual([['b2', 'a1'], 'no stale write'])
-    expect([values(fenced), fenced.violation]).toEqual([['b2'], undefined])
+    expect([writes(unfenced), unfenced.violation]).toEqual([['b2', 'a1'], 'no stale write'])
+    expect([writes(fenced), fenced.violation]).toEqual([['b2'], undefined])
     expect(fenced.results).toEqual(['executed', 'not-executed LOCK_FENCED_OFF'])
   })
 

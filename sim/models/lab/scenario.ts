@@ -1,6 +1,6 @@
 import type { Plan, Playback } from '../../simulator/index.ts'
 import type { Address } from './address.ts'
-import { withoutRepeats } from './repeats.ts'
+import { annotate, type RunLabels } from './annotations.ts'
 import { planWith, play, type Scene } from './scene.ts'
 import { type SpaceTime, spaceTimeOf } from './space-time.ts'
 import { type Step, stepsOf } from './steps.ts'
@@ -10,7 +10,7 @@ export interface Scenario {
   /** The name in the lab's URLs, and the key of its texts. */
   readonly name: string
   /** `protocols` are free to explore, with any seed. The others are the guided scenarios of the gallery. */
-  readonly group: 'protocols' | 'consensus' | 'commit' | 'practice'
+  readonly group: 'protocols' | 'raft' | 'consensus' | 'commit' | 'practice'
   readonly scenes: readonly Scene[]
   /** Start of the playback. Default 0. */
   readonly startMs?: number
@@ -26,7 +26,7 @@ export interface ScenarioRun {
 }
 
 export interface SceneRun {
-  readonly scene: Scene
+  readonly scene: Omit<Scene, 'labels'> & { readonly labels: RunLabels }
   readonly plan: Plan
   readonly playback: Playback<unknown>
   readonly steps: readonly Step[]
@@ -57,7 +57,7 @@ export function runScenario(
     scenes: scenes.map((scene, number) => {
       const plan = plans[number]!
       const playback = play(scene, plan)
-      const labels = withoutRepeats(scene.labels, playback, endMicros)
+      const labels = annotate(scene, playback, endMicros)
       const spaceTime = spaceTimeOf(plan, playback, labels, startMicros, endMicros)
       return {
         scene: { ...scene, labels },

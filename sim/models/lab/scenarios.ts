@@ -11,7 +11,8 @@ import {
   twoPhaseScene,
 } from './commit/commit-scenes.ts'
 import { fencedScene, unfencedScene } from './lock/lock-scenes.ts'
-import { leaderCrashScene, replicationScene, SCRIPT_MS } from './log/log-scenes.ts'
+import { leaderCrashScenes } from './log/leader-crash-scenes.ts'
+import { replicationScene, SCRIPT_MS } from './log/log-scenes.ts'
 import { MULTI_PAXOS } from './log/multi-paxos.ts'
 import { RAFT } from './log/raft.ts'
 import { ZAB } from './log/zab.ts'
@@ -24,6 +25,15 @@ import {
   livelockScene,
   paxosScene,
 } from './paxos/paxos-scenes.ts'
+import {
+  electionScene,
+  figure8CommittedScene,
+  figure8OverwrittenScene,
+  minorityScene,
+  overwriteScene,
+  shortLogScene,
+  splitVoteScene,
+} from './raft/raft-scenes.ts'
 import type { Scenario } from './scenario.ts'
 import { clockSnowflakeScene, fenbuSnowflakeScene } from './snowflake/snowflake-scenes.ts'
 
@@ -35,6 +45,18 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'multi-paxos', group: 'protocols', scenes: [replicationScene(MULTI_PAXOS)] },
   { name: '2pc', group: 'protocols', scenes: [twoPhaseScene] },
   { name: '3pc', group: 'protocols', scenes: [threePhaseScene] },
+
+  { name: 'raft-election', group: 'raft', scenes: [electionScene], endMs: 450 },
+  { name: 'raft-split-vote', group: 'raft', scenes: [splitVoteScene], ...afterElection(700) },
+  { name: 'raft-short-log', group: 'raft', scenes: [shortLogScene], ...afterElection(700) },
+  { name: 'raft-overwrite', group: 'raft', scenes: [overwriteScene], ...afterElection(400) },
+  { name: 'raft-minority', group: 'raft', scenes: [minorityScene], ...afterElection(750) },
+  {
+    name: 'raft-figure-8',
+    group: 'raft',
+    scenes: [figure8OverwrittenScene, figure8CommittedScene],
+    ...afterElection(1_450),
+  },
 
   { name: 'paxos-livelock', group: 'consensus', scenes: [livelockScene, backoffScene], endMs: 800 },
   { name: 'paxos-order', group: 'consensus', scenes: [laterFirstScene], endMs: 200 },
@@ -53,7 +75,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'leader-crash',
     group: 'consensus',
-    scenes: [RAFT, ZAB, MULTI_PAXOS].map(leaderCrashScene),
+    scenes: leaderCrashScenes,
     ...afterElection(800),
   },
 

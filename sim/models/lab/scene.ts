@@ -16,7 +16,11 @@ export interface Scene<View = unknown, T extends ModelTypes = ModelTypes> {
   /** The plan without user actions, as plain JSON. */
   plan(seed: number): Plan
   view(node: LiveNode<T>): View
-  readonly labels: Labels<T>
+  /** True for a change of a view that must be shown although no event goes with it, such as that of a timer. */
+  hasChanged?(before: View, after: View): boolean
+  /** Explains what the nodes did in a frame. `before` are their views in the frame before. */
+  explain?(before: readonly View[], frame: Frame<View>): readonly Remark[]
+  readonly labels: Labels<T, View>
   /** The pairs of nodes that exchange messages. Default: all. */
   readonly links?: readonly (readonly [number, number])[]
   /** The nodes that accept a client request now. */
@@ -30,14 +34,21 @@ export interface Scene<View = unknown, T extends ModelTypes = ModelTypes> {
 }
 
 /** Short texts that are the same in every language. */
-export interface Labels<T extends ModelTypes = ModelTypes> {
+export interface Labels<T extends ModelTypes = ModelTypes, View = unknown> {
   /** The message's name in the protocol's paper, with its main arguments. Undefined for heartbeat traffic. */
-  message(message: T['message']): string | undefined
+  message(message: T['message'], sender: View): string | undefined
   /** Message types that the protocol repeats with each heartbeat. */
   readonly periodic?: readonly string[]
   request(operation: T['operation']): string
   /** The value of a response. Default: not shown. */
   result?(value: unknown): string
+}
+
+/** A decision of a node, with the values that it rests on. The page has a sentence for each type. */
+export interface Remark {
+  readonly node: number
+  readonly type: string
+  readonly values: Readonly<Record<string, number | string>>
 }
 
 /** A predicate on a frame. The method syntax lets a scene of any view type stand in a list of scenes. */
@@ -56,10 +67,10 @@ export function planWith<View, T extends ModelTypes>(
 }
 
 export function play<View, T extends ModelTypes>(
-  scene: Pick<Scene<View, T>, 'model' | 'view'>,
+  scene: Pick<Scene<View, T>, 'model' | 'view' | 'hasChanged'>,
   plan: Plan,
 ): Playback<View, T> {
-  return new Playback(scene.model, plan, scene.view)
+  return new Playback(scene.model, plan, scene.view, scene.hasChanged)
 }
 
 /** The values that clients write: the letters from a to z. */

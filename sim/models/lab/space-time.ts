@@ -1,7 +1,8 @@
 import type { Outcome } from '../../../src/base/index.ts'
-import type { Fault, Plan, Playback, TraceEvent } from '../../simulator/index.ts'
+import type { Fault, Frame, Plan, Playback, TraceEvent } from '../../simulator/index.ts'
+import type { RunLabels } from './annotations.ts'
 import { MESSAGE_MS } from './plans.ts'
-import type { Labels } from './scene.ts'
+import type { Remark } from './scene.ts'
 
 /**
  * The layout of a space-time (Lamport) diagram: one vertical line per node, with time running down. `y` is in px. It
@@ -21,17 +22,22 @@ export interface Arrow {
   readonly from: number
   readonly to: number
   readonly sentY: number
-  /** Undefined if the message is lost. */
+  /** Undefined if the message is lost or pending. */
   readonly receivedY: number | undefined
+  /** Set if the message is still in flight when the run ends. */
+  readonly isPending?: true
+  /** The label of a pending message that should have arrived by then. */
+  readonly overdue?: string
 }
 
 /** A labelled event at one node. A broadcast has one note. */
 export interface Note extends Tick {
   readonly node: number
-  readonly type: 'sent' | 'asked' | Outcome | 'died' | 'restarted' | 'paused' | 'clock'
+  readonly type: 'sent' | 'asked' | Outcome | 'died' | 'restarted' | 'paused' | 'clock' | 'remark'
   readonly text: string
   /** The receiver of a message; the first one of a broadcast. */
   readonly to?: number
+  readonly remark?: Remark
 }
 
 /** A period in which a node is down or paused, or the link between two nodes is cut. */
@@ -57,6 +63,8 @@ interface Sent {
   readonly from: number
   readonly to: number
   readonly message: unknown
+  readonly text: string
+  readonly sentMicros: number
   readonly sentY: number
   readonly arrivesMicros: number | undefined
   receivedY: number | undefined
@@ -66,15 +74,15 @@ interface Sent {
 export function spaceTimeOf(
   plan: Plan,
   playback: Playback<unknown>,
-  labels: Labels,
+  labels: RunLabels,
   startMicros: number,
   endMicros: number,
 ): SpaceTime {
   const layout = new Layout(labels, (plan.messageMs ?? MESSAGE_MS) * 1000, startMicros)
   const last = playback.frameAt(endMicros)
   for (let number = 0; number <= last; number++) {
-    const { atMicros, events } = playback.frame(number)!
-    if (atMicros >= startMicros) for (const event of events) layout.add(atMicros, event)
+    const frame = playback.frame(number)!
+    if (frame.atMicros >= startMicros) layout.add(frame)
   }
   const { violation } = playback
   return layout.finish(plan.faults, Math.min(endMicros, violation ? violation.atMs * 1000 : endMicros))
@@ -90,19 +98,28 @@ export function yAt(ticks: readonly Tick[], atMicros: number): number {
 }
 
 class Layout {
-  readonly #labels: Labels
+  readonly #labels: RunLabels
   readonly #messageMicros: number
   readonly #sent: Sent[] = []
   readonly #notes: Note[] = []
   readonly #ticks: Tick[]
 
-  constructor(labels: Labels, messageMicros: number, startMicros: number) {
+  constructor(labels: RunLabels, messageMicros: number, startMicros: number) {
     this.#ticks = [{ atMicros: startMicros, y: 0 }]
     this.#labels = labels
     this.#messageMicros = messageMicros
   }
 
-  add(atMicros: number, event: TraceEvent): void {
+  /** A node's remarks stand between the message that it received and those that it sends. */
+  add(frame: Frame<unknown>): void {
+    const { atMicros, events } = frame
+    for (const event of events) if (event.type === 'received') this.#add(atMicros, event)
+    for (const remark of this.#labels.remarks(frame))
+      this.#note(atMicros, remark.node, 'remark', '', { remark })
+    for (const event of events) if (event.type !== 'received') this.#add(atMicros, event)
+  }
+
+  #add(atMicros: number, event: TraceEvent): void {
     if (event.type === 'sent') this.#send(atMicros, event)
     else if (event.type === 'received') {
       // A node may send the same object again, and a paused node receives a message after its arrival.
@@ -131,9 +148,17 @@ class Layout {
   finish(faults: readonly Fault[], endMicros: number): SpaceTime {
     this.#advance(Math.max(endMicros, this.#ticks.at(-1)!.atMicros), LINE)
     const ticks = this.#ticks
-    const arrows = this.#sent
-      .filter(({ arrivesMicros = 0, receivedY }) => receivedY !== undefined || arrivesMicros <= endMicros)
-      .map(({ from, to, sentY, receivedY }) => ({ from, to, sentY, receivedY }))
+    const arrows = this.#sent.map(
+      ({ from, to, sentY, receivedY, arrivesMicros = 0, sentMicros, text }): Arrow => {
+        const arrow = { from, to, sentY, receivedY }
+        if (receivedY !== undefined || arrivesMicros <= endMicros) return arrow
+        return {
+          ...arrow,
+          isPending: true,
+          ...(endMicros - sentMicros > this.#messageMicros && { overdue: text }),
+        }
+      },
+    )
     const outages = faults.flatMap(({ kind, nodes, others = [], atMs, forMs }): Outage[] => {
       if (kind !== 'crash' && kind !== 'pause' && kind !== 'partition') return []
       const [fromY, toY] = [yAt(ticks, atMs * 1000), yAt(ticks, (atMs + forMs) * 1000)]
@@ -147,14 +172,29 @@ class Layout {
     if (text === undefined || from === to) return
     const last = this.#notes.at(-1)
     const isBroadcast = last?.atMicros === atMicros && last.node === from && last.text === text
-    const sentY = isBroadcast ? last.y : this.#note(atMicros, from, 'sent', text, to)
+    const sentY = isBroadcast ? last.y : this.#note(atMicros, from, 'sent', text, { to })
     const arrivesMicros = takesMicros === undefined ? undefined : atMicros + takesMicros
-    this.#sent.push({ from, to, message, sentY, arrivesMicros, receivedY: undefined })
+    this.#sent.push({
+      from,
+      to,
+      message,
+      text,
+      sentMicros: atMicros,
+      sentY,
+      arrivesMicros,
+      receivedY: undefined,
+    })
   }
 
-  #note(atMicros: number, node: number, type: Note['type'], text: string, to?: number): number {
+  #note(
+    atMicros: number,
+    node: number,
+    type: Note['type'],
+    text: string,
+    more?: Pick<Note, 'to' | 'remark'>,
+  ): number {
     const y = this.#advance(atMicros, LINE)
-    this.#notes.push({ atMicros, y, node, type, text, ...(to !== undefined && { to }) })
+    this.#notes.push({ atMicros, y, node, type, text, ...more })
     return y
   }
 

@@ -38,6 +38,14 @@ export function receives(type: string, node?: number): Condition {
   )
 }
 
+/** `node` receives a message of this type from `sender`. */
+export function hears(node: number, type: string, sender: number): Condition {
+  return has(
+    (event) =>
+      event.type === 'received' && event.message.type === type && event.to === node && event.from === sender,
+  )
+}
+
 /** Client request number `request` is sent, or answered. */
 export function client(type: 'asked' | 'answered', request: number): Condition {
   return has((event) => event.type === type && event.request === request)

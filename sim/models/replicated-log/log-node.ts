@@ -85,6 +85,8 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
   #publishing: LogIndex | undefined
   #ownWrites = OWN_WRITES
   #print: NodePrint | undefined
+  /** The log's reason for ignoring its last input, if it did. */
+  dropReason: string | undefined
 
   constructor(
     host: Host<LogTypes<M>>,
@@ -261,7 +263,9 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
 
   membersChanged(): void {}
 
-  dropped(): void {}
+  dropped(reason: string): void {
+    this.dropReason = reason
+  }
 
   trace(): void {}
 
@@ -293,6 +297,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
 
   #step(input: LogInput<M>): void {
     this.#print = undefined
+    this.dropReason = undefined
     this.log.step(input, this)
   }
 

@@ -16,7 +16,7 @@ export interface Flight {
 /** The state of a run after one observable event. */
 export interface Frame<View> {
   readonly atMicros: number
-  /** The trace events of this step, in order. */
+  /** The trace events of this step, in order. Empty if only a node's view has changed. */
   readonly events: readonly TraceEvent[]
   readonly flights: readonly Flight[]
   readonly nodes: readonly View[]
@@ -29,6 +29,8 @@ export interface LiveNode<T extends ModelTypes = ModelTypes> {
   readonly disk: T['disk']
   /** Writes that are not durable yet, oldest first. */
   readonly pendingWrites: readonly T['unit'][]
+  /** The reading of its monotonic clock at time 0, unless that clock drifts. */
+  readonly clockOriginMs: number
 }
 
 /** Display time of a lost message, which has no arrival time. */
@@ -38,6 +40,7 @@ interface WatchedNode<T extends ModelTypes> {
   core: ModelNode<T> | undefined
   disk: T['disk']
   pendingWrites: readonly T['unit'][]
+  clockOriginMs: number
 }
 
 /**
@@ -47,6 +50,7 @@ interface WatchedNode<T extends ModelTypes> {
 export class Playback<View, T extends ModelTypes = ModelTypes> {
   readonly #simulation: Simulation
   readonly #view: (node: LiveNode<T>) => View
+  readonly #hasChanged: ((before: View, after: View) => boolean) | undefined
   readonly #frames: Frame<View>[] = []
   readonly #nodes: WatchedNode<T>[] = []
   #flights: readonly Flight[] = []
@@ -54,8 +58,15 @@ export class Playback<View, T extends ModelTypes = ModelTypes> {
   #atMicros = 0
   #isFinished = false
 
-  constructor(model: Model<T>, plan: Plan, view: (node: LiveNode<T>) => View) {
+  /** A step without trace events makes a frame only if `hasChanged` is true of a node. */
+  constructor(
+    model: Model<T>,
+    plan: Plan,
+    view: (node: LiveNode<T>) => View,
+    hasChanged?: (before: View, after: View) => boolean,
+  ) {
     this.#view = view
+    this.#hasChanged = hasChanged
     const watched: Model<T> = { ...model, begin: (run) => this.#watched(model.begin(run), run.nodes) }
     this.#simulation = new Simulation(watched as Model, plan, {
       watch: (atMicros, event) => {
@@ -91,7 +102,10 @@ export class Playback<View, T extends ModelTypes = ModelTypes> {
   #next(): void {
     this.#events = []
     this.#isFinished = !this.#simulation.next()
-    if (this.#events.length === 0) return
+    if (this.#events.length === 0) {
+      if (!this.#hasAnyChanged()) return
+      this.#atMicros = Math.round(this.#simulation.nowMs * 1000)
+    }
     if (this.#events.some(({ type }) => type === 'healed')) {
       this.#isFinished = true
       return
@@ -103,6 +117,13 @@ export class Playback<View, T extends ModelTypes = ModelTypes> {
     )
     const nodes = this.#nodes.map((node) => this.#view(node))
     this.#frames.push({ atMicros, events: this.#events, flights: this.#flights, nodes })
+  }
+
+  #hasAnyChanged(): boolean {
+    const hasChanged = this.#hasChanged
+    const before = this.#frames.at(-1)?.nodes
+    if (!hasChanged || !before) return false
+    return this.#nodes.some((node, number) => hasChanged(before[number]!, this.#view(node)))
   }
 
   #notice(event: TraceEvent): void {
@@ -127,12 +148,13 @@ export class Playback<View, T extends ModelTypes = ModelTypes> {
   /** Wraps a cluster to keep track of its cores and disks. */
   #watched(cluster: Cluster<T>, nodes: number): Cluster<T> {
     for (let node = 0; node < nodes; node++)
-      this.#nodes.push({ core: undefined, disk: cluster.emptyDisk(), pendingWrites: [] })
+      this.#nodes.push({ core: undefined, disk: cluster.emptyDisk(), pendingWrites: [], clockOriginMs: 0 })
     return {
       emptyDisk: () => cluster.emptyDisk(),
       start: (host, disk) => {
         const core = cluster.start(host, disk)
-        Object.assign(this.#nodes[host.node]!, { core, disk })
+        const clockOriginMs = host.monotonicMs - this.#simulation.nowMs
+        Object.assign(this.#nodes[host.node]!, { core, disk, clockOriginMs })
         return core
       },
       stopped: (node) => cluster.stopped?.(node),

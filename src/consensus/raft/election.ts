@@ -5,6 +5,7 @@ import { reachedByQuorum } from '../common/quorum.ts'
 import type { NodeId } from '../members.ts'
 import { votingGroups } from './membership/configuration.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
+import type { RoleView } from './views.ts'
 import type { RaftMessageOf } from './wire/messages.ts'
 
 /**
@@ -59,6 +60,13 @@ export class Election {
 
   get phase(): ElectionPhase {
     return this.#phase
+  }
+
+  get view(): RoleView {
+    const { monotonicMs, awakeMs } = this.#state.clock
+    const expiresMs = monotonicMs + this.#timerStartMs + this.#timeoutMs - awakeMs
+    const timer = Number.isFinite(expiresMs) ? { timeoutMs: this.#timeoutMs, expiresMs } : undefined
+    return { votes: this.#votes, timer, matchIndexes: [] }
   }
 
   get isWon(): boolean {

@@ -38,7 +38,7 @@ import { violatedRule } from './membership/members-change.ts'
 import { NodeState, type RaftOutput } from './node-state.ts'
 import { type RaftOptions, resolveRaftOptions } from './options.ts'
 import { senderProblem } from './sender-rules.ts'
-import type { RaftView } from './views.ts'
+import type { RaftView, RoleView } from './views.ts'
 import { messageProblem } from './wire/message-rules.ts'
 import type { RaftMessage } from './wire/messages.ts'
 
@@ -175,6 +175,14 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   /** Internal state, for invariant checks only. */
   get view(): RaftView {
     return this.#state
+  }
+
+  /** @internal For the lab. */
+  get roleView(): RoleView {
+    if (!this.#leader) return this.#election.view
+    const { replication } = this.#leader
+    const matchIndexes = [replication.self, ...replication.voters()].map(({ matchIndex }) => matchIndex)
+    return { votes: [], timer: undefined, matchIndexes }
   }
 
   /** An independent copy, for the explorer. */

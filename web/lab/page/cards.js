@@ -6,10 +6,12 @@ const TONES = { leader: 'leader', candidate: 'waiting' }
 
 /**
  * The presentation of each kind of scene. `names` and `ask` are keys of the dictionary. `describe` turns the view of a
- * node into the contents of its card, and `stored` names the contents of a write for the event log.
+ * node into the contents of its card, and `stored` names the contents of a write for the event log. With `hasRing`,
+ * the links join small nodes in a ring, and the cards are the rows of a table of logs.
  */
 export const CARDS = {
   raft: logCard('term'),
+  'raft-ring': { ...logCard('term'), describe: describeRaft, stored: undefined, hasRing: true },
   zab: logCard('epoch'),
   'multi-paxos': logCard('ballot'),
   paxos: { names: 'servers', ask: 'propose', legend: STORED, describe: describeAcceptor },
@@ -30,9 +32,10 @@ function logCard(epochWord) {
       detail: znode && words().znode(znode.path, znode.value, znode.version),
       tone: TONES[role],
       empty: words().emptyLog,
-      cells: entries.map(({ index, epoch: own, text, isDurable }) => ({
+      cells: entries.map(({ index, epoch: own, text, isDurable, zxid }) => ({
         text: text || '·',
-        note: String(own),
+        note: zxid ?? String(own),
+        epoch: own,
         kind: index <= commitIndex ? 'committed' : storedKind(isDurable),
         name: words().entry(index, words().epochs[epochWord](own), text),
       })),
@@ -41,6 +44,24 @@ function logCard(epochWord) {
       write &&
       (entriesText(write.entries) || (write.journal ? words().votes : words().hardStates[epochWord])),
   }
+}
+
+function describeRaft(view, node, names) {
+  const { role, votedFor, votes, replicas, commitIndex } = view
+  const { raft } = words()
+  // The last uncommitted entry that a follower has, or else the first one.
+  const index =
+    Math.max(
+      commitIndex,
+      replicas.findLastIndex((count) => count > 1),
+    ) + 1
+  const details = {
+    leader: index <= replicas.length && raft.replicas(index, replicas[index - 1], names.length),
+    candidate: raft.votes(votes.length, names.length),
+  }
+  const vote = votedFor !== undefined && votedFor !== node && raft.votedFor(names[votedFor])
+  const card = logCard('term').describe(view)
+  return { ...card, downState: card.state, detail: details[role] ?? vote, empty: '' }
 }
 
 function describeAcceptor({ promised, accepted, isDurable, chosen }) {

@@ -16,6 +16,7 @@ export function showRun({ seed }, { name, group }, { scenes, startMicros, endMic
   change(find('#instant'), { min: startMicros, max: endMicros })
   const faults = scenes.flatMap(({ plan }) => plan.faults).filter(({ kind }) => kind !== 'slow-disk')
   find('#actions').replaceChildren(...faults.map(({ atMs }) => make('option', { value: atMs * 1000 })))
+  find('#ring-about').hidden = !scenes.some(({ scene }) => CARDS[scene.kind].hasRing)
   showLegend([...new Set(scenes.flatMap(({ scene }) => CARDS[scene.kind].legend))])
 }
 

@@ -1,15 +1,18 @@
 import { change, draw, repeat } from './dom.js'
 import { endOf } from './time.js'
+import { words } from './words.js'
 
 /** The share of its path that a lost message travels. */
 const LOST_SHARE = 0.55
 /** Offset from the link, in px, so that messages in opposite directions do not overlap. */
 const LANE = 20
+const NARROW_LANE = 5
 /** Estimated width of a character of a label, in px. */
 const CHARACTER = 6.5
 
 /** Draws the messages that are in flight at this instant into the layer above a stage. */
-export function showMessages(layer, { flights }, atMicros, { labels, lineBetween, width }) {
+export function showMessages(layer, { flights }, atMicros, { labels, lineBetween, width, hasLabels }) {
+  const lane = hasLabels ? LANE : NARROW_LANE
   repeat(
     layer,
     flights.filter((flight) => flight.from !== flight.to && progressOf(flight, atMicros) !== undefined),
@@ -19,13 +22,14 @@ export function showMessages(layer, { flights }, atMicros, { labels, lineBetween
       const length = Math.hypot(to.x - from.x, to.y - from.y) || 1
       const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length]
       const share = progressOf(flight, atMicros)
-      const x = from.x + dx * length * share - dy * LANE
-      const y = from.y + dy * length * share + dx * LANE
+      const x = from.x + dx * length * share - dy * lane
+      const y = from.y + dy * length * share + dx * lane
       const text = labels.message(flight.message) ?? ''
       change(dot, {
         transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})`,
         'data-kind': kindOf(flight, text),
       })
+      if (!hasLabels) return
       // A label lies on the far side of its dot from the link, and within the stage.
       const half = (text.length * CHARACTER) / 2
       const outward = Math.abs(dy) > 0.3 ? -Math.sign(dy) * half : 0
@@ -33,6 +37,23 @@ export function showMessages(layer, { flights }, atMicros, { labels, lineBetween
       change(dot.children[1], { dx: (center - x).toFixed(1), dy: dx > 0 ? '1.4em' : '-0.7em' }, text)
     },
   )
+}
+
+/** Names the messages that are in flight at this instant, each kind once. */
+export function describeFlights({ flights }, atMicros, labels) {
+  const counts = new Map()
+  for (const flight of flights) {
+    if (progressOf(flight, atMicros) === undefined) continue
+    const label = labels.message(flight.message) ?? ''
+    counts.set(label, (counts.get(label) ?? 0) + 1)
+  }
+  const named = [...counts].filter(([label]) => label !== '')
+  const { heartbeats } = words().raft
+  if (named.length === 0)
+    return flights.some(({ message }) => message.type === 'AppendEntries') && counts.size > 0
+      ? heartbeats
+      : ''
+  return named.map(([label, count]) => (count > 1 ? `${label} × ${count}` : label)).join(', ')
 }
 
 /** Undefined once the message has arrived or is lost. */

@@ -42,7 +42,13 @@ export class Panel {
       ),
       this.#stage.element,
       this.#diagram.element,
-      make('details', { open: steps.length === 0 }, this.#logTitle, this.#story, this.#replay),
+      make(
+        'details',
+        { open: steps.length === 0 || scene.explain !== undefined },
+        this.#logTitle,
+        this.#story,
+        this.#replay,
+      ),
     )
   }
 
@@ -51,7 +57,7 @@ export class Panel {
     const { scene, plan, steps, spaceTime } = sceneRun
     this.#run = sceneRun
     this.#texts = texts
-    this.#names = words().nodes[CARDS[scene.kind].names]
+    this.#names = words().nodes[CARDS[scene.kind].names].slice(0, plan.nodes)
     this.#frame = undefined
     change(this.#title, { hidden: !texts?.title }, texts?.title ?? '')
     change(this.#steps, { hidden: steps.length === 0, 'aria-label': words().steps })

@@ -1,3 +1,5 @@
+import { RAFT_SCENARIOS_EN } from './raft-scenarios-en.js'
+
 /** The English texts of the scenarios, by name. `scenes` has a title and the captions of the steps for each scene. */
 export const SCENARIOS_EN = {
   raft: {
@@ -10,7 +12,7 @@ export const SCENARIOS_EN = {
     tab: 'ZAB',
     title: 'ZAB',
     about:
-      "ZooKeeper's protocol in four phases: election (NOTIFICATION), discovery (CEPOCH, NEWEPOCH), synchronization (DIFF, NEWLEADER) and broadcast (PROPOSE, ACK, COMMIT). Zxid 1:2 is transaction 2, proposed in epoch 1.",
+      "ZooKeeper's protocol in four phases: election (NOTIFICATION), discovery (CEPOCH, NEWEPOCH), synchronization (DIFF, NEWLEADER) and broadcast (PROPOSE, ACK, COMMIT). Zxid 1:2 is transaction 2 of epoch 1. The counter restarts in each epoch, and 1:0 marks its start.",
   },
   paxos: {
     tab: 'Paxos',
@@ -36,6 +38,8 @@ export const SCENARIOS_EN = {
     about:
       'The coordinator crashes after both participants are prepared. They run the termination protocol, and release their locks long before it restarts.',
   },
+
+  ...RAFT_SCENARIOS_EN,
 
   'paxos-livelock': {
     title: 'Paxos livelock',
@@ -140,37 +144,39 @@ export const SCENARIOS_EN = {
     title: 'The leader dies',
     summary: 'The same crash under Raft, ZAB and Multi-Paxos, side by side.',
     about:
-      'Each leader commits `a` and then crashes. Its connections close, so the others need not wait for a full election timeout. All three protocols keep `a` and continue with `b`. They differ in who may lead, and in how the logs are brought together.',
+      'The leader n3 replicates `a` only to n1, and crashes before `b` reaches anyone. All three protocols keep `a`, drop `b` and continue with `c`. They differ in who may lead, and in how the logs are brought together. Raft runs without PreVote here, as in its paper.',
     scenes: [
       {
         title: 'Raft',
         steps: {
-          committed: 'A majority has acknowledged AppendEntries, so `a` is committed.',
-          crashed: 'The leader crashes. Each follower waits a random time, then asks for votes.',
-          elected: 'A node gets votes only if its log is up to date, so the new leader already has `a`.',
-          continued: 'The new leader commits `b` in its own term.',
-          caughtUp: 'The old leader returns as a follower, and AppendEntries fills its log.',
+          committed: 'n1 has acknowledged AppendEntries, so `a` is committed. n2 lacks it.',
+          crashed: 'The leader crashes, and only it has `b`.',
+          refused: 'n2 times out first and sends RequestVote. n1 refuses, because the log of n2 is shorter.',
+          elected: 'Only n1 can win, so the new leader already has `a`.',
+          continued: 'n1 has filled the log of n2, and commits `c` in its own term.',
+          caughtUp: 'n3 returns as a follower, and AppendEntries overwrites `b`.',
         },
       },
       {
         title: 'ZAB',
         steps: {
-          committed: 'A majority has acknowledged PROPOSE, so `a` is committed.',
-          crashed: 'The leader crashes. The others vote for the most recent history, then for the higher id.',
-          elected: 'The winner has set a new epoch and synchronized a majority. Only now does it lead.',
-          continued: 'The new leader commits `b` with a zxid of its own epoch.',
-          caughtUp: 'The old leader returns as a follower, and gets a DIFF.',
+          committed: 'n1 has acknowledged PROPOSE, so `a` is committed. n2 lacks it.',
+          crashed: 'The leader crashes, and only it has `b`.',
+          synchronized: 'Both vote for n1, which has the higher zxid. It sends n2 a DIFF with `a`.',
+          elected: 'A majority is synchronized in epoch 2. Only now does n1 lead.',
+          continued: 'n1 commits `c` with zxid 2:1: the counter restarts in each epoch.',
+          caughtUp: 'n3 returns as a follower, and TRUNC makes it discard `b`.',
         },
       },
       {
         title: 'Multi-Paxos',
         steps: {
-          committed: 'A majority has answered Accept, so `a` is chosen in its slot.',
-          crashed: 'The leader crashes. Any node may send Prepare with a higher ballot.',
-          elected:
-            'The promises report what was accepted in open slots. The new leader must propose that again.',
-          continued: '`b` needs only phase 2, in the same ballot.',
-          caughtUp: 'The old leader returns, and fetches the chosen values that it lacks.',
+          committed: 'n1 has answered Accept, so `a` is chosen in its slot. n2 lacks it.',
+          crashed: 'The leader crashes, and only it has `b`.',
+          reported: 'n2 sends Prepare, although it is behind. n1 reports `a` in its Promise.',
+          elected: 'n2 leads, and must propose `a` again in its own ballot.',
+          continued: '`c` needs only phase 2, in the same ballot.',
+          caughtUp: 'n3 returns and fetches the chosen values, which replace `b`.',
         },
       },
     ],

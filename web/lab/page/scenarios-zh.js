@@ -1,3 +1,5 @@
+import { RAFT_SCENARIOS_ZH } from './raft-scenarios-zh.js'
+
 /** The Chinese texts of the scenarios, with the keys of `scenarios-en.js`. */
 export const SCENARIOS_ZH = {
   raft: {
@@ -10,7 +12,7 @@ export const SCENARIOS_ZH = {
     tab: 'ZAB',
     title: 'ZAB',
     about:
-      'ZooKeeper 的协议分为四个阶段：选举（NOTIFICATION）、发现（CEPOCH、NEWEPOCH）、同步（DIFF、NEWLEADER）和广播（PROPOSE、ACK、COMMIT）。zxid 1:2 表示在 epoch 1 中提出的第 2 个事务。',
+      'ZooKeeper 的协议分为四个阶段：选举（NOTIFICATION）、发现（CEPOCH、NEWEPOCH）、同步（DIFF、NEWLEADER）和广播（PROPOSE、ACK、COMMIT）。zxid 1:2 表示 epoch 1 的第 2 个事务；计数器在每个 epoch 重新开始，1:0 是它的起点。',
   },
   paxos: {
     tab: 'Paxos',
@@ -26,7 +28,7 @@ export const SCENARIOS_ZH = {
   },
   '2pc': {
     tab: '2PC',
-    title: '二阶段提交',
+    title: '两阶段提交',
     about:
       '一个事务在两个仓库之间调拨三件货。两个参与者都 prepare 之后协调者崩溃，参与者只能持锁阻塞，直到协调者重启。',
   },
@@ -35,6 +37,8 @@ export const SCENARIOS_ZH = {
     title: '三阶段提交',
     about: '两个参与者都 prepare 之后协调者崩溃。参与者超时后执行终止协议，不等协调者重启就释放了锁。',
   },
+
+  ...RAFT_SCENARIOS_ZH,
 
   'paxos-livelock': {
     title: 'Paxos 活锁',
@@ -135,36 +139,39 @@ export const SCENARIOS_ZH = {
     title: 'Leader 宕机：Raft、ZAB 与 Multi-Paxos',
     summary: '三种算法面对同一次崩溃，并排对比。',
     about:
-      '每个 Leader 都在提交 `a` 之后崩溃。连接随之断开，其他节点不必等满选举超时。三种算法都保住了 `a` 并继续提交 `b`，区别在于谁能当选，以及日志如何对齐。',
+      'Leader n3 只把 `a` 复制到了 n1，`b` 还没复制出去就崩溃了。三种算法都保住 `a`、丢弃 `b` 并继续提交 `c`，区别在于谁能当选，以及日志如何对齐。这里的 Raft 与论文一致，未启用 PreVote。',
     scenes: [
       {
         title: 'Raft',
         steps: {
-          committed: '多数派确认了 AppendEntries，`a` 被提交。',
-          crashed: 'Leader 崩溃。各 Follower 随机等待一段时间后开始拉票。',
-          elected: '日志足够新的节点才能得票，所以新 Leader 必然已经有 `a`。',
-          continued: '新 Leader 在自己的任期内提交 `b`。',
-          caughtUp: '旧 Leader 作为 Follower 回归，通过 AppendEntries 补齐日志。',
+          committed: 'n1 确认了 AppendEntries，`a` 被提交。n2 没有收到它。',
+          crashed: 'Leader 崩溃，只有它保存着 `b`。',
+          refused: 'n2 先超时并发出 RequestVote。它的日志较短，n1 拒绝投票。',
+          elected: '只有 n1 能当选，所以新 Leader 必然已经有 `a`。',
+          continued: 'n1 补齐了 n2 的日志，并在自己的任期内提交 `c`。',
+          caughtUp: 'n3 作为 Follower 回归，AppendEntries 覆盖了 `b`。',
         },
       },
       {
         title: 'ZAB',
         steps: {
-          committed: '多数派确认了 PROPOSE，`a` 被提交。',
-          crashed: 'Leader 崩溃。其余节点投票给数据最新的节点，相同时选 id 较大的。',
-          elected: '胜出者确定了新的 epoch 并同步了多数派，这时才成为 Leader。',
-          continued: '新 Leader 用新 epoch 的 zxid 提交 `b`。',
-          caughtUp: '旧 Leader 作为 Follower 回归，通过 DIFF 同步。',
+          committed: 'n1 确认了 PROPOSE，`a` 被提交。n2 没有收到它。',
+          crashed: 'Leader 崩溃，只有它保存着 `b`。',
+          synchronized: '两个节点都投给 zxid 更大的 n1。n1 通过 DIFF 把 `a` 同步给 n2。',
+          elected: '多数派已在 epoch 2 完成同步，n1 这时才成为 Leader。',
+          continued: 'n1 用 zxid 2:1 提交 `c`：计数器在每个 epoch 重新开始。',
+          caughtUp: 'n3 作为 Follower 回归，收到 TRUNC 后删除 `b`。',
         },
       },
       {
         title: 'Multi-Paxos',
         steps: {
-          committed: '多数派响应了 Accept，`a` 在它的槽位上被选定。',
-          crashed: 'Leader 崩溃。任何节点都可以用更大的 ballot 发出 Prepare。',
-          elected: 'Promise 会报告未决槽位上已接受的值，新 Leader 必须重新提出它们。',
-          continued: '`b` 沿用同一个 ballot，只需要阶段二。',
-          caughtUp: '旧 Leader 回归，拉取自己缺少的已选定值。',
+          committed: 'n1 响应了 Accept，`a` 在它的槽位上被选定。n2 没有收到它。',
+          crashed: 'Leader 崩溃，只有它保存着 `b`。',
+          reported: 'n2 虽然落后，仍可以发出 Prepare。n1 在 Promise 中报告了 `a`。',
+          elected: 'n2 成为 Leader，必须用自己的 ballot 重新提出 `a`。',
+          continued: '`c` 沿用同一个 ballot，只需要阶段二。',
+          caughtUp: 'n3 回归并拉取已选定的值，`b` 被替换。',
         },
       },
     ],

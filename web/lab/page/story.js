@@ -2,7 +2,7 @@ import { CARDS } from './cards.js'
 import { change, make, repeat } from './dom.js'
 import { words } from './words.js'
 
-const LINES_MAX = 8
+const LINES_MAX = 12
 
 /**
  * Renders the event log up to a frame, newest first, with repeats merged. Each line links to its instant. Returns the
@@ -15,7 +15,13 @@ export function showStory(list, { scene, playback }, number, names, goTo) {
     const text = textOf(frame, scene, names)
     const newer = lines.get(text)
     if (newer) newer.times++
-    else if (text !== '') lines.set(text, { atMicros: frame.atMicros, text, times: 1 })
+    else if (text !== '')
+      lines.set(text, {
+        atMicros: frame.atMicros,
+        text,
+        times: 1,
+        isReason: scene.labels.remarks(frame).length > 0,
+      })
   }
   repeat(
     list,
@@ -25,8 +31,8 @@ export function showStory(list, { scene, playback }, number, names, goTo) {
       line.firstChild.addEventListener('click', () => goTo(Number(line.dataset.at)))
       return line
     },
-    (line, { atMicros, text, times }) => {
-      change(line, { 'data-at': atMicros })
+    (line, { atMicros, text, times, isReason }) => {
+      change(line, { 'data-at': atMicros, 'data-reason': isReason })
       change(line.children[0], {}, (atMicros / 1000).toFixed(1))
       change(line.children[1], {}, times === 1 ? text : `${text} × ${times}`)
     },
@@ -46,11 +52,15 @@ function textOf(frame, scene, names) {
 }
 
 /** One sentence per notable event of a frame. A broadcast is one sentence. */
-function sentencesOf({ events }, { kind, labels }, names) {
-  const { happened } = words()
+function sentencesOf(frame, { kind, labels }, names) {
+  const { happened, remarks } = words()
   const receivers = new Map()
-  const sentences = []
-  for (const event of events) {
+  const sentences = labels.remarks(frame).map(
+    ({ node, type, values }) =>
+      () =>
+        `${names[node]} ${remarks[type](values, names)}`,
+  )
+  for (const event of frame.events) {
     if (event.type !== 'sent') {
       const sentence = sentenceOf(event, labels, CARDS[kind], names)
       if (sentence) sentences.push(() => sentence)

@@ -6,7 +6,7 @@ import type { ApNode, ApSettings, ApTypes } from '../../data-sets/ap-node.ts'
 import { cpDataModel } from '../../data-sets/cp-model.ts'
 import type { CpNode, CpTypes } from '../../data-sets/cp-node.ts'
 import { SCRIPT_MS } from '../log/log-scenes.ts'
-import { RAFT } from '../log/raft.ts'
+import { RAFT, raftLabel } from '../log/raft.ts'
 import { cuts, type Setup, steadyPlan, withFaults, withRequests } from '../plans.ts'
 import type { Condition, Labels, Scene } from '../scene.ts'
 import { client, happens } from '../steps.ts'
@@ -93,7 +93,7 @@ function stepsUntil(total: number): Record<string, Condition<ReplicaView>> {
 
 /** The entries are binary commands, so AppendEntries shows the index of its last one. */
 function cpLabel(message: CpTypes['message']): string | undefined {
-  if (message.type !== 'AppendEntries') return RAFT.label(message as RaftMessage)
+  if (message.type !== 'AppendEntries') return raftLabel(message as RaftMessage)
   const last = message.entries.at(-1)
   return last && `AppendEntries(${last.index})`
 }

@@ -45,7 +45,7 @@ export const singlePointScene: CommitScene = guided(
   (plan, after) => withFaults(plan, crash(COORDINATOR, after(areBothPrepared), 600)),
   {
     crashed: happens('died'),
-    inquired: receives('inquire'),
+    inquired: receives('inquire', B),
     restarted: happens('started'),
     aborted: ({ nodes }) => nodes.every(({ isLocked }) => !isLocked),
   },
@@ -170,7 +170,7 @@ function areBothPrepared({ nodes }: { readonly nodes: readonly CommitView[] }): 
   )
 }
 
-/** A node has written this record, or is writing it. */
+/** A node has this record on disk. Only then does a decision count for the invariants. */
 function holds(node: number, record: RecordView['type']): Condition<CommitView> {
-  return ({ nodes }) => nodes[node]!.records.some(({ type }) => type === record)
+  return ({ nodes }) => nodes[node]!.records.some(({ type, isDurable }) => type === record && isDurable)
 }

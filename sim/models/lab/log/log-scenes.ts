@@ -1,17 +1,16 @@
 import type { Message } from '../../../../src/consensus/index.ts'
 import type { LiveNode, Model, Plan } from '../../../simulator/index.ts'
 import type { LogTypes } from '../../replicated-log/log-types.ts'
-import { calmPlan, firstFrame, type Setup, steadyPlan, withFaults, withRequests } from '../plans.ts'
-import { type Labels, letterOf, type Scene } from '../scene.ts'
-import { client, happens } from '../steps.ts'
+import { calmPlan, firstFrame, type Setup, withRequests } from '../plans.ts'
+import { type Condition, type Labels, letterOf, type Scene } from '../scene.ts'
 import type { LogView } from './log-view.ts'
 
 /** A replicated log in the lab: its model, the settings of three nodes, and the names of its messages. */
-export interface LogProtocol<M extends Message = Message> extends Setup {
+export interface LogProtocol<M extends Message = Message> extends Setup, Pick<LogScene, 'explain'> {
   readonly model: Model<LogTypes<M>>
   view(node: LiveNode<LogTypes<M>>): LogView
   readonly periodic: readonly string[]
-  label(message: M): string | undefined
+  label(message: M, sender: LogView): string | undefined
 }
 
 export type LogScene = Scene<LogView, LogTypes<Message>>
@@ -38,39 +37,9 @@ export function replicationScene(protocol: LogProtocol): LogScene {
   return scene
 }
 
-/** The leader commits a write and crashes. Its successor commits another, and the old leader catches up. */
-export function leaderCrashScene(protocol: LogProtocol): LogScene {
-  const crashMs = SCRIPT_MS + 100
-  const scene = logScene(protocol, (seed) => {
-    const calm = steadyPlan(protocol, seed)
-    const leader = leaderAt(scene, calm, SCRIPT_MS)
-    const crashed = withFaults(
-      withRequests(calm, { atMs: SCRIPT_MS, node: leader, operation: scene.operation(0) }),
-      { kind: 'crash', atMs: crashMs, forMs: 500, nodes: [leader] },
-    )
-    const { atMicros, nodes } = firstFrame(
-      scene,
-      crashed,
-      (frame) => frame.atMicros > crashMs * 1000 && leaderOf(frame.nodes) !== undefined,
-    )
-    const atMs = Math.ceil(atMicros / 1000) + WRITE_EVERY_MS
-    return withRequests(crashed, { atMs, node: leaderOf(nodes)!, operation: scene.operation(1) })
-  })
-  return {
-    ...scene,
-    steps: {
-      committed: client('answered', 0),
-      crashed: happens('died'),
-      elected: ({ nodes }) => leaderOf(nodes) !== undefined,
-      continued: client('answered', 1),
-      caughtUp: ({ nodes }) => nodes.every((node) => committedValues(node) === 'ab'),
-    },
-  }
-}
-
 export function logScene(protocol: LogProtocol, plan: LogScene['plan']): LogScene {
-  const labels: Labels<LogTypes<Message>> = {
-    message: (message) => protocol.label('offer' in message ? message.offer : message),
+  const labels: Labels<LogTypes<Message>, LogView> = {
+    message: (message, sender) => protocol.label('offer' in message ? message.offer : message, sender),
     periodic: protocol.periodic,
     request: (operation) => `put(${'value' in operation ? operation.value : ''})`,
   }
@@ -79,6 +48,7 @@ export function logScene(protocol: LogProtocol, plan: LogScene['plan']): LogScen
     model: protocol.model,
     plan,
     view: protocol.view,
+    ...(protocol.explain && { explain: protocol.explain }),
     labels,
     asks: (nodes) => [leaderOf(nodes) ?? []].flat(),
     operation: (number) => ({ f: 'put', key: 'x', value: letterOf(number) }),
@@ -98,6 +68,26 @@ export function leaderAt(scene: Pick<LogScene, 'model' | 'view'>, plan: Plan, at
 /** The clients' values that a node knows to be committed, in order. */
 export function committedValues({ entries, commitIndex }: LogView): string {
   return entries.map(({ index, text }) => (index <= commitIndex ? text : '')).join('')
+}
+
+export function leads(node: number): Condition<LogView> {
+  return ({ nodes }) => nodes[node]!.role === 'leader'
+}
+
+/** Each of these nodes has a client's value on disk. */
+export function stores(value: string, ...holders: number[]): Condition<LogView> {
+  return ({ nodes }) =>
+    holders.every((node) => nodes[node]!.entries.some(({ text, isDurable }) => text === value && isDurable))
+}
+
+/** Every running node has committed its whole log, which holds these values. */
+export function allCommit(values: string): Condition<LogView> {
+  return ({ nodes }) =>
+    nodes.every(
+      (node) =>
+        node.role === 'down' ||
+        (committedValues(node) === values && node.commitIndex === node.entries.length),
+    )
 }
 
 /** The leader with the highest term; any others are stale. */

@@ -16,8 +16,8 @@ import {
   logScene,
   SCRIPT_MS,
 } from './log-scenes.ts'
-import { type LogView, logView } from './log-view.ts'
-import { ZAB } from './zab.ts'
+import type { LogView } from './log-view.ts'
+import { ZAB, zabView } from './zab.ts'
 import { ZnodeMachine, type ZnodeView } from './znode-machine.ts'
 
 /** ZAB with the coordination server's state machine on every node. */
@@ -71,5 +71,5 @@ function twoWrites(protocol: LogProtocol, messageMs: number, offsetMs: number): 
 
 function znodeView(node: LiveNode<LogTypes<Message>>): LogView & { readonly znode: ZnodeView | undefined } {
   const machine = (node.core as LogNode<Message> | undefined)?.machine as ZnodeMachine | undefined
-  return { ...logView(node), znode: machine?.znode }
+  return { ...zabView(node), znode: machine?.znode }
 }
