@@ -74,7 +74,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'engines',
   ],
   'dal/core': [],
-  dal: ['dal/core', 'id', 'transaction', 'engines'],
+  dal: ['dal/core', 'id', 'transaction', 'orm', 'engines'],
 
   admin: ['host', 'mq/core', 'telemetry'],
   server: [

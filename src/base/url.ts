@@ -16,7 +16,7 @@ const LITERAL_PATH = /^(?:sqlite|embedded|zookeeper|fenbu):/
 /** Schemes that are read by a WHATWG parser, for which the last `@` in front of the host ends the password. */
 const LENIENT = /^(?:postgres(?:ql)?|mysql|mariadb|rediss?|valkeys?|https?)$/
 /** Query parameters that say where the server is. Any other may hold a secret, so it is never shown. */
-const SHOWN_PARAMETER = /^(?:host|port|db|dbname|socket|socketPath|sentinel|cluster|namespace)=[^@]*$/
+const SHOWN_PARAMETER = /^(?:host|port|db|dbname|socket|socketPath|sentinel|cluster|namespace|group)=[^@]*$/
 
 export function isUrlObject(value: unknown): value is UrlObject {
   return typeof value === 'object' && value !== null && builtInTypeOf(value) === 'URL'

@@ -9,15 +9,21 @@ const CAPABILITIES = ['coordination', 'registry', 'lock', 'mq'] as const
 /** A registry without addresses. */
 const NO_REGISTRY = 'static:'
 
-/** The engines that `connect()` would use, or else the local server. Throws `OPTION_…`, `ENGINE_…` or `CLI_ARGUMENT_INVALID`. */
+/**
+ * The engines that `connect()` would use, or else, with `hasDefault`, the local server.
+ * Throws `OPTION_…`, `ENGINE_…` or `CLI_ARGUMENT_INVALID`.
+ */
 export function engineUrls(
   flags: EngineFlags,
+  hasDefault = true,
 ): Readonly<Record<(typeof CAPABILITIES)[number] | 'rules', readonly string[]>> {
   const given = (['url', ...CAPABILITIES] as const).map((name) => {
     const variable = name === 'url' ? 'FENBU_URL' : `FENBU_${name.toUpperCase()}_URL`
     return [variable, flags[name] ?? process.env[variable]] as const
   })
-  const named = given.some(([, url]) => url?.trim())
+  const isGiven = given.some(([, url]) => url?.trim())
+  if (!isGiven && !hasDefault) return { coordination: [], registry: [], lock: [], mq: [], rules: [] }
+  const named = isGiven
     ? targetsOfEnvironment(Object.fromEntries(given))
     : `fenbu://127.0.0.1:${FENBU_PORT_DEFAULT}`
   // `connect` refuses a lock engine alone.

@@ -35,15 +35,22 @@ export function viewsOf(inspector: Inspector): ViewTable {
     check(queues, inspect.queueProblems),
     check(alarms, inspect.brokerProblems),
     check(transactions, ({ rows }) => inspect.transactionProblems(rows)),
-    check(outbox, ({ events }) => inspect.outboxProblems(events)),
+    check(outbox, inspect.outboxProblems),
   ]
+  // The remaining engines have no problems but their absence. One that another check reaches is not asked twice.
+  const addressOf = (source: Source): string | undefined => inspect.addressOf(inspector.settings, source)
+  const probes = [
+    poll('tree', 'coordination', (signal) => inspector.probeTree(signal)),
+    poll('broker', 'mq', (signal) => inspector.probeBroker(signal)),
+    locks,
+  ]
+  for (const probe of probes as readonly Poll[]) {
+    const address = addressOf(probe.source)
+    if (address !== undefined && !checks.some(({ source }) => addressOf(source) === address))
+      checks.push(check(probe, () => []))
+  }
   return {
-    overview: (fields) =>
-      overview(
-        checks,
-        listQuery(fields),
-        (source) => inspect.addressOf(inspector.settings, source) !== undefined,
-      ),
+    overview: (fields) => overview(checks, listQuery(fields), (source) => addressOf(source) !== undefined),
     services: (fields) =>
       listView(fields, services, (rows, query) => pageOf(rows, query, ({ name }) => name)),
     service(fields) {
@@ -97,11 +104,12 @@ export function viewsOf(inspector: Inspector): ViewTable {
       )
     },
     outbox: (fields) =>
-      listView(fields, outbox, ({ events, ...totals }, query) => ({
+      listView(fields, outbox, ({ events, topics, ...totals }, query) => ({
         ...pageOf(events, query, ({ messageId, database, topic, key = '', error = '' }) =>
           [messageId, database, topic, key, error].join(' '),
         ),
         ...totals,
+        unlisted: Math.max(0, topics.reduce((sum, { count }) => sum + count, 0) - events.length),
       })),
     locks: (fields) => listView(fields, locks, (rows, query) => pageOf(rows, query, ({ name }) => name)),
     znode(fields) {

@@ -9,6 +9,7 @@ export type CliErrorCode =
   | 'CLI_NO_INSTANCES'
   | 'CLI_OUTPUT_FAILED'
   | 'CLI_QUORUM_AT_RISK'
+  | 'CLI_ROWS_MISPLACED'
   | 'CLI_SCHEMA_OUTDATED'
   | 'CLI_TRANSACTIONS_LEFT'
 
@@ -62,6 +63,13 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
       'Without the member, a replica group would have no majority of voters that are up to date and connected.',
     remedy:
       'Start the other members, wait until they have caught up, and check again. A cluster of one or two cannot spare a member.',
+  },
+  CLI_ROWS_MISPLACED: {
+    outcome: 'not-executed',
+    meaning:
+      'fenbu dal verify found rows that are not in the shard of their key, where no lookup finds them.',
+    remedy:
+      'Correct the code that wrote them, insert each row into its own shard, and delete it from the other.',
   },
   CLI_SCHEMA_OUTDATED: {
     outcome: 'not-executed',

@@ -1,4 +1,4 @@
-import { withTimeout } from '../base/index.ts'
+import { isFenbuError, withTimeout } from '../base/index.ts'
 import { openCoordinationEngine, type ZooKeeperEngine } from '../engines/index.ts'
 import { nodeTimers } from '../host/index.ts'
 import { connect as connectMq, type MqClient } from '../mq/index.ts'
@@ -36,7 +36,8 @@ export class KeptClients {
     try {
       return await read((await opening) as Client)
     } catch (error) {
-      discard()
+      // Other pages may be using the client, and this refusal says nothing against it.
+      if (!isFenbuError(error, 'COORDINATION_NO_AUTH')) discard()
       throw error
     } finally {
       signal?.removeEventListener('abort', discard)

@@ -1,9 +1,12 @@
 import { unlessCode } from '../base/index.ts'
+import type { CoordinationClient } from '../engines/index.ts'
 import { openRuleStore, type Rule, type RuleStore, ruleStore } from '../governance/index.ts'
 import { selects } from '../governance/internal.ts'
 import { parseMqUrl } from '../mq/client/internal.ts'
+import type { MqClient } from '../mq/index.ts'
 import { openRegistry, type Registry } from '../registry/index.ts'
 import { databasesLeftOut, listInDoubt } from '../transaction/index.ts'
+import { cliError } from './cli-errors.ts'
 import { ClusterMonitor } from './cluster/index.ts'
 import { KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
 import { inspectError } from './errors.ts'
@@ -23,10 +26,11 @@ import { callMethod, createCaller, describeInstances, instancesOf, ServiceList }
 import { failureOf, type InspectSettings, notConfigured, tlsFor, urlsOf } from './settings.ts'
 import {
   describeTransaction,
-  failingEvents,
+  type OutboxState,
   type OutboxTarget,
   openOutboxDatabase,
   parseOutbox,
+  readOutbox,
   resolveTransaction,
   retryEvents,
   transactionRow,
@@ -43,9 +47,8 @@ export interface InDoubtList {
   readonly databasesLeftOut: readonly string[]
 }
 
-export interface FailingEvents extends Pick<Types.OutboxList, 'waiting' | 'withoutFailures'> {
-  readonly events: readonly Types.OutboxEvent[]
-}
+/** Time limit of a poll's statement on MySQL, in ms. A statement must not outlast the poll that has given it up. */
+const STATEMENT_MS_MAX = 25_000
 
 /**
  * The questions and actions of an operator, on one deployment. A question changes nothing; it resolves with undefined for a
@@ -59,6 +62,7 @@ export class Inspector {
   readonly #cluster = new ClusterMonitor()
   /** The time at which each in-doubt transaction was first listed. */
   #listedMs: ReadonlyMap<string, number> = new Map()
+  #managementHost = 0
 
   constructor(settings: InspectSettings) {
     this.settings = settings
@@ -96,14 +100,18 @@ export class Inspector {
 
   /** The queues of the virtual host of `mq`, or else of `/`. */
   async queues(signal?: AbortSignal): Promise<readonly WatchedQueue[]> {
-    const [url, options] = this.#management(signal)
     const [mq] = this.settings.urls.mq ?? []
-    const groups = await listQueues(url, mq === undefined ? '/' : parseMqUrl(mq).virtualHost, options)
+    const virtualHost = mq === undefined ? '/' : parseMqUrl(mq).virtualHost
+    // A long list takes longer than other requests, so only the signal limits a poll.
+    const timeoutMs = signal ? Number.POSITIVE_INFINITY : this.settings.timeoutMs
+    const groups = await this.#withManagement(signal, (url, options) =>
+      listQueues(url, virtualHost, { ...options, timeoutMs }),
+    )
     return this.queueMonitor.record(groups, Date.now())
   }
 
-  async brokerAlarms(signal?: AbortSignal): Promise<readonly BrokerAlarm[]> {
-    return await listAlarms(...this.#management(signal))
+  brokerAlarms(signal?: AbortSignal): Promise<readonly BrokerAlarm[]> {
+    return this.#withManagement(signal, listAlarms)
   }
 
   transactions(signal?: AbortSignal): Promise<InDoubtList> {
@@ -134,47 +142,49 @@ export class Inspector {
     )
   }
 
-  /** The events that have failed or are overdue, oldest first. */
-  async outbox(signal?: AbortSignal): Promise<FailingEvents> {
+  /** The events that have failed or are overdue. */
+  async outbox(signal?: AbortSignal): Promise<OutboxState> {
     const { outboxes, schema } = this.settings
-    const read = (target: OutboxTarget) =>
+    const read = (target: OutboxTarget): Promise<readonly OutboxState[]> =>
       this.#clients.use(
         `outbox ${target.name}`,
-        () => openOutboxDatabase(target, schema),
+        () => openOutboxDatabase(target, schema, STATEMENT_MS_MAX),
         async (database) => {
           // A database of transactions need not have an outbox.
           const events = await unlessCode(
             database.events(),
             ...(outboxes.includes(target) ? [] : ['ENGINE_TABLE_MISSING']),
           )
-          return {
-            name: target.name,
-            all: (await events?.list({})) ?? [],
-            hasFailures: events?.hasFailures ?? true,
-          }
+          return events ? [await readOutbox(target.name, events)] : []
         },
         signal,
       )
-    const found = await Promise.all(this.#outboxes.map(read))
+    const found = (await Promise.all(this.#outboxes.map(read))).flat()
     return {
-      events: found.flatMap(({ name, all }) => failingEvents(name, all)).sort((a, b) => b.ageMs - a.ageMs),
-      waiting: found.reduce((sum, { all }) => sum + all.length, 0),
-      withoutFailures: found.flatMap(({ name, hasFailures }) => (hasFailures ? [] : name)),
+      events: found.flatMap(({ events }) => events).sort((a, b) => b.ageMs - a.ageMs),
+      topics: found.flatMap(({ topics }) => topics),
+      waiting: found.reduce((sum, { waiting }) => sum + waiting, 0),
+      withoutFailures: found.flatMap(({ withoutFailures }) => withoutFailures),
     }
+  }
+
+  /** Rejects unless the broker opens a channel. Its management API may answer although it does not. */
+  probeBroker(signal?: AbortSignal): Promise<void> {
+    const open = async (): Promise<MqClient> => openBroker(this.settings)
+    return this.#clients.use('mq', open, async (client) => (await client.channel()).close(), signal)
+  }
+
+  /** Rejects unless the servers of the znodes answer. */
+  async probeTree(signal?: AbortSignal): Promise<void> {
+    await this.#withTree(signal, (client) => unlessCode(client.exists('/'), 'COORDINATION_NO_AUTH'))
   }
 
   locks(signal?: AbortSignal): Promise<readonly Types.LockRow[]> {
     return this.#clients.use('lock', () => openLocks(this.settings), listLocks, signal)
   }
 
-  async znode(path: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.Znode | undefined> {
-    const [url] = urlsOf(this.settings, 'coordination')
-    return await this.#clients.use(
-      'tree',
-      () => openTree(this.settings, url),
-      ({ client }) => readZnode(client, path, query),
-      signal,
-    )
+  znode(path: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.Znode | undefined> {
+    return this.#withTree(signal, (client) => readZnode(client, path, query))
   }
 
   async cluster(): Promise<Types.Cluster> {
@@ -218,14 +228,14 @@ export class Inspector {
       openOutboxDatabase(this.outboxNamed(database), this.settings.schema),
       async (opened) => {
         const events = await opened.events()
-        const found = await events.list({ messageIds })
+        const found = await events.list(messageIds ? { messageIds } : { hasFailed: true })
         const missing = messageIds?.find((id) => !found.some(({ messageId }) => messageId === id))
         if (missing !== undefined)
           throw inspectError(
             'INSPECT_NOT_FOUND',
             `${database} has no event ${missing}; it may have been published`,
           )
-        return await retryEvents(events, messageIds ? found : found.filter(({ attempts }) => attempts > 0))
+        return await retryEvents(events, found)
       },
     )
   }
@@ -255,11 +265,36 @@ export class Inspector {
     return this.settings.hasTlsProviders ? (this.settings.tls ?? {}) : undefined
   }
 
-  #management(signal: Signal): [string, ManagementOptions] {
+  /** After a failure, the next host is asked first: this one may be silent. */
+  async #withManagement<Result>(
+    signal: Signal,
+    read: (url: string, options: ManagementOptions) => Promise<Result>,
+  ): Promise<Result> {
     const [url] = urlsOf(this.settings, 'management')
-    // A long list takes longer than other requests, so only the signal limits a poll.
-    const timeoutMs = signal ? Number.POSITIVE_INFINITY : this.settings.timeoutMs
-    return [url, { timeoutMs, signal, ...tlsFor(this.settings, url) }]
+    const [firstHost, { timeoutMs }] = [this.#managementHost, this.settings]
+    try {
+      return await read(url, { timeoutMs, signal, firstHost, ...tlsFor(this.settings, url) })
+    } catch (error) {
+      if (this.#managementHost === firstHost) this.#managementHost++
+      const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
+      if (!url.startsWith('fenbu:') || cause?.code !== 'ECONNRESET') throw error
+      const advice =
+        'If the server runs, its main port does not serve the management API, as in earlier releases: start it with --management PORT, and the console with --management http://USER:PASSWORD@HOST:PORT'
+      throw cliError('CLI_MANAGEMENT_FAILED', `${failureOf(error).message}. ${advice}`, { cause })
+    }
+  }
+
+  async #withTree<Result>(
+    signal: Signal,
+    read: (client: CoordinationClient) => Promise<Result>,
+  ): Promise<Result> {
+    const [url] = urlsOf(this.settings, 'coordination')
+    return await this.#clients.use(
+      'tree',
+      () => openTree(this.settings, url),
+      ({ client }) => read(client),
+      signal,
+    )
   }
 
   #withRegistry<Result>(signal: Signal, read: (registry: Registry) => Promise<Result>): Promise<Result> {

@@ -1,21 +1,14 @@
 // The problems that each answer shows, and their order.
 import type { BrokerAlarm, WatchedQueue } from './queues/index.ts'
-import type {
-  Cluster,
-  Failure,
-  OutboxEvent,
-  Problem,
-  ProblemCause,
-  ServiceRow,
-  Source,
-  TransactionRow,
-} from './types.ts'
+import type { OutboxState } from './transactions/index.ts'
+import type { Cluster, Failure, Problem, ProblemCause, ServiceRow, Source, TransactionRow } from './types.ts'
 
 const ORDER: readonly ProblemCause['code'][] = [
   'no-quorum',
   'source-down',
   'disk-alarm',
   'resource-alarm',
+  'queue-unavailable',
   'transaction-in-doubt',
   'no-provider',
   'member-down',
@@ -30,8 +23,8 @@ const COMMIT_MS_MAX = 10_000
 
 const VIEWS = {
   registry: 'services',
-  coordination: 'cluster',
-  lock: 'cluster',
+  coordination: 'locks',
+  lock: 'locks',
   mq: 'queues',
   management: 'queues',
   log: 'transactions',
@@ -83,8 +76,9 @@ export function serviceProblems(services: readonly ServiceRow[]): readonly Probl
 
 export function queueProblems(queues: readonly WatchedQueue[]): readonly Problem[] {
   return queues.flatMap(
-    ({ row: { name: queue, ready, consumers, dead, growth = 0 }, isGrowing, isStream }) => {
+    ({ row: { name: queue, ready, consumers, dead, growth = 0, outage }, isGrowing, isStream }) => {
       const causes: ProblemCause[] = dead > 0 ? [{ code: 'dead-letters', queue, count: dead }] : []
+      if (outage) causes.push({ code: 'queue-unavailable', queue, ...outage })
       if (!isStream && ready > 0 && consumers === 0) causes.push({ code: 'no-consumer', queue, ready })
       else if (!isStream && isGrowing) causes.push({ code: 'queue-growing', queue, ready, perSecond: growth })
       return causes.map((cause) => problem(cause, { view: 'queue', name: queue }))
@@ -110,22 +104,16 @@ export function transactionProblems(
     )
 }
 
-/** One problem for each topic of a database. `events` are oldest first. */
-export function outboxProblems(events: readonly OutboxEvent[]): readonly Problem[] {
-  const causes = new Map<string, Extract<ProblemCause, { code: 'outbox-stuck' }>>()
-  for (const { database, topic, ageMs, error } of events) {
-    const key = JSON.stringify([database, topic])
-    const before = causes.get(key) ?? { code: 'outbox-stuck', database, topic, ageMs, count: 0 }
-    causes.set(key, { ...(error !== undefined && { error }), ...before, count: before.count + 1 })
-  }
-  return [...causes.values()].map((cause) => problem(cause, { view: 'outbox' }))
+export function outboxProblems({ topics }: OutboxState): readonly Problem[] {
+  return topics.map((topic) => problem({ code: 'outbox-stuck', ...topic }, { view: 'outbox' }))
 }
 
 function alarmCause(
   { node, resource }: BrokerAlarm,
   disk?: Cluster['members'][number]['disk'],
 ): ProblemCause {
-  return resource === 'disk'
+  // RabbitMQ names it `disk space`.
+  return resource === 'disk' || resource === 'disk space'
     ? { code: 'disk-alarm', node, ...disk }
     : { code: 'resource-alarm', node, resource }
 }

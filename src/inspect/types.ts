@@ -65,7 +65,7 @@ export type Problem = ProblemCause & {
   readonly severity: 'critical' | 'warning'
   /** The view that has the details. */
   readonly link:
-    | { readonly view: 'cluster' | 'services' | 'queues' | 'transactions' | 'outbox' }
+    | { readonly view: 'cluster' | 'services' | 'queues' | 'transactions' | 'outbox' | 'locks' }
     | { readonly view: 'service' | 'queue'; readonly name: string }
     | { readonly view: 'transaction'; readonly id: string }
 }
@@ -88,6 +88,7 @@ export type ProblemCause =
     }
   /** `resource` is `memory`, `tree`, `data_sets` or `hung_disk`. */
   | { readonly code: 'resource-alarm'; readonly node: string; readonly resource: string }
+  | ({ readonly code: 'queue-unavailable'; readonly queue: string } & QueueOutage)
   | {
       readonly code: 'transaction-in-doubt'
       readonly id: string
@@ -187,7 +188,8 @@ export interface QueueRow {
   /** Messages in the queue and its partitions. */
   readonly ready: number
   readonly unacked: number
-  readonly consumers: number
+  /** Null if the broker does not report them. */
+  readonly consumers: number | null
   /** Messages in its retry, delay and dead-letter queues. */
   readonly retrying: number
   readonly delayed: number
@@ -201,6 +203,14 @@ export interface QueueRow {
   readonly growth?: number
   /** Absent unless the queue has ready messages and shrinks. */
   readonly emptyInMs?: number
+  /** The first of its parts that is unavailable. The counts are then incomplete. */
+  readonly outage?: QueueOutage
+}
+
+export interface QueueOutage {
+  readonly part: string
+  /** RabbitMQ's name for it. `down`: its node is down. `minority`: no majority of its replicas is online. */
+  readonly state: 'down' | 'crashed' | 'stopped' | 'minority'
 }
 
 export interface QueueDetail extends QueueRow {
@@ -217,7 +227,8 @@ export interface QueuePart {
   readonly role: 'main' | 'partition' | 'retry' | 'delay' | 'dead' | 'internal'
   readonly ready: number
   readonly unacked: number
-  readonly consumers: number
+  readonly consumers: number | null
+  readonly outage?: QueueOutage
 }
 
 export interface DeadLettersRequest {
@@ -355,6 +366,8 @@ export interface ResolveResult {
 export interface OutboxList extends Page<OutboxEvent> {
   /** All events in the outboxes, including those that are on their way. */
   readonly waiting: number
+  /** Events that have failed or are overdue, but are beyond the limit of this list. */
+  readonly unlisted: number
   /** Databases without the table of failures, whose attempts and errors are not known. */
   readonly withoutFailures: readonly string[]
 }
@@ -410,9 +423,10 @@ export interface Znode {
   readonly children: Page<{
     readonly name: string
     readonly path: string
-    readonly children: number
-    readonly bytes: number
-    readonly isEphemeral: boolean
+    /** These three are absent if the ACL hides the stat. */
+    readonly children?: number
+    readonly bytes?: number
+    readonly isEphemeral?: boolean
   }>
 }
 

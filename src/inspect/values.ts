@@ -18,14 +18,21 @@ const SECRETS = [
   String.raw`(${NAME}"\s{0,9}:\s{0,9}")(?:[^"\\]|\\.)+`,
   String.raw`(${NAME}"\s{0,9}:\s{0,9})\d+`,
   String.raw`(${NAME}\\"\s{0,9}:\s{0,9}\\")(?:\\\\\\.|[^\\]|\\[^"])+`,
-  // Properties, YAML and queries. Dubbo stores a percent-encoded URL as the name of a znode.
+  String.raw`(${NAME}"\s{0,9}:\s{0,9}\[\s{0,99})"(?:[^"\\]|\\.)*"?(?:\s{0,9},\s{0,99}"(?:[^"\\]|\\.)*"?)*`,
+  // Objects as JavaScript and Python print them.
+  String.raw`(${NAME}'?: ?')(?:[^'\\\n]|\\.)+`,
+  // XML.
+  String.raw`(<[\w.:-]{0,100}${NAME}>)(?:<!\[CDATA\[[^]*?(?:\]\]>|(?![^]))|[^<]+)`,
+  // A line of properties, YAML or HTTP headers.
+  String.raw`(^[ \t]{0,40}(?:- )?[\w.-]{0,100}${NAME}[ \t]{0,40}[:=][ \t]{0,40})\S.*`,
+  // The same within a line, and queries. Dubbo stores a percent-encoded URL as the name of a znode.
   String.raw`(${NAME} ?= ?|(?:password|passwd|secret): )(?:"[^"\n]*"|'[^'\n]*'|[^\s&"']+)`,
   String.raw`(${NAME}%3D)(?:(?!%26)[^\s/])+`,
-  String.raw`(\bBearer )[\w.~+/=-]{8,}`,
+  String.raw`(\bBearer |authorization: Basic )[\w.~+/=-]{8,}`,
   // The password of a URL.
   String.raw`(://[^\s:/@]{0,200}:)[^\s/]{1,200}(?=@)`,
   String.raw`(%3A%2F%2F[\w.-]{0,200}%3A)(?:(?!%2F)\S){1,200}(?=%40)`,
-].map((pattern) => new RegExp(pattern, 'gi'))
+].map((pattern) => new RegExp(pattern, 'gim'))
 
 /** Replaces the passwords and tokens that it recognises by the name in front of them. */
 export function hideSecrets(text: string): string {

@@ -17,11 +17,17 @@ export async function readZnode(
     const page = pageOf(children.toSorted(), query, hideSecrets)
     const items = await Promise.all(
       page.items.map(async (child) => {
-        const found = await client.exists(below(path, child))
-        if (!found) return []
         const name = hideSecrets(child)
-        const [bytes, isEphemeral] = [found.dataLength, found.ephemeralOwner !== 0n]
-        return { name, path: below(shownPath, name), children: found.childCount, bytes, isEphemeral }
+        const place = { name, path: below(shownPath, name) }
+        // Newer ZooKeeper servers check the ACL for `exists` too.
+        const found = await unlessCode(
+          client.exists(below(path, child)).then((stat) => ({ stat })),
+          'COORDINATION_NO_AUTH',
+        )
+        if (found === undefined) return place
+        if (!found.stat) return []
+        const { childCount: children, dataLength: bytes, ephemeralOwner } = found.stat
+        return { ...place, children, bytes, isEphemeral: ephemeralOwner !== 0n }
       }),
     )
     return {

@@ -17,6 +17,7 @@ const WITHOUT_SERVER = [
   'schema sql',
   'dal explain',
   'dal rebalance',
+  'dal verify',
   'cluster restore',
   'restore',
   ...['add', 'password', 'remove', 'list'].map((name) => `user ${name}`),

@@ -6,6 +6,11 @@ import { firstSeed } from '../effort.ts'
 const SECRET = 'hunter2'
 const RUNS = { seed: firstSeed, numRuns: 300 }
 const FORMS = [
+  (secret) => JSON.stringify({ Authorization: [secret, secret] }),
+  (secret) => `{ token: '${JSON.stringify(secret).slice(1, -1)}' }`,
+  (secret) => `<db><password>${secret}</password><apiKey><![CDATA[<${secret}]]></apiKey></db>`,
+  (secret) => `\nauth:\n  - api-key:   ${secret.replaceAll('\n', ' ')}\n`,
+  (secret) => `\ndb.password   = ${secret.replaceAll('\n', ' ')}\n`,
   (secret) => JSON.stringify({ dbPassword: secret }),
   (secret) => JSON.stringify({ config: JSON.stringify({ api_key: secret }) }),
   (secret) => `spring.datasource.password=${encodeURIComponent(secret)}`,
@@ -52,6 +57,6 @@ it('leaves ordinary text alone, hides secrets in binary data, and says that a te
     text: 'ff7077643d2a2a2a',
     hasHidden: true,
   })
-  expect(shownValue('secret=你 好').text).toBe('secret=*** 好')
+  expect(shownValue('a secret=你 好').text).toBe('a secret=*** 好')
   expect(shortText('a'.repeat(5_000))).toBe(`${'a'.repeat(1_000)}… (5000 characters)`)
 })

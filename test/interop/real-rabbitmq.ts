@@ -22,6 +22,8 @@ export interface RealRabbitMq {
   syncDefinitions(): Promise<void>
   /** Sets `consumer_timeout` for channels that are opened later, until the next start. */
   setConsumerTimeout(ms: number): Promise<void>
+  /** A limit above the free space raises the disk alarm. */
+  setDiskFreeLimit(bytes: number): Promise<void>
   kill(): Promise<void>
   start(): Promise<void>
   stop(): Promise<void>
@@ -104,6 +106,9 @@ export async function startRealRabbitMq(
     async setConsumerTimeout(ms) {
       const settings = `application:set_env([{rabbit, [{consumer_timeout, ${ms}}, {channel_tick_interval, 100}]}]).`
       await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', settings], { env })
+    },
+    async setDiskFreeLimit(bytes) {
+      await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['set_disk_free_limit', `${bytes}`], { env })
     },
     kill: () => end(running),
     async start() {

@@ -112,6 +112,33 @@ export function describeBacklogTools(name: string, scene: ClientScene): void {
       },
     )
 
+    // A filter makes the command replace its consumer, here more than ten times. A limit makes it stop among deliveries.
+    it.each([
+      ['--header third=0', 7_500, (n) => n % 3 === 0],
+      ['--header third=0 --limit 400', 2_000, (n) => n % 3 === 0 && n < 1_200],
+      ['--limit 1200', 2_000, (n) => n < 1_200],
+    ])('keeps the order of a long quorum queue and of its copies with %s', async (flags, length, isMoved) => {
+      const [from, to] = [await filled(length, { replicated: true }), fresh()]
+      const [moved, left] = [range(length).filter(isMoved), range(length).filter((n) => !isMoved(n))]
+      await json('move', from.name, to, '--create', 'classic', ...flags.split(' '))
+      expect(await take(open().queue(to), moved.length, { prefetch: 500 })).toEqual(moved)
+      await expect.poll(() => count(from.name)).toBe(left.length)
+      expect(await take(from, left.length, { prefetch: 500 })).toEqual(left)
+    })
+
+    it('keeps messages that arrive during the move behind the skipped ones', async () => {
+      const from = await filled(90, { replicated: true })
+      let [next, isMoving] = [90, true]
+      const send = async () => {
+        while (isMoving && next < 450) await from.send(next++)
+      }
+      const moving = json('move', from.name, fresh(), '--create', 'classic', '--header', 'third=0')
+      await Promise.all([moving.finally(() => (isMoving = false)), send(), send()])
+      const left = range(next).filter((n) => n % 3 > 0 || n >= 90)
+      await expect.poll(() => count(from.name)).toBe(left.length)
+      expect(await take(from, left.length, { prefetch: 500 })).toEqual(left)
+    })
+
     it('repartitions an ordered queue onto another broker', async () => {
       const other = await startEmbeddedBroker()
       const otherUrl = `amqp://127.0.0.1:${other.port}`

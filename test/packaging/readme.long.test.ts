@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { clientOf } from '../console/client.ts'
 import { codeBlocks } from '../docs/markdown.ts'
 import { cloneWorkingTree, expectDemoSucceeded, installedFiles, run } from './empty-project.ts'
 import { PageCommands } from './page-commands.ts'
@@ -35,6 +36,8 @@ describe('in a clone that was never built', () => {
       body: JSON.stringify({ item: 'HHKB键盘' }),
     })
     expect(await response.json()).toMatchObject({ item: 'HHKB键盘', status: 'confirmed' })
+    const [, link] = await shop.printed(/in the console:\s+(http:\S+)\n/)
+    expect(await (await fetch(link!)).text()).toContain('<html')
     await shop.signal('SIGINT')
     expect(shop.stdout()).toContain('server drained')
   })
@@ -114,6 +117,16 @@ describe('in an empty project', () => {
     expect(await commands.run(/^npx fenbu services/, project)).toMatch(/order.*stock/s)
     expect(await commands.run(/^npx fenbu describe/, project)).toContain('buy')
     expect(JSON.parse(await commands.run(/^npx fenbu call/, project))).toMatchObject({ left: 0 })
+
+    const web = commands.start(/^npx fenbu console/, project)
+    const page = clientOf((await web.printed(/(http:\S+)\n/))[1]!)
+    expect(await (await fetch(page.origin)).text()).toContain('<html')
+    expect((await page.view('services')).items).toMatchObject([{ name: 'order' }, { name: 'stock' }])
+    expect((await page.view('queues')).items).toMatchObject([{ consumers: 1 }])
+    expect((await page.view('locks')).items).toMatchObject([
+      { name: expect.stringMatching(/^worker:order:/) },
+    ])
+    await web.signal('SIGINT')
 
     // A second stock service has its own stock, and takes the calls when the first has stopped.
     const second = commands.start(/^node stock/, project)

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe } from 'vitest'
 import { describeAsyncOrders } from './async-orders.ts'
 import { describeAudit } from './audit.ts'
+import { describeConsole } from './console.ts'
 import { describeWithoutStock } from './degraded.ts'
 import { describeGateway } from './gateway.ts'
 import { type OpenShop, openShop } from './open-shop.ts'
@@ -19,6 +20,7 @@ beforeAll(async () => {
 
 afterAll(() => shop?.close())
 
+describe('the console', () => describeConsole(theShop))
 describe('the audit', () => describeAudit(theShop))
 describe('an order that is paid later', () => describePayLater(theShop))
 describe('the gateway', () => describeGateway(theShop))

@@ -80,6 +80,25 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
+  test('places two orders to pay later: the one that is paid is confirmed, and the other cancelled', async () => {
+    await visit({ locale: 'en-US' }, async (page) => {
+      const orders = page.locator('#unpaid li')
+      for (const place of [0, 1]) {
+        await page.getByRole('button', { name: 'Pay later' }).click()
+        await orders
+          .nth(place)
+          .getByText(/unpaid, \d+ s left/)
+          .waitFor()
+      }
+      await orders.last().getByRole('button', { name: 'Pay now' }).click()
+      await orders.last().getByText('confirmed').waitFor()
+      await orders.first().getByText('cancelled').waitFor()
+      expect(await page.getByRole('button', { name: 'Pay now' }).count()).toBe(0)
+      await page.locator('.order[data-result="refused"]').getByText('cancelled').waitFor()
+      expect(await page.locator('.order .badge').allTextContents()).not.toContain('unpaid')
+    })
+  })
+
   test('kills an instance on a click, keeps taking orders, and restarts it', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const victim = page.locator('[data-name="order-1"]')
@@ -153,7 +172,10 @@ describe('the page of the shop in Chromium', () => {
           .nth(1)
           .waitFor()
       const limits = page.locator('#limits tr')
-      await limits.getByText(/^rate limit: \d+ admitted, 0 refused$/).waitFor()
+      await limits
+        .getByText(/^rate limit: \d+ admitted, 0 refused$/)
+        .first()
+        .waitFor()
       const provided = limits.filter({ hasText: /in flight/ }).filter({ hasText: /(order.buy|stock.take)/ })
       await expect.poll(() => provided.count()).toBe(4)
       for (const text of await provided.allTextContents())

@@ -6,6 +6,7 @@ import { watchShop } from './live.js'
 import { showMap } from './map.js'
 import { showCatalogue, startOrdering } from './ordering.js'
 import { showOrders } from './orders.js'
+import { showUnpaid, startPayLater } from './pay-later.js'
 import { showProcessEvents } from './process-events.js'
 import { showRegistry } from './registry.js'
 import { showShopper, startShopper } from './shopper.js'
@@ -24,6 +25,7 @@ function show() {
   setAttribute(link, 'data-linked', linked)
   showStock()
   showShopper()
+  showUnpaid()
   if (!state) return
   for (const part of [
     showCatalogue,
@@ -49,6 +51,7 @@ setInterval(show, CLOCK_MS)
 
 translatePage()
 startOrdering()
+startPayLater()
 startShopper()
 watchStock()
 show()

@@ -85,7 +85,7 @@ function translateCustomers() {
 }
 
 /** Never throws: `code` describes a failure. */
-async function buy(item, path = '/orders') {
+export async function buy(item, path = '/orders') {
   try {
     const response = await fetch(path, {
       method: 'POST',

@@ -49,7 +49,7 @@ export function clock(ms) {
 
 function kindOf({ result, stages = [] }) {
   if (result === 'pending' || result === 'accepted') return 'pending'
-  if (stages.includes('rejected')) return 'refused'
+  if (stages.includes('rejected') || result === 'cancelled') return 'refused'
   if (result === 'confirmed' || result === 'unpaid' || stages.length > 0) return 'ok'
   return result === 'sold-out' || result === 'degraded' ? 'refused' : 'failed'
 }

@@ -26,8 +26,6 @@ interface ClusterFlags extends CredentialFlags {
 const COLUMNS = ['MEMBER', 'ADDRESS', 'VOTE', 'STATE', 'CONNECTION'] as const
 const QUORUM_COLUMNS = ['GROUP', 'REMAINING', 'NEEDED', 'PROBLEMS'] as const
 const REPORT_TIMEOUT_MS = 5_000
-/** Time that `check-stop` gives a voter to apply what was committed when the check began. */
-const LAG_MS_MAX = 1_000
 
 const EXAMPLES = `
 Examples:
@@ -158,6 +156,7 @@ async function ask(flags: ClusterFlags, asked: AdminRequest): Promise<void> {
 async function checkStop(name: string, flags: ClusterFlags): Promise<void> {
   const { membersHealth, quorumsWithout } = await import('../../cluster/peers/index.ts')
   const { nodeTimers } = await import('../../host/index.ts')
+  const { LAG_MS_MAX } = await import('../../inspect/cluster/index.ts')
   const [, earlier] = await survey(flags, { ask: 'report' })
   const member = membersHealth(earlier).find(({ id, address }) => id === name || address === name)
   if (member === undefined)

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { Command } from 'commander'
 import { isFenbuError, normalizeUrl } from '../../base/index.ts'
+import { nodeUnrefTimers } from '../../host/index.ts'
 import type { InspectSettings } from '../../inspect/index.ts'
 import { checkLogUrl, parseDatabases, parseOutbox } from '../../inspect/transactions/index.ts'
 import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
@@ -31,6 +32,7 @@ interface ConsoleFlags extends EngineFlags, CredentialFlags, AccessFlags {
 }
 
 const PORT_DEFAULT = 4200
+const EXIT_DELAY_MS = 1_000
 /** A comma in front of a database's URL or name. A variable or a file gives a repeated flag as one such list. */
 const NEXT_DATABASE = /,(?=\s*(?:[\w-]+=\s*)?(?:postgres(?:ql)?|mysql|mariadb|sqlite):)/i
 
@@ -117,10 +119,14 @@ async function serve(verb: Command): Promise<void> {
   if (!flags.write) printMessage('It is read-only; --write allows actions.')
   await once(stopping, 'abort')
   await opened.close()
+  // A connection to a silent server never finishes closing.
+  nodeUnrefTimers.after(EXIT_DELAY_MS, () => process.exit())
 }
 
 async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
-  const { rules, ...urls } = (await import('../engine-urls.ts')).engineUrls(flags)
+  // The local server would otherwise be shown as a part of another deployment, and take its replays.
+  const hasDefault = !(flags.management ?? flags.cluster ?? flags.log ?? flags.database ?? flags.outbox)
+  const { rules, ...urls } = (await import('../engine-urls.ts')).engineUrls(flags, hasDefault)
   const { schema, timeoutMs } = flags
   const [log, databases] = [flags.log && normalizeUrl(flags.log), parseDatabases(flags.database ?? [])]
   const outboxes = (flags.outbox ?? []).map((text) => parseOutbox('--outbox', text))

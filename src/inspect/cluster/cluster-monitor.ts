@@ -9,35 +9,44 @@ import {
 import { nodeTimers } from '../../host/index.ts'
 import { askStatus, type ServerStatus } from '../../server/status/index.ts'
 import type { Cluster, Group, Member } from '../types.ts'
-import { firstOf, type SurveyOptions, surveyCluster } from './survey.ts'
+import { firstOf, LAG_MS_MAX, type SurveyOptions, surveyCluster } from './survey.ts'
 
-/** The age of the earlier reports against which a voter's lag is judged, in ms. Under load no follower has the newest entry. */
+/** The first wait for a voter that lags, in ms. Under load no follower has the newest entry, but it soon will. */
 const LAG_MS_MIN = 200
-const LAG_MS_MAX = 5_000
 
 /** Describes a fenbu server or cluster. It remembers the members, so it still answers when the given one is down. */
 export class ClusterMonitor {
   #members: readonly string[] = []
-  #earlier: { readonly atMs: number; readonly reports: MemberReports } | undefined
 
   async read(given: readonly string[], options: SurveyOptions): Promise<Cluster> {
     const statusOf = (address: string): Promise<ServerStatus> => askStatus(address, options)
     const addresses = [...new Set([...given, ...this.#members])]
+    const survey = async (): Promise<MemberReports> =>
+      (await surveyCluster(addresses, { ask: 'report' }, options))[1]
     if (this.#members.length === 0) {
       // A server of an earlier release has no status. If it is a member, it still has a report.
       const [first] = await Promise.allSettled([
         firstOf(given.map(async (address) => ({ ...(await statusOf(address)), address }))),
       ])
-      if (first.status === 'fulfilled' && !first.value.isMember) return standalone(first.value)
+      if (first.status === 'fulfilled' && !first.value.isMember)
+        return standalone(first.value.address, first.value)
       if (first.status === 'rejected')
-        await this.#survey(addresses, options).catch(() => Promise.reject(first.reason))
+        try {
+          await survey()
+        } catch (error) {
+          // A standalone server closes the connection of a request for a report.
+          if (lacksStatus(first.reason) && isFenbuError(error, 'HOST_CONNECTION_LOST'))
+            return standalone(given[0]!)
+          throw first.reason
+        }
     }
-    if (this.#earlier === undefined || performance.now() - this.#earlier.atMs > LAG_MS_MAX) {
-      await this.#survey(addresses, options)
-      await sleep(nodeTimers, LAG_MS_MIN)
+    const earlier = await survey()
+    let reports = earlier
+    for (const waitMs of [LAG_MS_MIN, LAG_MS_MAX - LAG_MS_MIN]) {
+      if (!isAnyBehind(reports, earlier)) break
+      await sleep(nodeTimers, waitMs)
+      reports = await survey()
     }
-    const earlier = this.#earlier!.reports
-    const reports = await this.#survey(addresses, options)
     const groups = currentGroups(reports)
     const members = await Promise.all(
       membersHealth(reports).map(async ({ id, address, groups: roles, diskHungMs }): Promise<Member> => {
@@ -69,32 +78,35 @@ export class ClusterMonitor {
       ...(lastBackupMs > 0 && { lastBackupMs }),
     }
   }
-
-  async #survey(addresses: readonly string[], options: SurveyOptions): Promise<MemberReports> {
-    const [, reports] = await surveyCluster(addresses, { ask: 'report' }, options)
-    this.#earlier = { atMs: performance.now(), reports }
-    return reports
-  }
 }
 
-function standalone(status: ServerStatus & { readonly address: string }): Cluster {
-  const { nodeId: id, address, alarms, lastBackupMs } = status
-  const member = {
-    id,
+/** Whether a member has yet to apply what was committed at the time of the earlier reports. */
+function isAnyBehind(reports: MemberReports, earlier: MemberReports): boolean {
+  const goals = new Map(currentGroups(earlier).map(({ name, commitIndex }) => [name, commitIndex]))
+  return [...reports.values()].some(({ groups }) =>
+    groups.some(({ name, appliedIndex }) => appliedIndex < (goals.get(name) ?? 0)),
+  )
+}
+
+function lacksStatus(error: unknown): boolean {
+  return isFenbuError(error, 'SERVER_BACKUP_FAILED') && /the request \d+ is unknown/.test(error.message)
+}
+
+/** A server of an earlier release has no `status`. */
+function standalone(address: string, status?: ServerStatus): Cluster {
+  const member: Member = {
+    id: status?.nodeId ?? '',
     address,
     isReachable: true,
     isConnected: false,
     groups: {},
-    alarms,
+    alarms: status?.alarms ?? [],
     canStop: false,
     atRisk: [],
+    ...(status && resourcesOf(status)),
   }
-  return {
-    kind: 'standalone',
-    members: [{ ...member, ...resourcesOf(status) }],
-    groups: [],
-    ...(lastBackupMs > 0 && { lastBackupMs }),
-  }
+  const { lastBackupMs } = member
+  return { kind: 'standalone', members: [member], groups: [], ...(lastBackupMs && { lastBackupMs }) }
 }
 
 function resourcesOf({ disk, lastBackupMs }: ServerStatus): Pick<Member, 'disk' | 'lastBackupMs'> {

@@ -1,2 +1,2 @@
 export { ClusterMonitor } from './cluster-monitor.ts'
-export { surveyCluster } from './survey.ts'
+export { LAG_MS_MAX, surveyCluster } from './survey.ts'

@@ -12,6 +12,8 @@ export interface SurveyOptions {
   readonly timeoutMs: number
 }
 
+/** Time that a voter has to apply what was committed when a check for a safe stop began, in ms. */
+export const LAG_MS_MAX = 1_000
 /** Time limit for the reports that accompany a change, in ms. */
 const REPORT_TIMEOUT_MS = 5_000
 

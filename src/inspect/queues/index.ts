@@ -16,6 +16,7 @@ export { DEFAULT_URLS, fetchManagement, isPortClosed, type ManagementOptions } f
 export { deathOf, filterOf, type MessageFilter } from './message-filter.ts'
 export { type BrokerAlarm, listAlarms, listQueues, type QueueGroup } from './queue-list.ts'
 export { QueueMonitor, type WatchedQueue } from './queue-monitor.ts'
+export type { Delivered } from './reader.ts'
 export { copiedProperties, queueFor, replayRoute } from './replay.ts'
-export { type Delivered, Transfer, type TransferPlan, type TransferRoute } from './transfer.ts'
+export { Transfer, type TransferPlan, type TransferRoute } from './transfer.ts'
 export { type Sample, trendOf } from './trend.ts'

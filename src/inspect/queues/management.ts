@@ -17,11 +17,16 @@ export interface ManagementOptions {
   readonly timeoutMs: number
   readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>> | undefined
   readonly signal?: AbortSignal | undefined
-  /** The HTTP statuses that carry the wanted reply. Default: 200. */
+  /** The HTTP statuses that are no failure. Default: 200. The reply to a 400 or 404 is undefined. */
   readonly statuses?: readonly number[]
+  /** The index of the host that is asked first, modulo their number. Default: 0. */
+  readonly firstHost?: number
 }
 
 type Query = Readonly<Record<string, string>>
+
+/** RabbitMQ answers an unknown path that contains `%2F` with 400. */
+const NO_SUCH_PATH = [400, 404]
 
 /** RabbitMQ's management port with its default user, and the default server of the other `fenbu mq` commands. */
 export const DEFAULT_URLS = {
@@ -30,8 +35,8 @@ export const DEFAULT_URLS = {
 }
 
 /**
- * Fetches a list from the management API at an HTTP URL, or at the main port of a fenbu server. Rejects with
- * `CLI_MANAGEMENT_FAILED` or `CLI_ARGUMENT_INVALID`.
+ * Fetches a list from the management API at an HTTP URL, which may have a path prefix, or at the main port of a fenbu server.
+ * Rejects with `CLI_MANAGEMENT_FAILED` or `CLI_ARGUMENT_INVALID`.
  */
 export async function fetchManagement<Reply>(
   given: string,
@@ -39,7 +44,19 @@ export async function fetchManagement<Reply>(
   options: ManagementOptions,
   query: Query,
 ): Promise<Reply> {
-  const { origins, login } = endpointOf(urlOption('the management API', given), options)
+  const { origins, login, prefix } = endpointOf(urlOption('the management API', given), options)
+  if (prefix) {
+    // Releases ignored the path, so a URL with another path than the broker's prefix still has to work.
+    const statuses = [...(options.statuses ?? [200]), ...NO_SUCH_PATH]
+    const reply = await fetchFrom<Reply | undefined>(
+      origins[0] + prefix,
+      login,
+      what,
+      { ...options, statuses },
+      query,
+    )
+    if (reply !== undefined) return reply
+  }
   for (const origin of origins.slice(0, -1))
     try {
       return await fetchFrom<Reply>(origin, login, what, options, query)
@@ -51,8 +68,8 @@ export async function fetchManagement<Reply>(
 
 function endpointOf(
   url: string,
-  { tls }: ManagementOptions,
-): { readonly origins: readonly string[]; readonly login: string } {
+  { tls, firstHost = 0 }: ManagementOptions,
+): { readonly origins: readonly string[]; readonly login: string; readonly prefix?: string } {
   if (/^(?:fenbu|amqps?):/i.test(url)) {
     const { hosts, user, password, isSecure, parameters } = parseMqUrl(url)
     if (parameters.tls)
@@ -62,7 +79,8 @@ function endpointOf(
       )
     const scheme = isSecure || tls !== undefined ? 'https' : 'http'
     const login = user === undefined ? 'guest:guest' : `${user}:${password}`
-    return { origins: hosts.map((host) => `${scheme}://${formatAddress(host)}`), login }
+    const inTurn = hosts.map((_, at) => hosts[(firstHost + at) % hosts.length]!)
+    return { origins: inTurn.map((host) => `${scheme}://${formatAddress(host)}`), login }
   }
   const target = URL.canParse(url) ? new URL(url) : undefined
   if (target === undefined || !/^https?:$/.test(target.protocol))
@@ -72,6 +90,7 @@ function endpointOf(
     )
   return {
     origins: [target.origin],
+    prefix: target.pathname.replace(/(?:\/api(?:\/.*)?|\/)$/, ''),
     login: [target.username, target.password].map(decodeURIComponent).join(':'),
   }
 }
@@ -93,7 +112,7 @@ async function fetchFrom<Reply>(
     { timeoutMs, timedOut, signal: stopped },
     async (signal) => {
       try {
-        const list = new URL(`/api/${what}?${new URLSearchParams(query)}`, origin)
+        const list = new URL(`${origin}/api/${what}?${new URLSearchParams(query)}`)
         // Not `fetch`, which cannot be given certificates.
         const get = list.protocol === 'https:' ? httpsGet : httpGet
         const request = get(list, { ...tls, auth: login, agent: false, signal })
@@ -107,6 +126,7 @@ async function fetchFrom<Reply>(
     },
   )
   if (!statuses.includes(status!)) throw failed(`${status} ${body.slice(0, 200)}`)
+  if (NO_SUCH_PATH.includes(status!)) return undefined as Reply
   try {
     return parseExactJson(body, 'javascript') as Reply
   } catch (cause) {

@@ -4,7 +4,8 @@ import type { FieldValue } from '../../mq/index.ts'
 import type { DeadLetterGroup } from '../types.ts'
 import { shortText } from '../values.ts'
 import type { Read } from './get.ts'
-import type { Delivered, TransferPlan } from './transfer.ts'
+import type { Delivered } from './reader.ts'
+import type { TransferPlan } from './transfer.ts'
 
 type DeathReason = DeadLetterGroup['reason']
 

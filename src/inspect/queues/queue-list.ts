@@ -1,7 +1,7 @@
 // The counts of all queues, from the management API. Reading them delivers no message.
 import { cliError } from '../cli-errors.ts'
 import { byName } from '../paging.ts'
-import type { QueuePart, QueueRow } from '../types.ts'
+import type { QueueOutage, QueuePart, QueueRow } from '../types.ts'
 import { fetchManagement, type ManagementOptions } from './management.ts'
 
 /** A queue of the application, with the broker's queues that belong to it. */
@@ -20,11 +20,19 @@ export interface BrokerAlarm {
 const OUT_RATES = ['ack_details', 'deliver_no_ack_details', 'get_no_ack_details'] as const
 const RATES = ['publish_details', ...OUT_RATES] as const
 
-/** RabbitMQ leaves out the counts of a queue that has not reported them yet. */
+const OUTAGES = ['down', 'crashed', 'stopped', 'minority'] as const
+
+/**
+ * RabbitMQ leaves out the counts of a queue that has not reported them yet, and without statistics its consumers and rates.
+ * Those of an unavailable queue are absent, stale or empty strings.
+ */
 interface Listed {
   readonly name: string
-  readonly vhost: string
   readonly type?: string
+  readonly state?: string
+  /** The nodes of its replicas, and those of them that run. */
+  readonly members?: readonly string[] | ''
+  readonly online?: readonly string[] | ''
   readonly messages_ready?: number
   readonly messages_unacknowledged?: number
   readonly consumers?: number
@@ -33,7 +41,7 @@ interface Listed {
 
 type Member = readonly [role: QueuePart['role'], queue: Listed]
 
-const COLUMNS = `name,vhost,type,messages_ready,messages_unacknowledged,consumers,${RATES.map((name) => `message_stats.${name}.rate`)}`
+const COLUMNS = `name,type,state,members,online,messages_ready,messages_unacknowledged,consumers,${RATES.map((name) => `message_stats.${name}.rate`)}`
 
 /** The names that fenbu's client gives to the queues behind a queue. Each group has the name of its role. */
 const SUFFIX =
@@ -45,8 +53,11 @@ export async function listQueues(
   virtualHost: string,
   options: ManagementOptions,
 ): Promise<readonly QueueGroup[]> {
-  const all = await fetchManagement<readonly Listed[]>(url, 'queues', options, { columns: COLUMNS })
-  const listed = all.filter(({ vhost }) => vhost === virtualHost).sort(byName)
+  // The list of all virtual hosts would be empty for a misspelt one, or for one that the user may not see.
+  const what = `queues/${encodeURIComponent(virtualHost)}`
+  // Without `enable_queue_totals`, a RabbitMQ whose statistics are disabled reports no counts.
+  const query = { columns: COLUMNS, enable_queue_totals: 'true' }
+  const listed = (await fetchManagement<readonly Listed[]>(url, what, options, query)).toSorted(byName)
   const names = new Set(listed.map(({ name }) => name))
   const groups = new Map<string, Member[]>()
   for (const queue of listed) {
@@ -92,16 +103,28 @@ function placeOf(
   return isOrdered ? [owner, partition ? 'partition' : 'internal'] : [name, 'main']
 }
 
+function outageOf({ name: part, type, state: reported, members, online }: Listed): QueueOutage | undefined {
+  // RabbitMQ 3.10 has no state `minority`.
+  const isMinority = type === 'quorum' && members && online && 2 * online.length <= members.length
+  const state = OUTAGES.find((each) => each === reported) ?? (isMinority ? 'minority' : undefined)
+  return state && { part, state }
+}
+
 function groupOf(name: string, members: readonly Member[]): QueueGroup {
   const parts = members.map(([role, queue]): QueuePart => {
-    const { messages_ready: ready = 0, messages_unacknowledged: unacked = 0, consumers = 0 } = queue
-    return { name: queue.name, role, ready, unacked, consumers }
+    const outage = outageOf(queue)
+    if (outage) return { name: queue.name, role, ready: 0, unacked: 0, consumers: null, outage }
+    const { messages_ready: ready = 0, messages_unacknowledged: unacked = 0, consumers } = queue
+    const isUnknown = consumers === undefined && queue.messages_ready !== undefined
+    return { name: queue.name, role, ready, unacked, consumers: isUnknown ? null : (consumers ?? 0) }
   })
+  const outage = parts.find((part) => part.outage)?.outage
   const row = {
     name,
+    ...(outage && { outage }),
     ready: 0,
     unacked: 0,
-    consumers: 0,
+    consumers: 0 as number | null,
     retrying: 0,
     delayed: 0,
     dead: 0,
@@ -116,8 +139,8 @@ function groupOf(name: string, members: readonly Member[]): QueueGroup {
     if (role === 'partition') row.partitions++
     if (role !== 'main' && role !== 'partition' && role !== 'internal') continue
     // A process that consumes all partitions counts once.
-    row.consumers = Math.max(row.consumers, consumers)
-    if (role === 'internal') continue
+    row.consumers = row.consumers === null || consumers === null ? null : Math.max(row.consumers, consumers)
+    if (role === 'internal' || parts[at]!.outage) continue
     const stats = members[at]![1].message_stats
     row.ready += ready
     row.unacked += unacked

@@ -29,7 +29,7 @@ export class QueueMonitor {
   /** Adds a poll, and returns its queues with their trends. */
   record(groups: readonly QueueGroup[], atMs: number): readonly WatchedQueue[] {
     const recent = this.#depths.filter((poll) => poll.atMs < atMs && atMs - poll.atMs <= TREND_MS_MAX)
-    const ready = new Map(groups.map(({ row }) => [row.name, row.ready]))
+    const ready = new Map(groups.filter(({ row }) => !row.outage).map(({ row }) => [row.name, row.ready]))
     this.#depths = [...recent, { atMs, ready }].slice(-TREND_POLLS)
     return groups.map((group) => {
       const queue = this.#withTrend(group, atMs)
@@ -58,7 +58,7 @@ export class QueueMonitor {
     const { name, ready } = group.row
     const start = this.#depths.findIndex((poll) => poll.ready.has(name))
     const polls = this.#depths.length - start
-    if (polls < 2) return { ...group, atMs, isGrowing: false }
+    if (group.row.outage || polls < 2) return { ...group, atMs, isGrowing: false }
     const first = { atMs: this.#depths[start]!.atMs, ready: this.#depths[start]!.ready.get(name)! }
     const middle = this.#depths[start + Math.floor(polls / 2)]!.ready.get(name) ?? 0
     const { changePerSecond, emptyInSeconds } = trendOf(first, { atMs, ready })
@@ -74,6 +74,7 @@ export class QueueMonitor {
 }
 
 function addPoint(points: Point[], { row, atMs }: WatchedQueue): void {
+  if (row.outage) return
   // The wall clock may have stepped back.
   while (points.length > 0 && points.at(-1)!.atMs >= atMs) points.pop()
   points.push({ ...row, atMs })

@@ -9,7 +9,8 @@ import { EMPTY_TABLE, withWireTypes } from '../../mq/core/index.ts'
 import type { MessageProperties, MqClient } from '../../mq/index.ts'
 import { exists, type FoundQueue, findOrigin, findQueue, keyOf } from './find.ts'
 import { DEAD, deathOf } from './message-filter.ts'
-import type { Delivered, TransferPlan, TransferRoute } from './transfer.ts'
+import type { Delivered } from './reader.ts'
+import type { TransferPlan, TransferRoute } from './transfer.ts'
 
 /** Headers that describe a failure or a delay that has passed. */
 const FAILURE_HEADERS: readonly string[] = [...ATTEMPT_HEADERS, HEADER.ERROR, HEADER.QUEUE, HEADER.DUE_AT]

@@ -3,9 +3,8 @@ import { withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { BROKER_HEADERS } from '../../mq/client/internal.ts'
 import { EMPTY_TABLE, mqError } from '../../mq/core/index.ts'
-import type { MqClient, ReceivedMessage } from '../../mq/index.ts'
-
-type Delivered = ReceivedMessage<'basic.deliver'>
+import type { MqClient } from '../../mq/index.ts'
+import type { Delivered } from './reader.ts'
 
 /** A partition whose consumer has just closed its channel. */
 export interface ReturnedWindow {

@@ -1,21 +1,13 @@
 import { type FenbuError, isFenbuError, sleep, withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
-import {
-  BROKER_HEADERS,
-  brokerDeathOf,
-  flushAcks,
-  HEADER,
-  mqClientError,
-  UNBUFFERED_ACKS_MAX,
-} from '../../mq/client/internal.ts'
+import { BROKER_HEADERS, brokerDeathOf, HEADER, mqClientError } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
-import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
+import type { MessageProperties, MqClient } from '../../mq/index.ts'
 import { Copies } from './copies.ts'
 import { type FoundQueue, isPartition, keyOf, measureQueue } from './find.ts'
 import { deliveryCountOf, requeuedProperties, safeDeliveryCount } from './get.ts'
+import { type Delivered, QueueReader } from './reader.ts'
 import { restoreOrder } from './returned.ts'
-
-export type Delivered = ReceivedMessage<'basic.deliver'>
 
 export interface TransferPlan {
   readonly source: MqClient
@@ -48,13 +40,11 @@ export type TransferRoute = Pick<TransferPlan, 'source' | 'target' | 'from' | 'c
 /** The state of reading one of the broker's queues. */
 interface Pass {
   readonly queue: string
+  readonly reader: QueueReader
   readonly isPartition: boolean
   readonly window: number
   /** Messages that were ready at the start and have not been taken from the inbox. */
   unread: number
-  hasKeys: boolean
-  /** True if the latest delivery had been returned to a quorum queue before, so that further such messages may follow. */
-  isAmongReturned: boolean
   /** Selected messages whose copy has not been confirmed, oldest first. */
   readonly uncopied: Set<Delivered>
   /** Keys of which a message has been moved to the tail. The later ones have to follow. */
@@ -85,18 +75,10 @@ export class Transfer {
   #total = 0
   /** Earliest time of the next copy under the rate limit. */
   #nextMs = 0
-  #inbox: Delivered[] = []
-  #channel!: Channel
   #copies!: Copies
   /** Copies for the tail of the source queue. */
   #requeues!: Copies
-  #failure: unknown
   #interruption: FenbuError | undefined
-  #tag = 0
-  /** Deliveries to the current consumer that stay unacknowledged. */
-  #held = 0
-  /** Acknowledgements on the channel since its last `basic.cancel`. */
-  #acks = 0
   /** The queue that is being read. */
   #pass!: Pass
   /** Keys with an unconfirmed copy. */
@@ -146,31 +128,37 @@ export class Transfer {
     const { source, filter, limit, rate, partitionPrefetch, isDryRun, onProgress } = this.#plan
     if (ready === 0) return
     const isOrdered = await isPartition(source, queue)
+    const reader = await QueueReader.open(source, queue, () => this.#wake?.())
     const pass: Pass = {
       queue,
+      reader,
       isPartition: isOrdered,
       window: isOrdered ? partitionPrefetch : Math.min(WINDOW, rate, filter ? WINDOW : limit),
       unread: ready,
-      hasKeys: false,
-      isAmongReturned: false,
       uncopied: new Set(),
       requeuedKeys: new Set(),
       safeCount: undefined,
     }
     this.#pass = pass
-    await this.#open()
+    await reader.consume(pass.window)
     try {
       // Later arrivals are left alone, or a replay would go on for as long as its messages fail again.
-      while (pass.unread > 0 && this.#selected < limit && (await this.#hasNext(() => this.#check()))) {
-        const message = this.#inbox.shift()!
+      while (pass.unread > 0 && this.#selected < limit && (await this.#hasNext(0, () => this.#check()))) {
+        const message = reader.inbox.shift()!
         pass.unread--
         const key = keyOf(message)
         const isSelected = (key === undefined || !this.#refusedKeys.has(key)) && (filter?.(message) ?? true)
         if (isSelected) this.#selected++
         else this.skipped++
         if (isSelected && isDryRun) this.transferred++
-        await (isSelected && !isDryRun ? this.#copy(message) : this.#skip(message))
+        await (isSelected && !isDryRun ? this.#copy(message) : this.#keep(message))
         onProgress(this.#selected + this.skipped, this.#total)
+        if (reader.isMostlyHeld && reader.isFull && this.#selected < limit) {
+          // A new consumer has new credit. It gets the largest window, because RabbitMQ before 4.2 returns the messages
+          // of at most 32 consumers in order.
+          await reader.cancel()
+          await reader.consume(WINDOW)
+        }
       }
     } finally {
       await (pass.isPartition ? this.#endPartition() : this.#end())
@@ -178,51 +166,34 @@ export class Transfer {
     this.#check()
   }
 
-  async #open(): Promise<void> {
-    const pass = this.#pass
-    this.#acks = 0
-    this.#channel = await this.#plan.source.channel({
-      message: (message) => {
-        this.#inbox.push(message)
-        pass.hasKeys ||= keyOf(message) !== undefined
-        pass.isAmongReturned = deliveryCountOf(message) > 0
-        this.#wake?.()
-      },
-      cancelled: () => this.#fail(mqError('MQ_NOT_FOUND', `queue ${JSON.stringify(pass.queue)} was deleted`)),
-      closed: (reason) => reason.code !== 'MQ_CLOSED' && this.#fail(reason),
-    })
-    await this.#channel.call('basic.qos', { prefetchCount: pass.window })
-    await this.#consume()
-  }
-
-  async #consume(): Promise<void> {
-    this.#held = 0
-    await this.#channel.call('basic.consume', { queue: this.#pass.queue, consumerTag: `${++this.#tag}` })
-  }
-
-  async #cancel(): Promise<void> {
-    this.#acks = 0
-    if (this.#channel.isOpen) await this.#channel.call('basic.cancel', { consumerTag: `${this.#tag}` })
-  }
-
-  /** Waits for a delivery in the inbox; false if other consumers have taken the rest. `check` may throw to end the wait. */
-  async #hasNext(check?: () => void): Promise<boolean> {
-    const { source, timeoutMs } = this.#plan
-    const { queue } = this.#pass
+  /**
+   * Waits until the inbox has more than `known` deliveries; false if other consumers have taken the rest. `check` may throw to
+   * end the wait.
+   */
+  async #hasNext(known: number, check?: () => void): Promise<boolean> {
+    const { timeoutMs } = this.#plan
+    const { queue, reader } = this.#pass
     for (let idleMs = 0; ; ) {
-      if (this.#failure) throw this.#failure
+      if (reader.failure) throw reader.failure
       check?.()
-      if (this.#inbox.length > 0) return true
+      if (reader.inbox.length > known) return true
       if (await this.#changed(IDLE_MS)) idleMs = 0
-      else if ((await measureQueue(source, queue)).ready === 0 && idleMs > 0) return this.#inbox.length > 0
-      else if (idleMs < timeoutMs) idleMs += IDLE_MS
+      else if ((await this.#isEmpty()) && idleMs > 0) {
+        if (reader.inbox.length > known) return true
+        this.#pass.unread = Math.min(this.#pass.unread, known)
+        return false
+      } else if (idleMs < timeoutMs) idleMs += IDLE_MS
       else if (this.#copies.unconfirmed > 0) throw this.#unconfirmed()
       else
-        throw mqError(
+        reader.failure ??= mqError(
           'MQ_RESOURCE_LOCKED',
           `queue ${JSON.stringify(queue)} delivered nothing for ${timeoutMs} ms; it may have a single active consumer`,
         )
     }
+  }
+
+  async #isEmpty(): Promise<boolean> {
+    return (await measureQueue(this.#plan.source, this.#pass.queue)).ready === 0
   }
 
   async #copy(message: Delivered): Promise<void> {
@@ -241,12 +212,12 @@ export class Transfer {
       uncopied.delete(message)
       this.#selected--
       this.skipped++
-      await this.#skip(message)
+      await this.#keep(message)
     }
   }
 
   async #publishCopy(message: Delivered): Promise<void> {
-    const { uncopied } = this.#pass
+    const { uncopied, reader } = this.#pass
     const { queue, properties } = await this.#plan.copyOf(message)
     const nowMs = performance.now()
     if (this.#nextMs > nowMs) await sleep(nodeTimers, this.#nextMs - nowMs)
@@ -262,7 +233,7 @@ export class Transfer {
       if (key !== undefined) this.#busyKeys.delete(key)
       if (!uncopied.delete(message)) return
       this.transferred++
-      this.#ack(message)
+      reader.ack(message)
     }
     const refusal =
       this.#copies.tryPublish(queue, message.body, properties, onStored) &&
@@ -271,70 +242,79 @@ export class Transfer {
     if (key !== undefined) this.#busyKeys.add(key)
   }
 
-  async #skip(message: Delivered): Promise<void> {
-    const isHeld = await this.#keep(message)
-    if (!isHeld || message.method.fields.consumerTag !== `${this.#tag}`) return
-    if (++this.#held < this.#pass.window / 2) return
-    // A new consumer has a new prefetch allowance.
-    await this.#cancel()
-    await this.#consume()
-  }
-
   /**
    * Leaves a message in its queue. Each read counts as a delivery, so one near the delivery limit is replaced by a copy at
-   * the tail; the result is then false.
+   * the tail.
    */
-  async #keep(message: Delivered): Promise<boolean> {
+  async #keep(message: Delivered): Promise<void> {
     const pass = this.#pass
     const [count, key] = [deliveryCountOf(message), keyOf(message)]
     if (count > 0) pass.safeCount ??= safeDeliveryCount(this.#plan.source, pass.queue)
     // Beyond the messages that were ready come these copies themselves.
     const follows = key !== undefined && pass.unread >= 0 && pass.requeuedKeys.has(key)
-    if (!follows && (count === 0 || count < (await pass.safeCount!))) return true
+    if (!follows && (count === 0 || count < (await pass.safeCount!))) return pass.reader.hold(message)
     if (key !== undefined) pass.requeuedKeys.add(key)
     this.#requeues.publish(pass.queue, message.body, requeuedProperties(message), () => {
       this.requeued++
-      this.#ack(message)
+      pass.reader.ack(message)
     })
-    return false
   }
 
   /** Waits for the confirms, and returns the held messages. */
   async #end(): Promise<void> {
     const pass = this.#pass
-    await this.#cancel()
+    const { reader } = pass
+    await this.#cancelWhenFull()
     await this.#confirms(this.#copies)
     for (const message of this.#takeUncopied()) await this.#keep(message)
     await this.#keepInbox()
     // RabbitMQ would put the held messages of a key behind those that were returned earlier, so it has to return all.
-    const mustReadOn = (): boolean => (pass.hasKeys && pass.isAmongReturned) || pass.requeuedKeys.size > 0
-    for (let hasNext = true; this.#channel.isOpen; ) {
-      const readsOn = hasNext && pass.unread > 0 && mustReadOn()
+    const mustReadOn = (): boolean => (reader.hasKeys && reader.isAmongReturned) || pass.requeuedKeys.size > 0
+    while (reader.isOpen) {
+      const readsOn = !reader.isConsuming && pass.unread > 0 && mustReadOn()
       if (!readsOn) await this.#confirms(this.#requeues)
-      if (!readsOn && !this.#mayLoseAcks) break
-      // Another consumer also flushes the acknowledgements, as in `flushAcks`.
-      await this.#channel.call('basic.qos', { prefetchCount: readsOn ? WINDOW : 1 })
-      await this.#consume()
-      if (pass.unread > 0) hasNext = await this.#hasNext()
-      await this.#cancel()
+      if (!readsOn && !reader.mayLoseAcks) break
+      // Another consumer also flushes the acknowledgements when it is cancelled.
+      if (!reader.isConsuming) await reader.consume(readsOn ? WINDOW : 1)
+      await this.#cancelWhenFull()
+      if (reader.isConsuming && reader.mayLoseAcks) await reader.flush()
       await this.#keepInbox()
     }
     await this.#confirms(this.#requeues)
-    await this.#close()
+    await reader.close()
+  }
+
+  /**
+   * Waits until the consumer has used its credit, and cancels it. If the queue has too few messages for that, or has never
+   * delivered one, the consumer stays until the channel closes.
+   */
+  async #cancelWhenFull(): Promise<void> {
+    const { reader, unread } = this.#pass
+    try {
+      while (reader.isConsuming && reader.hasReceived && !reader.isFull && !reader.failure) {
+        const known = reader.inbox.length
+        if ((known >= unread && (await this.#isEmpty())) || !(await this.#hasNext(known))) break
+      }
+    } catch (error) {
+      // The confirmed copies still have to be acknowledged.
+      reader.failure ??= error
+    }
+    if (reader.isFull) await reader.cancel()
   }
 
   /** A partition keeps its consumer until the channel closes, so that no other one starts behind the held messages. */
   async #endPartition(): Promise<void> {
     const { source: client, timeoutMs } = this.#plan
     const pass = this.#pass
+    const { reader } = pass
     await this.#confirms(this.#copies)
     let [first] = this.#takeUncopied()
-    if (this.#mayLoseAcks) await flushAcks(this.#channel, pass.queue)
-    const mayReorder = (): boolean => pass.isAmongReturned && pass.unread > 0 && this.#channel.isOpen
-    if (first === undefined && mayReorder() && (await this.#hasNext())) first = this.#inbox[0]
+    if (reader.mayLoseAcks) await reader.flush()
+    const mayReorder = (): boolean => reader.isAmongReturned && pass.unread > 0 && reader.isOpen
+    if (first === undefined && mayReorder() && (await this.#hasNext(0))) first = reader.inbox[0]
     const returned = first &&
       mayReorder() && { client, queue: pass.queue, window: pass.window, first, timeoutMs }
-    await this.#close()
+    await reader.close()
     if (returned) await restoreOrder(returned)
   }
 
@@ -346,9 +326,10 @@ export class Transfer {
   }
 
   async #keepInbox(): Promise<void> {
-    while (this.#inbox.length > 0) {
+    const { inbox } = this.#pass.reader
+    while (inbox.length > 0) {
       this.#pass.unread--
-      await this.#keep(this.#inbox.shift()!)
+      await this.#keep(inbox.shift()!)
     }
   }
 
@@ -361,20 +342,6 @@ export class Transfer {
       }
   }
 
-  async #close(): Promise<void> {
-    await this.#channel.close()
-    this.#inbox = []
-  }
-
-  get #mayLoseAcks(): boolean {
-    return this.#channel.isOpen && this.#acks > UNBUFFERED_ACKS_MAX
-  }
-
-  #ack({ method }: Delivered): void {
-    this.#acks++
-    if (this.#channel.isOpen) this.#channel.send('basic.ack', { deliveryTag: method.fields.deliveryTag })
-  }
-
   /** Resolves with true after the next delivery, confirm or failure, or with false after `timeoutMs`. */
   #changed(timeoutMs: number): Promise<boolean> {
     const changed = new Promise<boolean>((resolve) => {
@@ -383,13 +350,9 @@ export class Transfer {
     return withTimeout(nodeTimers, timeoutMs, changed, () => false)
   }
 
-  #fail(error: unknown): void {
-    this.#failure ??= error
-    this.#wake?.()
-  }
-
   #check(): void {
-    const failure = this.#failure ?? this.#copies.failure ?? this.#requeues.failure ?? this.#interruption
+    const failure =
+      this.#pass.reader.failure ?? this.#copies.failure ?? this.#requeues.failure ?? this.#interruption
     if (failure) throw failure
   }
 

@@ -23,9 +23,16 @@ export async function createCaller(
   registry: Registry,
   { timeoutMs, tls, dubbo }: CallerOptions,
 ): Promise<Caller> {
-  if (dubbo)
-    return (await import('../../dubbo/index.ts')).createDubboClient({ registry, timeoutMs, ...dubbo })
-  return (await import('../../rpc/index.ts')).createRpcClient({ registry, timeoutMs, ...(tls && { tls }) })
+  if (!dubbo)
+    return (await import('../../rpc/index.ts')).createRpcClient({ registry, timeoutMs, ...(tls && { tls }) })
+  const { toDubboVersion } = await import('../../dubbo/internal.ts')
+  const client = (await import('../../dubbo/index.ts')).createDubboClient({ registry, timeoutMs, ...dubbo })
+  return {
+    // Lists show the version 2.0 as 0.0.0-2.0, and an operator may give either.
+    invoke: (service, method, args, { version = '', ...options } = {}) =>
+      client.invoke(service, method, args, { ...options, version: toDubboVersion(version) ?? '' }),
+    close: (...given) => client.close(...given),
+  }
 }
 
 /** Calls a method once. A stream is cancelled after `STREAM_MESSAGES_MAX` messages, or after `timeoutMs`. */

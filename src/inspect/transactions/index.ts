@@ -1,9 +1,10 @@
 export {
-  failingEvents,
   type OutboxDatabase,
+  type OutboxState,
   type OutboxTarget,
   openOutboxDatabase,
   parseOutbox,
+  readOutbox,
   retryEvents,
 } from './outboxes.ts'
 export { LOST_BRANCH_ADVICE, recover, resolveManually, resolveTransaction } from './resolve.ts'

@@ -3,8 +3,9 @@ import { normalizeUrl, withoutCredentials } from '../../base/index.ts'
 import type { SqlDialect } from '../../engines/index.ts'
 import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../transaction/internal.ts'
 import { cliError } from '../cli-errors.ts'
-import type { OutboxEvent } from '../types.ts'
+import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
 import { shortText } from '../values.ts'
+import { openDatabase } from './targets.ts'
 
 export interface OutboxTarget {
   /** The given name, or else the URL without credentials. */
@@ -17,6 +18,13 @@ export interface OutboxDatabase {
   /** Looks for the tables. Rejects with `ENGINE_TABLE_MISSING` if the database has no outbox. */
   events(): Promise<WaitingEvents>
   close(): unknown
+}
+
+export interface OutboxState extends Pick<OutboxList, 'waiting' | 'withoutFailures'> {
+  /** Oldest first. Of a large backlog, only a part. */
+  readonly events: readonly OutboxEvent[]
+  /** The topics with events that have failed or are overdue. */
+  readonly topics: readonly Omit<Extract<ProblemCause, { code: 'outbox-stuck' }>, 'code'>[]
 }
 
 interface Opened {
@@ -47,26 +55,38 @@ export function parseOutbox(flag: string, target: string): OutboxTarget {
 export async function openOutboxDatabase(
   { name, dialect, url }: OutboxTarget,
   schema: string | undefined,
+  statementMs?: number,
 ): Promise<OutboxDatabase> {
   const { WaitingEvents } = await import('../../transaction/internal.ts')
   const { database, close } = await (dialect === 'sqlite'
     ? openFile(name, url)
-    : openPool(name, url, dialect))
+    : openPool(name, url, statementMs))
   return {
     events: () => WaitingEvents.open(database, dialect, dialect === 'postgres' ? schema : undefined),
     close,
   }
 }
 
-/** The events that have failed or are overdue. */
-export function failingEvents(database: string, all: readonly WaitingEvent[]): readonly OutboxEvent[] {
-  return all
-    .filter(({ attempts, ageMs }) => attempts > 0 || ageMs > OVERDUE_MS)
-    .map(({ messageId, topic, key, ageMs, attempts, dueInMs, isBehind, lastError }) => ({
+/** The events that have failed or are overdue. Its cost on the client does not grow with the backlog. */
+export async function readOutbox(database: string, events: WaitingEvents): Promise<OutboxState> {
+  const topics = await events.count(OVERDUE_MS)
+  const stuck = topics.filter(({ stuck }) => stuck > 0)
+  const listed = (stuck.length === 0 ? [] : await events.listStuck(OVERDUE_MS)).map(
+    ({ messageId, topic, key, ageMs, attempts, dueInMs, isBehind, lastError }): OutboxEvent => ({
       ...{ database, messageId, topic, ageMs, attempts, dueInMs, isBehind },
       ...(key !== undefined && { key: shortText(key) }),
       ...(lastError !== undefined && { error: shortText(lastError) }),
-    }))
+    }),
+  )
+  return {
+    events: listed,
+    topics: stuck.map(({ topic, stuck: count, ageMs }) => {
+      const error = listed.find((event) => event.topic === topic && event.error !== undefined)?.error
+      return { database, topic, count, ageMs, ...(error !== undefined && { error }) }
+    }),
+    waiting: topics.reduce((sum, { events }) => sum + events, 0),
+    withoutFailures: events.hasFailures ? [] : [database],
+  }
 }
 
 /** Ends the backoff of the events. Returns the number of those that wait for no earlier event of their key. */
@@ -75,11 +95,10 @@ export async function retryEvents(events: WaitingEvents, selected: readonly Wait
   return selected.filter(({ isBehind }) => !isBehind).length
 }
 
-async function openPool(name: string, url: string, dialect: SqlDialect): Promise<Opened> {
-  const { openMysqlPool, openPostgresPool } = await import('../../engines/index.ts')
+async function openPool(name: string, url: string, statementMs: number | undefined): Promise<Opened> {
   const { databaseOf } = await import('../../transaction/internal.ts')
-  const pool = await (dialect === 'postgres' ? openPostgresPool(url) : openMysqlPool(url))
-  return { database: databaseOf(name, pool), close: () => pool.end() }
+  const { handle, close } = await openDatabase(url, statementMs)
+  return { database: databaseOf(name, handle), close }
 }
 
 /** A file of the transaction manager needs `openSqlite`, which respects a prepared branch. That would add a table to an ORM's file. */

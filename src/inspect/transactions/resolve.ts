@@ -93,12 +93,16 @@ export async function recover(
   const transaction = await import('../../transaction/index.ts')
   const untilMs = performance.now() + timeoutMs
   const before = await recoverable(targets)
+  const awaited = new Set(before.map(({ gid }) => gid))
   // Once connected to the log, this process recovers dead coordinators as any application process does.
   const transactions = await transaction.connect({ ...targets, leaseMs: LEASE_MS })
   try {
     for (;;) {
       await transactions.resolvePivots()
-      const now = await recoverable(targets)
+      // Under load, some live coordinator is always in the middle of a commit.
+      const now = (await recoverable(targets)).filter(
+        ({ gid, state }) => awaited.has(gid) || state === 'abandoned',
+      )
       if (now.length === 0) break
       if (performance.now() > untilMs) throw notResolved(now, transactions)
       await sleep(nodeTimers, POLL_INTERVAL_MS)

@@ -62,17 +62,23 @@ export function checkLogUrl(url: string): void {
     )
 }
 
-async function openDatabase(
+/** No statement outlasts `close` on PostgreSQL. MySQL ends each at `statementMs`, if that is given. */
+export async function openDatabase(
   url: string,
+  statementMs?: number,
 ): Promise<{ readonly handle: DatabaseHandle; close(): Promise<void> }> {
-  const { openMysqlPool, openPostgresPool } = await import('../../engines/index.ts')
+  const { mysqlSetup, openInterruptiblePostgresPool, openMysqlPool } = await import('../../engines/index.ts')
   if (url.startsWith('sqlite:')) {
     await checkFile(url)
     const { openSqlite } = await import('../../transaction/index.ts')
     const file = await openSqlite(url)
     return { handle: file, close: () => file.close() }
   }
-  const pool = await (url.startsWith('postgres') ? openPostgresPool(url) : openMysqlPool(url))
+  if (url.startsWith('postgres')) {
+    const { pool, close } = await openInterruptiblePostgresPool(url)
+    return { handle: pool, close }
+  }
+  const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
   return { handle: pool, close: () => pool.end() }
 }
 

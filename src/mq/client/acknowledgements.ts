@@ -1,4 +1,5 @@
 import { type Clock, LinkedList, type ListNode } from '../../base/index.ts'
+import { EMPTY_TABLE, type FieldTable } from '../core/index.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
 
@@ -20,8 +21,12 @@ export const FLUSH_TAG = 'fenbu-flush'
  * `basic.cancel` only after the queue has applied the earlier commands. The added consumer can receive messages,
  * unless it waits behind a single active consumer. Rejects with `MQ_…`.
  */
-export async function flushAcks(channel: Channel, queue: string): Promise<void> {
-  await channel.call('basic.consume', { queue, consumerTag: FLUSH_TAG })
+export async function flushAcks(
+  channel: Channel,
+  queue: string,
+  consumerArguments: FieldTable = EMPTY_TABLE,
+): Promise<void> {
+  await channel.call('basic.consume', { queue, consumerTag: FLUSH_TAG, arguments: consumerArguments })
   await channel.call('basic.cancel', { consumerTag: FLUSH_TAG })
 }
 

@@ -20,6 +20,7 @@ import { deleteOldRuns, RunFolder, type RunRecord, urlOfRun } from '../run/run-f
 import { Stores } from '../stores/stores.ts'
 import { chooseMembers } from '../supervisor/cluster-members.ts'
 import { type OpenShop, Shop } from '../supervisor/shop.ts'
+import { openConsole } from '../supervisor/shop-console.ts'
 import { demonstrate } from './demonstration.ts'
 import { type Interrupts, listenForInterrupts } from './interrupts.ts'
 import type { ShopOptions } from './options.ts'
@@ -124,13 +125,16 @@ async function work(
   else await interrupts.race(demonstrate(options, shop, terminal))
   if (options.exit) return result
 
+  const log = (line: string): void => terminal.line(`  console: ${line}`, 'dim')
+  const { link, close } = await openConsole(engines, shop.stores.urls, options.shards > 0, log)
   terminal.heading('The shop is open')
-  for (const [what, command] of suggestions(options.run, shop, engines)) {
+  for (const [what, command] of suggestions(options.run, shop, engines, link)) {
     terminal.line(`  ${what}`, 'dim')
     terminal.line(`    ${command}`, 'cyan')
   }
   terminal.line('  Ctrl-C closes it.\n', 'dim')
   await interrupts.requested
+  await close()
   return result
 }
 
@@ -227,7 +231,8 @@ function suggestions(
   run: string,
   { app, gatewayUrl, orderProviders }: OpenShop,
   { coordination, registry, mq }: Engines,
-): readonly [string, string][] {
+  consoleLink: string | undefined,
+): readonly (readonly [string, string])[] {
   const [first] = orderProviders
   const engines = engineText({ coordination, mq })
   const shown = withoutSecrets(engines)
@@ -236,6 +241,9 @@ function suggestions(
   const statistics = fileURLToPath(new URL('../statistics.js', import.meta.url))
   return [
     ['Place orders and inject faults in a browser:', gatewayUrl],
+    ...(consoleLink
+      ? [['Look at its services, queues, transactions and locks in the console:', consoleLink] as const]
+      : []),
     [
       'Order:',
       `curl -s -X POST ${gatewayUrl}/orders -H 'content-type: application/json' -d '{"item":"HHKB键盘"}'`,

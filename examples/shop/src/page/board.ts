@@ -76,6 +76,13 @@ export class Board {
     order.result = order.stages.at(-1) ?? stage
   }
 
+  /** Records the status that a payment or a lookup has found for an unpaid order. */
+  found<Result extends { readonly status: string } | null>(requestId: string, result: Result): Result {
+    const order = this.#orders.findLast((one) => one.requestId === requestId)
+    if (result && order?.result === 'unpaid' && result.status !== 'cancelling') order.result = result.status
+    return result
+  }
+
   /** Adds a call to the newest request that it was made for. */
   add(trace: CallTraceView): void {
     this.decisions.add(trace)
@@ -110,7 +117,7 @@ export class Board {
 const STAGES: readonly Stage[] = ['accepted', 'confirmed', 'rejected', 'shipped', 'notified']
 
 /** Results of an order that has not failed. */
-const NORMAL_RESULTS: ReadonlySet<string> = new Set(['pending', 'sold-out', 'unpaid', ...STAGES])
+const NORMAL_RESULTS: ReadonlySet<string> = new Set(['pending', 'sold-out', 'unpaid', 'cancelled', ...STAGES])
 
 /** Result of an attempt that lost to a hedged attempt. */
 const WITHDRAWN = 'withdrawn'

@@ -70,12 +70,13 @@ export async function openGateway({
   const shoppers = { ...shopperState({ app, options, folder }), buy }
 
   const backend: Backend = {
-    find: async (requestId) => (await orders.find(requestId)) ?? acceptedOrders.find(requestId) ?? null,
+    find: async (requestId) =>
+      page.board.found(requestId, await orders.find(requestId)) ?? acceptedOrders.find(requestId) ?? null,
     stock: {
       look: async (item) => stockFallback.record(await stock.look(item)),
       price: (item) => stock.price(item),
     },
-    pay: async (requestId) => await orders.pay(requestId),
+    pay: async (requestId) => page.board.found(requestId, await orders.pay(requestId)),
     buy,
     async accept(order) {
       const known = acceptedOrders.find(order.id)

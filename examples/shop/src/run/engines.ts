@@ -8,6 +8,8 @@ export interface Engines {
   readonly registry?: string | undefined
   /** The message broker. If undefined, the coordinator serves as one when it is a fenbu server. */
   readonly mq: string | undefined
+  /** The management API of the broker. Known only for the run's own fenbu server. */
+  readonly management?: string
   /** If undefined, the run uses two SQLite files of its own. */
   readonly databases?: Databases
 }
@@ -103,5 +105,7 @@ export function areComplete({ coordination, mq }: Engines): boolean {
 export function completed(engines: Engines, server: string): Engines {
   if (engines.coordination === undefined) return { ...engines, coordination: server }
   // A fenbu server speaks all protocols on one port.
-  return { ...engines, mq: engines.mq ?? server.replace(/^fenbu:/, 'amqp:') }
+  return engines.mq === undefined
+    ? { ...engines, mq: server.replace(/^fenbu:/, 'amqp:'), management: server }
+    : engines
 }

@@ -44,6 +44,15 @@ export function decisionLogUrl(orders: string, schema: string): string {
   return isFile(orders) ? `${orders}-decisions` : withSearchPath(orders, schema)
 }
 
+/** The URL that selects the schema on a server. */
+export function withSchema(url: string, schema: string): string {
+  if (isFile(url)) return url
+  if (!isMariaDb(url)) return withSearchPath(url, schema)
+  const own = new URL(url)
+  own.pathname = `/${schema}`
+  return own.href
+}
+
 function isFile(url: string): boolean {
   return url.startsWith('sqlite:')
 }
@@ -82,9 +91,7 @@ export function withSearchPath(url: string, schema: string): string {
 
 async function openMariaDb(url: string, schema: string): Promise<Database> {
   const { createPool } = await import('mysql2/promise')
-  const own = new URL(url)
-  own.pathname = `/${schema}`
-  const pool = createPool({ uri: own.href, connectionLimit: CONNECTIONS_MAX })
+  const pool = createPool({ uri: withSchema(url, schema), connectionLimit: CONNECTIONS_MAX })
   return {
     handle: pool,
     ...numbered(pool),

@@ -1,7 +1,7 @@
 import { connect, type EventTopic, listInDoubt, type Transactions } from 'fenbu/transaction'
 import { CATALOGUE } from '../domain/catalogue.ts'
 import type { Databases } from '../run/engines.ts'
-import { createSchema, decisionLogUrl, openDatabase } from './database.ts'
+import { createSchema, decisionLogUrl, openDatabase, withSchema } from './database.ts'
 import { OrderStore } from './order-store.ts'
 import type { Snapshot } from './snapshot.ts'
 import { StockStore } from './stock-store.ts'
@@ -18,13 +18,14 @@ const LEASE_MS = 1_000
 export class Stores {
   readonly orders: OrderStore
   readonly stock: StockStore
-  readonly #log: string
+  /** The decision log and the databases, each with the schema of the run. */
+  readonly urls: Readonly<Record<Side | 'log', string>>
   readonly #connected: Transactions[] = []
 
-  private constructor(orders: OrderStore, stock: StockStore, log: string) {
+  private constructor(orders: OrderStore, stock: StockStore, urls: Stores['urls']) {
     this.orders = orders
     this.stock = stock
-    this.#log = log
+    this.urls = urls
   }
 
   /**
@@ -53,7 +54,11 @@ export class Stores {
         )
       : new OrderStore(await openDatabase(databases.orders, schemaOf('orders', run)))
     const stock = new StockStore(await openDatabase(databases.stock, schemaOf('stock', run)))
-    return new Stores(orders, stock, decisionLogUrl(databases.orders, schemaOf('orders', run)))
+    return new Stores(orders, stock, {
+      log: decisionLogUrl(databases.orders, schemaOf('orders', run)),
+      orders: withSchema(databases.orders, schemaOf('orders', run)),
+      stock: withSchema(databases.stock, schemaOf('stock', run)),
+    })
   }
 
   /** Connects a transaction coordinator for these databases and outbox topics. `close` closes it too. */
@@ -62,7 +67,7 @@ export class Stores {
     // A local transaction without events leaves nothing for others to recover, so it keeps the default lease.
     const isSharded = sides.includes('orders') && 'selectFrom' in this.orders.database.handle
     const lease = (sides.length > 1 || isSharded || topics.length > 0) && { leaseMs: LEASE_MS }
-    const transactions = await connect({ log: this.#log, databases, topics, ...lease })
+    const transactions = await connect({ log: this.urls.log, databases, topics, ...lease })
     this.#connected.push(transactions)
     return transactions
   }
@@ -92,7 +97,7 @@ export class Stores {
 
   async #inDoubt(): Promise<readonly string[]> {
     const databases = { orders: this.orders.database.handle, stock: this.stock.database.handle }
-    const found = await listInDoubt({ log: this.#log, databases })
+    const found = await listInDoubt({ log: this.urls.log, databases })
     // Other runs use the same servers, and have logs of their own.
     return found.flatMap(({ gid, state }) => (state === 'unknown' ? [] : [gid]))
   }

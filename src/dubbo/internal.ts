@@ -1,0 +1,1 @@
+export { toDubboVersion } from './versions.ts'

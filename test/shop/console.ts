@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest'
+import { clientOf } from '../console/client.ts'
+import type { OpenShop } from './open-shop.ts'
+
+export function describeConsole(theShop: () => OpenShop): void {
+  it("prints the link of a console that shows the shop's services, queues and transactions", async () => {
+    const [, link] = await theShop().program.printed(/in the console:\s+(http:\S+)\n/)
+    const page = clientOf(link)
+    const names = async (view) => (await page.view(view)).items.map(({ name }) => name)
+    expect(await names('services')).toEqual(expect.arrayContaining(['order', 'stock']))
+    expect(await names('queues')).not.toEqual([])
+    await expect.poll(() => page.view('overview')).toMatchObject({ problems: { items: [] }, unchecked: [] })
+  })
+}

@@ -1,0 +1,186 @@
+import type { ComponentChildren, VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
+import type { Page } from '../../../../src/console/api.ts'
+import type { EventOf } from '../client.ts'
+import { currentPlace, navigate, parameter, urlOf, urlWith } from '../route.ts'
+import { clock, number } from '../words/format.ts'
+import { t } from '../words/language.ts'
+import { FailureNotice } from './text.tsx'
+
+interface ViewProps<Data> {
+  readonly title: string
+  /** The list to which this detail view belongs. */
+  readonly parent?: 'services' | 'queues' | 'transactions'
+  readonly tabs?: readonly (keyof typeof t.tabs)[]
+  readonly event: EventOf<Data> | undefined
+  readonly children: (data: Data) => ComponentChildren
+}
+
+/** The heading of a view, and its data or its failure. Data is never shown once it may be out of date. */
+export function View<Data>({ title, parent, tabs, event, children }: ViewProps<Data>): VNode {
+  useEffect(() => {
+    document.title = `${title} · fenbu ${t.console}`
+  })
+  return (
+    <>
+      <header>
+        {parent && <a href={urlOf(parent)}>{t.pages[parent]}</a>}
+        <h1>
+          <bdi>{title}</bdi>
+        </h1>
+        {event?.type === 'data' && <span class="live">{t.updated(clock(event.atMs))}</span>}
+      </header>
+      {tabs && (
+        <nav class="tabs" aria-label={title}>
+          {tabs.map((view) => (
+            <a
+              key={view}
+              href={urlOf(view, view === 'znode' ? '/' : view)}
+              aria-current={view === currentPlace().view && 'page'}
+            >
+              {t.tabs[view]}
+            </a>
+          ))}
+        </nav>
+      )}
+      {event === undefined && <p class="empty">{t.loading}</p>}
+      {event?.type === 'failed' && <FailureNotice failure={event.failure} />}
+      {event?.type === 'data' && children(event.data)}
+    </>
+  )
+}
+
+interface CardProps {
+  readonly title: string
+  readonly tools?: ComponentChildren
+  readonly children: ComponentChildren
+}
+
+export function Card({ title, tools, children }: CardProps): VNode {
+  return (
+    <section class="card" aria-label={title}>
+      <div class="card-head">
+        <h2>{title}</h2>
+        {tools}
+      </div>
+      {children}
+    </section>
+  )
+}
+
+/** Labelled values: `tiles` in a row with large figures, `facts` one below the other. */
+export function Facts(props: {
+  readonly as?: 'tiles'
+  readonly of: readonly (readonly [string, ComponentChildren])[]
+}): VNode {
+  return (
+    <dl class={props.as ?? 'facts'}>
+      {props.of.map(
+        ([label, value]) =>
+          value != null && (
+            <div key={label}>
+              <dt>{label}</dt>
+              <dd>{value}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  )
+}
+
+/** A heading, the cell of a row, and the class of both: a `number` is aligned right, and `text` wraps. */
+export type Column<Row> = readonly [ComponentChildren, (row: Row) => ComponentChildren, ('number' | 'text')?]
+
+interface TableProps<Row> {
+  readonly columns: readonly Column<Row>[]
+  /** Keeps the focus on a row when a poll moves it. */
+  readonly keyOf: (row: Row) => string
+  readonly empty?: ComponentChildren
+}
+
+export function Table<Row>({
+  rows,
+  columns,
+  keyOf,
+  empty,
+}: TableProps<Row> & { readonly rows: readonly Row[] }): VNode {
+  if (rows.length === 0) return <div class="empty">{empty}</div>
+  return (
+    <div class="scroll">
+      <table>
+        <thead>
+          <tr>
+            {columns.map(([heading, , kind], at) => (
+              <th key={at} class={kind}>
+                {heading}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr key={keyOf(row)}>
+              {columns.map(([, cell, kind], at) => (
+                <td key={at} class={kind}>
+                  {cell(row)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  )
+}
+
+/** One page of a list, with its search text and page number in the URL. */
+export function List<Row>(
+  props: TableProps<Row> & Omit<CardProps, 'children'> & { readonly page: Page<Row> },
+): VNode {
+  return (
+    <Card title={props.title} tools={[props.tools, <Search key="search" />]}>
+      <Table {...props} rows={props.page.items} empty={parameter('search') ? t.list.noMatch : props.empty} />
+      <Pager page={props.page} />
+    </Card>
+  )
+}
+
+export function Search(): VNode {
+  const search = (text: string): void =>
+    navigate(urlWith({ search: text || undefined, page: undefined }), 'replaceState')
+  return (
+    <label class="search">
+      <input
+        type="search"
+        maxLength={200}
+        aria-label={t.list.search}
+        placeholder={t.list.search}
+        value={parameter('search') ?? ''}
+        onInput={(event) => search(event.currentTarget.value)}
+      />
+      <span class="key" aria-hidden="true">
+        /
+      </span>
+    </label>
+  )
+}
+
+export function Pager({ page: { page, pages, total } }: { readonly page: Page<unknown> }): VNode | null {
+  // A disabled button would lose the focus.
+  const button = (label: string, to: number): VNode => (
+    <button
+      type="button"
+      aria-disabled={to < 1 || to > pages}
+      onClick={() => to >= 1 && to <= pages && navigate(urlWith({ page: to }))}
+    >
+      {label}
+    </button>
+  )
+  return pages <= 1 ? null : (
+    <div class="pager">
+      <span>{t.list.position(number(page), number(pages), number(total))}</span>
+      {button(t.list.previous, page - 1)}
+      {button(t.list.next, page + 1)}
+    </div>
+  )
+}
