@@ -280,5 +280,6 @@ function brokerReport({ flows, latency, idle, backlog, readyMs }) {
 
 ${table(['', 'fenbu', 'RabbitMQ'], more)}
 
-RabbitMQ is conda-forge's ${RABBITMQ_VERSION} with classic queues and without plugins. The broker's CPU time for each message is in brackets. Durable messages are fsynced before they are confirmed.`
+RabbitMQ is conda-forge's ${RABBITMQ_VERSION} with classic queues and without plugins. The broker's CPU time for each message is in brackets. Durable messages are fsynced before they are confirmed.
+Memory is the change of the resident set. fenbu pages a backlog to disk, so a garbage collection can make its figure negative.`
 }

@@ -73,9 +73,18 @@ export async function run({ log, quick, only, flags }) {
     }
   }
   if (flags.memory) return { bench: 'shop', memory: results }
-  const cases = results.filter(({ isOverload }) => !isOverload)
+  const cases = results.filter(({ isOverload, isOneItem }) => !isOverload && !isOneItem)
+  const oneItem = results.filter(({ isOneItem }) => isOneItem)
   const overload = results.filter(({ isOverload }) => isOverload)
-  return { bench: 'shop', ratios: ratiosOf(cases, plan), cases, overload, versions }
+  return {
+    bench: 'shop',
+    ratios: ratiosOf(cases, plan),
+    oneItemRatios: ratiosOf(oneItem, plan),
+    cases,
+    oneItem,
+    overload,
+    versions,
+  }
 }
 
 /** Measures the cases of one database and mode. */
@@ -86,9 +95,9 @@ async function measure(shops, plan, log) {
     ...EFFORT[quick ? 'quick' : isFirst ? 'first' : 'other'],
     ...plan.effort,
   }
-  const caseOf = (shop, count, isOverload) => ({
+  const caseOf = (shop, count, isOverload, items) => ({
     shop,
-    load: { clients: count, forMs: seconds * 1000 },
+    load: { clients: count, items, forMs: seconds * 1000 },
     isOverload,
     rounds: [],
   })
@@ -97,6 +106,9 @@ async function measure(shops, plan, log) {
       .filter(({ side }) => clients || side === 'fenbu' || count === COMPARED_CLIENTS)
       .map((shop) => caseOf(shop, count)),
   )
+  // A flash sale: every order waits for the lock on the same row.
+  if (shops.length > 1 && !clients)
+    cases.push(...shops.map((shop) => caseOf(shop, COMPARED_CLIENTS, false, 1)))
   for (const shop of shops) await shop.round({ ...WARM_UP, forMs: warmUpSeconds * 1000 })
   for (let round = 0; round < rounds; round++)
     for (const one of round % 2 ? cases.toReversed() : cases) {
@@ -110,7 +122,8 @@ async function measure(shops, plan, log) {
       one.rounds.push(await one.shop.round({ clients: count, forMs: 2 * one.load.forMs }))
       cases.push(one)
     }
-  const nameOf = ({ shop, load }) => `${database}-${mode}-${shop.side}-${load.clients}`
+  const nameOf = ({ shop, load }) =>
+    `${database}-${mode}-${shop.side}-${load.clients}${load.items ? '-one-item' : ''}`
   if (profile)
     for (const one of cases) {
       const folder = join(resolve(profile), nameOf(one))
@@ -134,6 +147,7 @@ async function measure(shops, plan, log) {
     results.push({
       side: shop.side,
       clients: load.clients,
+      isOneItem: load.items === 1,
       isOverload,
       ...figures,
       idle: idle[shops.indexOf(shop)],

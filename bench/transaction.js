@@ -6,12 +6,11 @@ import { join } from 'node:path'
 import { Child } from './harness/child.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
-import { median, rounded } from './harness/statistics.js'
 import { startPostgres } from './transaction/postgres.js'
+import { measureInTurns } from './transaction/turns.js'
 
 export const title = 'Transactions over two databases'
 
-/** Warm-up is by count: the JIT compiles per-transfer code after thousands of calls, however long they take. */
 const FULL = { warmUp: { 1: 3_000, 16: 12_000 }, rounds: 40, roundMs: 200 }
 const QUICK = { warmUp: { 1: 1, 16: 1 }, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
@@ -25,28 +24,6 @@ const WAYS = {
 }
 
 const TELLER = new URL('./transaction/teller.js', import.meta.url)
-
-/** Transfers per second, and CPU time per transfer. */
-async function measure(teller, postgres, atATime, forMs) {
-  const before = postgres.cpuUs()
-  const { transfers, ms, cpuUs } = await teller.ask({ atATime, forMs })
-  const postgresUs = [...postgres.cpuUs()].reduce((sum, [pid, us]) => sum + us - (before.get(pid) ?? 0), 0)
-  return { perSecond: (transfers * 1000) / ms, nodeUs: cpuUs / transfers, postgresUs: postgresUs / transfers }
-}
-
-/** Interleaved like the measurement: in sequence, the first variant would idle for most of a minute before it. */
-async function warmUpInTurns(tellers, atATime, transfers, forMs) {
-  const done = tellers.map(() => 0)
-  while (Math.min(...done) < transfers)
-    for (const [at, [, teller]] of tellers.entries())
-      done[at] += (await teller.ask({ atATime, forMs })).transfers
-}
-
-/** By variant and concurrency. */
-function forEachCase(valueFor) {
-  const ofWay = (way) => Object.fromEntries(AT_A_TIME.map((atATime) => [atATime, valueFor(way, atATime)]))
-  return Object.fromEntries(Object.keys(WAYS).map((way) => [way, ofWay(way)]))
-}
 
 async function openPools(urlOf) {
   const { default: pg } = await import('pg')
@@ -75,7 +52,6 @@ async function checkBooks(pools) {
 }
 
 export async function run({ log, quick }) {
-  const { warmUp, rounds, roundMs } = quick ? QUICK : FULL
   const versions = await peers(['pg'], log)
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-bench-transaction-'))
   const postgres = await startPostgres()
@@ -91,28 +67,14 @@ export async function run({ log, quick }) {
       connections,
     }
     const tellers = []
-    log('warming up')
     for (const way of Object.keys(WAYS)) {
       const teller = new Child(TELLER, [JSON.stringify({ way, ...bank })])
       closing.unshift(() => teller.stop())
       await teller.answer()
       tellers.push([way, teller])
     }
-    for (const atATime of AT_A_TIME) await warmUpInTurns(tellers, atATime, warmUp[atATime], roundMs)
-    const measured = forEachCase(() => [])
-    for (let round = 1; round <= rounds; round++) {
-      log(`round ${round} of ${rounds}`)
-      for (const atATime of AT_A_TIME)
-        for (const [way, teller] of round % 2 ? tellers : tellers.toReversed())
-          measured[way][atATime].push(await measure(teller, postgres, atATime, roundMs))
-      if (round % 2 === 0) tellers.push(tellers.shift())
-    }
+    const { figures, ratio } = await measureInTurns(tellers, postgres, quick ? QUICK : FULL, log)
     await checkBooks(pools)
-    const rates = forEachCase((way, atATime) => measured[way][atATime].map(({ perSecond }) => perSecond))
-    const ratio = (way, atATime) =>
-      rounded(median(rates.fenbu[atATime].map((rate, round) => rate / rates[way][atATime][round])))
-    const medians = (what) =>
-      forEachCase((way, atATime) => rounded(median(measured[way][atATime].map((each) => each[what]))))
     return {
       bench: 'transaction',
       ratios: {
@@ -123,9 +85,7 @@ export async function run({ log, quick }) {
         plain1: ratio('plain', 1),
         plain16: ratio('plain', 16),
       },
-      perSecond: medians('perSecond'),
-      nodeUs: medians('nodeUs'),
-      postgresUs: medians('postgresUs'),
+      ...figures,
       versions,
     }
   } finally {

@@ -1,9 +1,11 @@
 import { median, rounded } from '../harness/statistics.js'
 import { Latencies } from './latencies.js'
-import { Load } from './load.js'
-import { nodesOf } from './requests.js'
+import { Load, PING_EVERY_MS } from './load.js'
+import { nodesOf, ping } from './requests.js'
 
 export const CONNECTIONS = 8
+/** Longest wait for the requests that are in flight at the end of a measurement. */
+const STOP_TIMEOUT_MS = 60_000
 
 /** Of the full load, and of one request at a time. */
 export const LOADS = {
@@ -14,6 +16,7 @@ export const LOADS = {
 /** A cluster under test, with connections to all its servers and its measurements. */
 export class Engine {
   #loads = []
+  #pings
   #rates = new Map()
   #latencies = new Map()
 
@@ -31,6 +34,10 @@ export class Engine {
     const first = ports.length > 1 && this.servers.leader ? (await this.servers.leader()) + 1 : 0
     const open = (_, connection) => this.open(ports[(first + connection) % ports.length], connection)
     this.#loads = await Promise.all(Array.from({ length: CONNECTIONS }, open))
+    // The turns of the other engines can outlast a session. etcd's connections have none.
+    this.#pings = setInterval(() => {
+      for (const load of this.#loads) load.tell?.(ping)
+    }, PING_EVERY_MS)
   }
 
   /** Answers per second; they are kept unless `isPractice`. */
@@ -41,7 +48,12 @@ export class Engine {
     for (const [connection, each] of loads.entries()) each.start(operation, connection, inFlight)
     await new Promise((resolve) => setTimeout(resolve, forMs))
     const elapsedMs = performance.now() - startedMs
-    const counts = await Promise.all(loads.map((each) => each.stop()))
+    let timer
+    const counts = await new Promise((resolve, reject) => {
+      const message = `${this.name} did not answer a ${operation} request within ${STOP_TIMEOUT_MS} ms`
+      timer = setTimeout(() => reject(new Error(message)), STOP_TIMEOUT_MS)
+      Promise.all(loads.map((each) => each.stop())).then(resolve, reject)
+    }).finally(() => clearTimeout(timer))
     const rate = (counts.reduce((sum, { answers }) => sum + answers, 0) * 1000) / elapsedMs
     if (isPractice) return rate
     const key = `${operation} ${load}`
@@ -63,6 +75,7 @@ export class Engine {
   }
 
   async disconnect() {
+    clearInterval(this.#pings)
     for (const load of this.#loads.splice(0)) load.end()
   }
 

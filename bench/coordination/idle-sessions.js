@@ -1,10 +1,8 @@
-import { Load } from './load.js'
+import { Load, PING_EVERY_MS } from './load.js'
 import { ping } from './requests.js'
 
 const AT_A_TIME = 200
-/** An idle client pings after a third of its session timeout, or earlier. */
-const PING_EVERY_MS = 10_000
-/** Interval of the timer that spreads the pings over that period. */
+/** Interval of the timer that spreads the pings over `PING_EVERY_MS`. */
 const TURN_MS = 100
 
 /** Opens `count` idle sessions; resolves with their cost and a function that closes them. */

@@ -5,6 +5,8 @@ import { requestsOf } from './requests.js'
 const EVENT_XID = -1
 const PING_XID = -2
 const SESSION_MS = 40_000
+/** An idle client pings after a third of its session timeout, or earlier. */
+export const PING_EVERY_MS = 10_000
 
 /** One connection with a session that keeps a fixed number of requests in flight. */
 export class Load {
@@ -32,6 +34,9 @@ export class Load {
     load.#socket.on('data', (chunk) => load.#receive(chunk))
     load.#socket.on('error', (error) => {
       throw error
+    })
+    load.#socket.on('end', () => {
+      throw new Error(`the server at port ${port} closed a connection`)
     })
     const hello = Buffer.alloc(4 + 45)
     hello.writeInt32BE(45, 0)

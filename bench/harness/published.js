@@ -10,7 +10,7 @@ const PACKAGE = join(ROOT, '.fenbu', 'published')
 /** The folder `dist` of the package as it is published, with the server bundled, built afresh. */
 export function publish() {
   rmSync(PACKAGE, { recursive: true, force: true })
-  for (const part of ['package.json', 'dist', 'build'])
+  for (const part of ['package.json', 'dist', 'build', 'web/console/dist'])
     cpSync(join(ROOT, part), join(PACKAGE, part), { recursive: true })
   const dist = join(PACKAGE, 'dist')
   execFileSync(process.execPath, [join(ROOT, 'scripts/bundle.js'), PACKAGE])

@@ -12,11 +12,14 @@ const REQUESTS = [...CATALOGUE.keys()].map((item) => {
 const RESPONSE_MS_MAX = 30_000
 
 /**
- * Places orders for `forMs`, or until `orders` are placed. A refused client waits for its `Retry-After`. Returns the bodies and
+ * Places orders for the first `items` items, for `forMs`, or until `orders` are placed. A refused client waits for its `Retry-After`. Returns the bodies and
  * latencies of the confirmed orders, the latencies of the refusals, a description of each failure, and the time of the last
  * confirmation.
  */
-export async function placeOrders(port, { clients, forMs = Infinity, orders = Infinity }) {
+export async function placeOrders(
+  port,
+  { clients, items = REQUESTS.length, forMs = Infinity, orders = Infinity },
+) {
   const connections = []
   // One at a time: a burst could overflow the listen backlog.
   while (connections.length < clients) connections.push(await Connection.open(port))
@@ -26,7 +29,7 @@ export async function placeOrders(port, { clients, forMs = Infinity, orders = In
   const client = async (connection) => {
     while (leftMs() > 0 && sent < orders) {
       const sentMs = performance.now()
-      const { status, head, body } = await connection.exchange(REQUESTS[sent++ % REQUESTS.length])
+      const { status, head, body } = await connection.exchange(REQUESTS[sent++ % items])
       const latencyMs = performance.now() - sentMs
       const retryAfter = status === 429 || status === 503 ? /retry-after: (\d+)/i.exec(head)?.[1] : undefined
       if (status === 201) {

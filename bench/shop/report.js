@@ -20,14 +20,16 @@ function section({ caption, head, rows }) {
   return `${caption}\n\n${table(head, rows)}`
 }
 
-function comparison({ ratios }) {
-  const cells = Object.keys(DATABASES).map((database) => cell(ratios[database]))
+function comparison({ ratios, oneItemRatios }) {
+  const row = (name, figures) => [name, ...Object.keys(DATABASES).map((database) => cell(figures[database]))]
+  const rows = [
+    row('orders/s with 16 clients, to the shop by hand', ratios),
+    row('the same with every order for one item', oneItemRatios),
+  ]
   return {
     caption: 'The example shop in its default mode, `saga`, against the same shop written by hand:',
     head: ['ratio', ...Object.values(DATABASES)],
-    rows: cells.some((ratio) => ratio !== '-')
-      ? [['orders/s with 16 clients, to the shop by hand', ...cells]]
-      : [],
+    rows: rows.filter(([, ...cells]) => cells.some((ratio) => ratio !== '-')),
   }
 }
 

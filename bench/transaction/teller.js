@@ -2,6 +2,7 @@
 // every promise of the process slower, also those of code that does not use it.
 import pg from 'pg'
 import { plainCommits, rawTwoPhase } from './raw.js'
+import { answerRounds } from './turns.js'
 
 const { way, urls, decisions, accounts, connections } = JSON.parse(process.argv[2])
 const pools = urls.map(
@@ -15,26 +16,13 @@ const WAYS = {
 }
 const { transfer, close } = await WAYS[way]()
 
-process.on('message', async ({ atATime, forMs }) => process.send(await measure(atATime, forMs)))
-process.once('disconnect', async () => {
-  await close()
-  await Promise.all(pools.map((pool) => pool.end()))
-})
-process.send('ready')
-
-async function measure(atATime, forMs) {
-  const [startedMs, usage] = [performance.now(), process.cpuUsage()]
-  let transfers = 0
-  const worker = async (_, at) => {
-    while (performance.now() - startedMs < forMs) {
-      await transfer(at + atATime * Math.floor((Math.random() * accounts) / atATime))
-      transfers++
-    }
-  }
-  await Promise.all(Array.from({ length: atATime }, worker))
-  const { user, system } = process.cpuUsage(usage)
-  return { transfers, ms: performance.now() - startedMs, cpuUs: user + system }
-}
+answerRounds(
+  (slot, atATime) => transfer(slot + atATime * Math.floor((Math.random() * accounts) / atATime)),
+  async () => {
+    await close()
+    await Promise.all(pools.map((pool) => pool.end()))
+  },
+)
 
 async function fenbuTransfers(lastAgent) {
   const { connect } = await import('fenbu/transaction')
