@@ -1,6 +1,8 @@
+import type { EventEmitter } from 'node:events'
 import { invalidOption } from '../base/index.ts'
 import { type Drizzle, drizzleOrm, isDrizzle } from './drizzle.ts'
 import type { Method, Orm } from './orm.ts'
+import { isPgPool } from './pg.ts'
 import { isPrisma, type PrismaClient, prismaOrm } from './prisma.ts'
 import { hasMethods } from './shape.ts'
 import { type DataSource, isDataSource, typeOrm } from './typeorm.ts'
@@ -87,6 +89,8 @@ function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Par
     db.$primary ?? db,
     ...((db as { readonly $replicas?: readonly Drizzle[] }).$replicas ?? []),
   ]
+  for (const { $client } of members)
+    if (isPgPool($client)) ignoreErrorEvents($client as unknown as EventEmitter)
   return {
     client: db,
     orm: () => orm,
@@ -112,6 +116,16 @@ function typeOrmParts(where: string, source: DataSource, check: Check | undefine
     orm: () => typeOrm(where, source),
     close: async () => (source.isInitialized ? own.destroy() : undefined),
   }
+}
+
+/**
+ * `pg` emits a lost connection as an `error` event, which without a listener ends the process, and so the work on all other
+ * sources. Drizzle adds no listener. The statements on that connection fail by themselves.
+ */
+function ignoreErrorEvents(pool: EventEmitter): void {
+  const ignore = (): void => {}
+  pool.on('error', ignore)
+  pool.on('acquire', (client: EventEmitter) => client.off('error', ignore).on('error', ignore))
 }
 
 /** The method either takes a callback or returns a promise. */
