@@ -18,6 +18,10 @@ import { hasMethods, unsupported } from './shape.ts'
 
 export interface Drizzle {
   readonly $client: object
+  /** The tables that were given to `drizzle()`. */
+  readonly _: {
+    readonly schema?: Readonly<Record<string, { readonly dbName: string; readonly schema?: string }>>
+  }
   /** Set by `withReplicas`. */
   readonly $primary?: Drizzle
   readonly session: {

@@ -12,9 +12,16 @@ export interface OwnedClient<Client> {
   readonly client: Client
   /** The connection options of TypeORM's query cache in Redis, whose keys do not name the database. */
   readonly cacheStore: object | undefined
+  /** The tables that the models name together with a schema or, on MySQL, a database, whatever the connection selects. */
+  readonly qualifiedTables: readonly QualifiedTable[]
   /** Runs a statement without values, outside of the application's transactions. */
   query(text: string): Promise<readonly object[]>
   close(): Promise<void>
+}
+
+export interface QualifiedTable {
+  readonly name: string
+  readonly schema: string
 }
 
 /** Returns a promise if the caller must wait, and rejects it if the client may not be used. */
@@ -23,6 +30,7 @@ type Check = () => Promise<void> | undefined
 interface Parts {
   readonly client: object
   readonly cacheStore?: object | undefined
+  readonly tables: readonly { readonly name: string; readonly schema?: string | undefined }[]
   orm(): Orm | Promise<Orm>
   close(): Promise<unknown>
 }
@@ -36,11 +44,12 @@ export function ownedClient<Client extends object>(
   given: Client,
   check?: Check,
 ): OwnedClient<Client> {
-  const { client, cacheStore, orm, close } = partsOf(where, given, check)
+  const { client, cacheStore, tables, orm, close } = partsOf(where, given, check)
   let adapter: Orm | undefined
   return {
     client: client as Client,
     cacheStore,
+    qualifiedTables: tables.flatMap(({ name, schema }) => (schema ? [{ name, schema }] : [])),
     async query(text) {
       adapter ??= await orm()
       const { queryAlone, transaction, queryIn } = adapter
@@ -77,9 +86,20 @@ function prismaParts(prisma: PrismaClient, check: Check | undefined): Parts {
   const client = own.$on ? { $on: own.$on.bind(own) } : {}
   return {
     client: check ? prisma.$extends({ query: { $allOperations }, client }) : prisma,
+    tables: prismaTablesOf(prisma),
     orm: () => prismaOrm(prisma),
     close: () => own.$disconnect(),
   }
+}
+
+/** With the adapter for `pg`, Prisma writes `public` before each table, unless the model or the adapter names a schema. */
+function prismaTablesOf({ _engineConfig: config }: PrismaClient): Parts['tables'] {
+  if (config?.adapter?.adapterName !== '@prisma/adapter-pg') return []
+  return Object.entries(config.runtimeDataModel?.models ?? {}).flatMap(([model, { dbName, schema }]) =>
+    schema === undefined
+      ? []
+      : { name: dbName ?? model, schema: schema ?? config.adapter!.options?.schema ?? 'public' },
+  )
 }
 
 function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Parts {
@@ -93,6 +113,7 @@ function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Par
     if (isPgPool($client)) ignoreErrorEvents($client as unknown as EventEmitter)
   return {
     client: db,
+    tables: Object.values(db._.schema ?? {}).map(({ dbName, schema }) => ({ name: dbName, schema })),
     orm: () => orm,
     close: () => Promise.all(members.map(({ $client }) => closeDriver($client))),
   }
@@ -101,18 +122,28 @@ function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Par
 function typeOrmParts(where: string, source: DataSource, check: Check | undefined): Parts {
   const own = source as DataSource & {
     readonly driver: object
-    readonly entityMetadatas: readonly { readonly target: { useDataSource?(source: null): void } }[]
+    readonly entityMetadatas: readonly {
+      readonly target: { useDataSource?(source: null): void }
+      readonly tableName: string
+      readonly schema?: string
+      readonly database?: string
+    }[]
     destroy(): Promise<void>
   }
   // TypeORM binds a `BaseEntity` to the source that was initialized last, where its `save()` would then write every row.
   for (const { target } of own.entityMetadatas) target.useDataSource?.(null)
   if (check) checkBefore([own.driver, 'obtainMasterConnection'], check)
-  const { cache } = source.options as {
+  const { cache, type } = source.options as {
+    readonly type?: string
     readonly cache?: { readonly type?: string; readonly options?: unknown }
   }
   return {
     client: source,
     cacheStore: cache?.type?.includes('redis') ? { options: cache.options } : undefined,
+    tables: own.entityMetadatas.map(({ tableName, schema, database }) => ({
+      name: tableName,
+      schema: type === 'postgres' ? schema : database,
+    })),
     orm: () => typeOrm(where, source),
     close: async () => (source.isInitialized ? own.destroy() : undefined),
   }

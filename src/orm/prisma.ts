@@ -19,8 +19,18 @@ interface Queryable {
 export interface PrismaClient extends Queryable {
   $transaction<Result>(work: (transaction: Queryable) => Promise<Result>, options?: object): Promise<Result>
   $extends(extension: object): PrismaClient
-  /** Not public. If it is missing, Prisma enforces its timeout itself. */
-  readonly _engineConfig?: { readonly transactionOptions?: { readonly timeout?: number } }
+  /** Not public. If it is missing, Prisma enforces its timeout itself, and `shards()` cannot check the schema of the models. */
+  readonly _engineConfig?: {
+    readonly transactionOptions?: { readonly timeout?: number }
+    readonly adapter?: { readonly adapterName?: string; readonly options?: { readonly schema?: string } }
+    readonly runtimeDataModel?: { readonly models: Readonly<Record<string, Model>> }
+  }
+}
+
+interface Model {
+  readonly dbName: string | null
+  /** Null without `@@schema`. Some builds of the client leave it out. */
+  readonly schema?: string | null
 }
 
 interface Operation {

@@ -243,6 +243,18 @@ export function shardsSchemas(engine: string, made): void {
         expect([id > Math.max(...used.flat()), id % 10]).toEqual([true, 3])
       })
 
+    if (isMysql)
+      it('refuses an entity that names the database of one source', async () => {
+        const { DataSource, EntitySchema } = await thirdPartyPackage('typeorm')
+        const { open, two } = await threeSources(made, 'typeorm')
+        const database = new URL(two.ds0).pathname.slice(1)
+        const entities = [
+          new EntitySchema({ name: 'item', database, columns: { item_id: { type: 'int', primary: true } } }),
+        ]
+        const client = (url) => new DataSource({ type: 'mysql', url, entities }).initialize()
+        await expect(open(two, { client })).rejects.toThrow(`the client of ds1 uses ${database}.item`)
+      })
+
     if (engine === 'postgres') {
       it('a rebalance refuses rows in another schema, unless that is local', async () => {
         const statements = ['create schema billing', 'create table billing.invoice (owner int)']

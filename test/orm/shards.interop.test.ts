@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { databases } from '../dal/databases.ts'
+import { databases, failure } from '../dal/databases.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { threeSources } from './shards.ts'
+import { generatePrisma } from './clients.mjs'
+import { ITEM, threeSources } from './shards.ts'
 import { shardsContract } from './shards-contract.ts'
 
 shardsContract('prisma', 'postgres', databases('postgres'))
@@ -27,5 +28,40 @@ describe('shards() on PostgreSQL', () => {
     await expect(busy.query('select 1')).rejects.toThrow('not queryable')
     busy.release()
     expect(await db.each(async (client) => (await client.execute('select 1')).rowCount)).toEqual([1, 1])
+  })
+
+  it('refuses a client whose models name another schema than the source has', async () => {
+    const [{ PrismaPg }, { DataSource, EntitySchema }, { drizzle }, { pgSchema, integer }] =
+      await Promise.all(
+        ['@prisma/adapter-pg', 'typeorm', 'drizzle-orm/node-postgres', 'drizzle-orm/pg-core'].map(
+          thirdPartyPackage,
+        ),
+      )
+    const { PrismaClient } = await thirdPartyPackage(generatePrisma('postgres'))
+    const { open, two } = await threeSources(made, 'prisma', [
+      ITEM,
+      'create schema shop',
+      'create table shop.item (like item)',
+    ])
+    const sources = { ds0: `${two.ds0}?schema=shop&options=-csearch_path%3Dshop` }
+    const columns = { item_id: { type: 'int', primary: true } }
+    const clients = [
+      (url, schema) => new PrismaClient({ adapter: new PrismaPg({ connectionString: url }, { schema }) }),
+      (url, schema = 'public') =>
+        new DataSource({
+          type: 'postgres',
+          url,
+          entities: [new EntitySchema({ name: 'item', schema, columns })],
+        }).initialize(),
+      (url, schema = 'other') =>
+        drizzle(url, { schema: { item: pgSchema(schema).table('item', { item_id: integer() }) } }),
+    ]
+    for (const client of clients) {
+      expect(await failure(() => open(sources, { client: (url) => client(url) }))).toMatchObject({
+        code: 'DAL_LAYOUT_MISMATCH',
+        message: expect.stringContaining('.item, but its URL selects shop'),
+      })
+      await (await open(sources, { client: (url) => client(url, 'shop') })).close()
+    }
   })
 })

@@ -11,6 +11,7 @@ import { type ResolvedShardsOptions, resolveShardsOptions } from './options.ts'
 import {
   checkCaches,
   checkDeclaredTables,
+  checkModels,
   checkNewTable,
   inReachable,
   keyAdvice,
@@ -180,6 +181,7 @@ class OpenShards<Client extends object> implements Shards<Client> {
       throw mismatch(
         `the client of ${name} is connected to another database; let it use the URL that it is given`,
       )
+    await control.use((session) => checkModels(session, this.#options.layout, this.#owned[source]!))
   }
 
   async #close(): Promise<void> {

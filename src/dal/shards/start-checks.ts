@@ -47,6 +47,24 @@ export function checkCaches(names: readonly string[], clients: readonly OwnedCli
   }
 }
 
+/** A model that names another schema than that of the source would keep its rows where `verify` and `rebalance` do not look. */
+export async function checkModels(
+  session: Session,
+  layout: Layout,
+  { qualifiedTables }: OwnedClient<unknown>,
+): Promise<void> {
+  const models = qualifiedTables.filter(({ name }) => layout.tables.has(name))
+  if (models.length === 0) return
+  const isMysql = session.engine.name === 'mysql'
+  const own = await session.scalar(isMysql ? 'select database()' : 'select current_schema()')
+  // A table of another schema may have the same name.
+  const stray = models.find(({ name }) => !models.some((each) => each.name === name && each.schema === own))
+  if (stray)
+    throw mismatch(
+      `the client of ${session.label} uses ${stray.schema}.${stray.name}, but its URL selects ${own}; ${isMysql ? 'remove the database from the model' : `give the client that schema, with Prisma as new PrismaPg(…, { schema: '${own}' })`}`,
+    )
+}
+
 /** Checks fenbu's tables as the application's migrations have created them. */
 export async function checkDeclaredTables(
   engine: BaseEngine,
