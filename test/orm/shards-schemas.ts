@@ -130,6 +130,18 @@ export function shardsSchemas(engine: string, made): void {
       })
     })
 
+    if (isMysql)
+      it('a rebalance takes a restored table for equal, but not one with another collation', async () => {
+        const create =
+          'create table note (word varchar(9), code char(2) collate utf8mb4_bin) collate utf8mb4_unicode_ci'
+        const { query, refusal, command } = await started([create], {})
+        const [{ 'Create Table': dumped }] = await query(0, 'show create table note')
+        for (const text of ['drop table note', dumped]) await query(0, text)
+        expect(await command(['rebalance', '--dry-run'])).toMatchObject({ code: 0 })
+        await query(2, 'alter table note modify word varchar(9) collate utf8mb4_bin')
+        expect(await refusal()).toContain('only ds2 has note: `word` varchar(9) COLLATE utf8mb4_bin')
+      })
+
     it('a rebalance refuses a foreign key from a local table to a sharded one', async () => {
       const create = 'create table audit (id int, foreign key (id) references item (item_id))'
       const { refusal } = await started([create], { audit: 'local' })

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
+import { rebalance } from '../../src/dal/internal.ts'
 import { databases, failure } from '../dal/databases.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { generatePrisma } from './clients.mjs'
-import { ITEM, threeSources } from './shards.ts'
+import { ITEM, TABLES, threeSources } from './shards.ts'
 import { shardsContract } from './shards-contract.ts'
 
 shardsContract('prisma', 'postgres', databases('postgres'))
@@ -63,5 +64,23 @@ describe('shards() on PostgreSQL', () => {
       })
       await (await open(sources, { client: (url) => client(url, 'shop') })).close()
     }
+  })
+
+  it('a rebalance takes a restored check constraint for equal, but not another one', async () => {
+    const check = (last) => `check (item_id between 1 and 9 and word in ('a', '${last}'))`
+    const { open, three, query } = await threeSources(made, 'drizzle', [
+      `create table item (item_id int, word varchar(9), constraint valid ${check('b')})`,
+    ])
+    await (await open()).close()
+    const replace = (text) => query(0, `alter table item drop constraint valid, add constraint valid ${text}`)
+    const dryRun = () => rebalance({ sources: three, tables: TABLES }, { dryRun: true })
+    const [{ dumped }] = await query(
+      0,
+      `select pg_get_constraintdef(oid) as dumped from pg_constraint where conname = 'valid'`,
+    )
+    await replace(dumped)
+    expect(await dryRun()).toMatchObject({ hasChanged: true })
+    await replace(check('c'))
+    await expect(dryRun()).rejects.toThrow('the schemas of ds0 and ds1 differ')
   })
 })

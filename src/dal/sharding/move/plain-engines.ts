@@ -13,17 +13,21 @@ export interface PlainEngine {
   raiseCounters(from: Session, to: Session, table: string): Promise<void>
 }
 
+/** The pretty form of an expression has no redundant parentheses, which a dump and restore would change. */
 const PG_PARTS = `select concat_ws(' ', 'column', quote_ident(attname), format_type(atttypid, atttypmod),
   (select '(' || string_agg(quote_literal(enumlabel), ', ' order by enumsortorder) || ')' from pg_enum where enumtypid in (t.oid, t.typelem)),
   case when attcollation <> typcollation then 'collate ' || attcollation::regcollation end,
-  case when attgenerated = '' then 'default ' else 'generated ' end || regexp_replace(pg_get_expr(adbin, adrelid), '^nextval[(].*', 'nextval'),
+  case when attgenerated = '' then 'default ' else 'generated ' end || regexp_replace(pg_get_expr(adbin, adrelid, true), '^nextval[(].*', 'nextval'),
   case when attidentity <> '' then 'identity' end, case when attnotnull then 'not null' end)
 from pg_attribute join pg_type t on t.oid = atttypid left join pg_attrdef on (adrelid, adnum) = (attrelid, attnum)
 where attrelid = to_regclass($1) and attnum > 0 and not attisdropped
-union all select pg_get_constraintdef(oid) from pg_constraint where conrelid = to_regclass($1) and contype in ('c', 'p', 'u', 'x', 'f')
-union all select regexp_replace(pg_get_indexdef(indexrelid), '^CREATE (UNIQUE |)INDEX .* USING', '\\1INDEX USING')
+union all select pg_get_constraintdef(oid, true) from pg_constraint where conrelid = to_regclass($1) and contype in ('c', 'p', 'u', 'x', 'f')
+union all select regexp_replace(pg_get_indexdef(indexrelid, 0, true), '^CREATE (UNIQUE |)INDEX .* USING', '\\1INDEX USING')
 from pg_index where indrelid = to_regclass($1) and indisvalid
   and not exists (select from pg_constraint where conindid = indexrelid and contype in ('p', 'u', 'x'))`
+
+/** `varchar in (…)` casts the array to text, but after a dump and restore each of its elements. */
+const PG_LIST_CAST = /(?<=\])::text\[\]|(?<=::character varying)::text\b/g
 
 /** A column, a sequence that it owns or that its default uses, and the increment. */
 const PG_SEQUENCES = `select attname, seqrelid::regclass, seqincrement
@@ -51,7 +55,10 @@ export const PLAIN_ENGINES: Readonly<Record<Flavor, PlainEngine>> = {
     tablesSql: `select relname from pg_class c join pg_namespace n on n.oid = relnamespace
       where nspname = current_schema() and relkind in ('r', 'p') and not relispartition
       and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`,
-    partsOf: async (session, table) => (await textRows(session, PG_PARTS, quoted('postgres', table))).flat(),
+    partsOf: async (session, table) =>
+      (await textRows(session, PG_PARTS, quoted('postgres', table))).map(([part]) =>
+        part!.replace(PG_LIST_CAST, ''),
+      ),
 
     async raiseCounters(from, to, table) {
       for (const [name, last] of raised(await sequencesOf(from, table), await sequencesOf(to, table)))
@@ -62,7 +69,7 @@ export const PLAIN_ENGINES: Readonly<Record<Flavor, PlainEngine>> = {
   mysql: {
     tablesSql: `select table_name from information_schema.tables where table_schema = database() and table_type not in ('VIEW', 'SEQUENCE')`,
     partsOf: async (session, table) =>
-      (await createTableOf(session, table))
+      withoutImpliedCollations(await createTableOf(session, table))
         .replace(MYSQL_COUNTER, '$1')
         .replace(MARIADB_NEXTVAL, 'nextval($2)')
         .split('\n')
@@ -173,4 +180,12 @@ async function sequencesOf(session: Session, table: string): Promise<Map<string,
 
 async function createTableOf(session: Session, table: string): Promise<string> {
   return (await textRows(session, `show create table ${quoted('mysql', table)}`))[0]![1]!
+}
+
+/** MySQL prints the character set and collation of a column if they were declared, as a dump declares those of the table. */
+function withoutImpliedCollations(createTable: string): string {
+  const [, inherited] = /^\) .* COLLATE=(\w+)/m.exec(createTable) ?? []
+  return createTable.replace(/(?: CHARACTER SET \w+)? COLLATE (\w+)/g, (_, collation) =>
+    collation === inherited ? '' : ` COLLATE ${collation}`,
+  )
 }
