@@ -22,6 +22,8 @@ export async function thirdPartyPackage(name: string): Promise<unknown> {
     try {
       if (!isThere())
         execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', FOLDER])
+      // The loop would install again for ever.
+      if (!isThere()) throw new Error(`${name} is not a package of test/interop/package.json`)
     } finally {
       rmSync(INSTALL_LOCK, { recursive: true })
     }
