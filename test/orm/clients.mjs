@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 
-const load = createRequire(new URL('../interop/package.json', import.meta.url))
+export const load = createRequire(new URL('../interop/package.json', import.meta.url))
 const MODULES = join(import.meta.dirname, '../interop/node_modules')
 
 /**

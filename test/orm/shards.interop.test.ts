@@ -1,8 +1,8 @@
-import { describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { rebalance } from '../../src/dal/internal.ts'
 import { databases, failure } from '../dal/databases.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { generatePrisma } from './clients.mjs'
+import { generatePrisma, load } from './clients.mjs'
 import { ITEM, TABLES, threeSources } from './shards.ts'
 import { shardsContract } from './shards-contract.ts'
 
@@ -10,9 +10,10 @@ shardsContract('prisma', 'postgres', databases('postgres'))
 
 describe('shards() on PostgreSQL', () => {
   const made = databases('postgres')
+  beforeAll(() => thirdPartyPackage('drizzle-orm').then(() => {}))
 
   it("survives the loss of an idle and of a busy connection of Drizzle's own pool", async () => {
-    const { drizzle } = await thirdPartyPackage('drizzle-orm/node-postgres')
+    const { drizzle } = load('drizzle-orm/node-postgres')
     const { open, two, query } = await threeSources(made, 'drizzle')
     const db = await open(two, { client: (url) => drizzle(url) })
     const { $client: pool } = db.clients.ds1
@@ -32,13 +33,11 @@ describe('shards() on PostgreSQL', () => {
   })
 
   it('refuses a client whose models name another schema than the source has', async () => {
-    const [{ PrismaPg }, { DataSource, EntitySchema }, { drizzle }, { pgSchema, integer }] =
-      await Promise.all(
-        ['@prisma/adapter-pg', 'typeorm', 'drizzle-orm/node-postgres', 'drizzle-orm/pg-core'].map(
-          thirdPartyPackage,
-        ),
-      )
-    const { PrismaClient } = await thirdPartyPackage(generatePrisma('postgres'))
+    const { PrismaPg } = load('@prisma/adapter-pg')
+    const { DataSource, EntitySchema } = load('typeorm')
+    const { drizzle } = load('drizzle-orm/node-postgres')
+    const { pgSchema, integer } = load('drizzle-orm/pg-core')
+    const { PrismaClient } = load(generatePrisma('postgres'))
     const { open, two } = await threeSources(made, 'prisma', [
       ITEM,
       'create schema shop',
