@@ -292,6 +292,18 @@ export function merges(engine) {
         }
       })
 
+      it('refuses to sort groups by the extreme of an enum, also through a derived table', async () => {
+        const byOwner = (from, key) => from.select('owner').groupBy('owner').orderBy(key).orderBy('owner')
+        const from = (inner) => shards.selectFrom(inner.as('part'))
+        await expectRefused('DAL_MERGE_UNSUPPORTED', [
+          byOwner(notes(shards), (eb) => eb.fn.max('level')),
+          byOwner(notes(shards), sql`min(level)`),
+          byOwner(from(notes(shards).selectAll()), sql`max(part.level)`),
+          byOwner(from(notes(shards).select(['owner', 'level as grade'])), sql`max(grade)`),
+        ])
+        await expectSame((db) => byOwner(notes(db).where('id', '<', 50), sql`max(cast(level as char))`))
+      })
+
       it('refuses to sort by an enum while its values have another order in one actual table', async () => {
         const alter = (levels) =>
           sql`alter table notes_1 modify level ${enumOf(levels)}`.execute(made.plain(sources.ds1))

@@ -24,7 +24,7 @@ import type { Catalog, ColumnInfo, Flavor } from './catalog.ts'
 import { type Formulas, inputNode, overInputs } from './computation.ts'
 import { keyOwner } from './conditions.ts'
 import { dalError } from './errors.ts'
-import { bindsLooserThanAnd, codeOf, topLevelCodeOf } from './raw-sql.ts'
+import { bindsLooserThanAnd, codeOf, namedColumnOf, topLevelCodeOf } from './raw-sql.ts'
 import type { Analysis, Scope } from './scopes.ts'
 import { hasRawDistinct, isAggregated, isDistinct, obstacleIn } from './shard-local.ts'
 import type { Operand } from './sort-keys.ts'
@@ -222,6 +222,9 @@ class MergePlanner {
       const label = this.#label('ORDER BY', orderBy)
       if (collation && this.#keys.length > 0 && hasAggregate(resolved))
         this.#refuse(`COLLATE in ${label}`, 'put it inside the aggregate')
+      // MySQL picks the extreme by text, and then sorts by its number or its text, depending on the query plan.
+      if (this.#flavor === 'mysql' && isExtremeOfEnum(resolved, this.#scope, this.#catalog))
+        this.#refuse(`min or max of an enum or a set in ${label}`, 'cast its argument to char')
       const term = termOf(collation ? collated(resolved, collation) : this.#sortedAs(resolved), label)
       // NULL is the largest value in PostgreSQL and the smallest elsewhere.
       const nullsFirst = nulls ? nulls === 'first' : isDescending === (this.#flavor === 'postgres')
@@ -565,6 +568,28 @@ function starredIn({ node, relations }: Scope): string[] {
   return [...relations]
     .filter(([alias]) => stars.some(({ table }) => !table || tableName(table) === alias))
     .flatMap(([, { occurrence, derived }]) => (derived ? starredIn(derived) : (occurrence?.table.name ?? [])))
+}
+
+function isExtremeOfEnum(expression: Node, scope: Scope, catalog: Catalog): boolean {
+  const node = unwrapRaw(expression)
+  const argument = isAggregate(node) && /^(?:min|max)$/i.test(node.func) ? node.aggregated[0] : undefined
+  return argument !== undefined && isEnumColumn(argument, scope, catalog)
+}
+
+/** MySQL: true for a column of the type ENUM or SET, also if a derived table passes it on. */
+function isEnumColumn(node: Node, scope: Scope, catalog: Catalog): boolean {
+  const reference = namedColumnOf(node)
+  if (!reference) return false
+  return [...scope.relations].some(([alias, { name = '', derived }]) => {
+    if ((reference.table ?? alias) !== alias) return false
+    if (!derived) return /^(?:enum|set)\(/.test(catalog.get(name)?.get(reference.column)?.type ?? '')
+    return ((derived.node as K.SelectQueryNode).selections ?? []).some(({ selection }) => {
+      if (isStar(selection)) return isEnumColumn(column(reference.column), derived, catalog)
+      return (
+        outputName(selection) === reference.column && isEnumColumn(withoutAlias(selection), derived, catalog)
+      )
+    })
+  })
 }
 
 function hasWindow(expression: Node): boolean {

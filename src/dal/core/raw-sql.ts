@@ -1,7 +1,7 @@
 // Conservative checks of the text in `sql` fragments. This is no SQL parser: where a check cannot decide, it gives the answer
 // that makes the planner fan out or refuse.
 import type { RawNode } from 'kysely'
-import { is, isWrite, type Node, nodesOf, operatorOf } from './ast.ts'
+import { type ColumnRef, columnOf, is, isWrite, type Node, nodesOf, operatorOf, unwrapRaw } from './ast.ts'
 
 const QUOTED_OR_COMMENT = /'[^']*'|"[^"]*"|`[^`]*`|--.*|\/\*[\s\S]*?\*\//g
 
@@ -73,6 +73,14 @@ export function hasClause(node: RawNode): boolean {
   if (isDirection(codeOf(node))) return false
   const top = topLevelCodeOf(node)
   return top === undefined || /\b(?:limit|offset|fetch|union|intersect|except|having|by|over)\b|;/i.test(top)
+}
+
+/** The column that a node refers to, also if it is a fragment that holds only a name. */
+export function namedColumnOf(node: Node): ColumnRef | undefined {
+  const inner = unwrapRaw(node)
+  if (!is(inner, 'RawNode')) return columnOf(inner)
+  const [, table, column] = /^\s*(?:(\w+)\.)?([a-z_]\w*)\s*$/i.exec(codeOf(inner).replace(/["`]/g, '')) ?? []
+  return column === undefined ? undefined : { table, column }
 }
 
 /** False if the code has only calls, casts, operators and numbers. */
