@@ -8,6 +8,7 @@ const TABLES = {
   notes: { key: 'owner', tablesPerSource: 2 },
   copies: { key: 'owner', boundTo: 'notes' },
   narrow: { key: 'owner', boundTo: 'notes' },
+  kinds: 'broadcast',
 }
 const ROWS = 2_400
 const LETTERS = ['a', 'B', 'é', 'Z', '_', '张', '"', '\\', '{,}', 'NULL']
@@ -48,7 +49,8 @@ export function merges(engine) {
       }))
       for (const db of [one, shards]) {
         if (engine === 'postgres') await db.schema.createType('level').asEnum(LEVELS).execute()
-        for (const table of Object.keys(TABLES))
+        await db.schema.createTable('kinds').addColumn('id', 'integer').execute()
+        for (const table of ['notes', 'copies', 'narrow'])
           await db.schema
             .createTable(table)
             .addColumn('id', 'integer')
@@ -181,6 +183,23 @@ export function merges(engine) {
           'sum(id) filter (where id > 1)',
         ].map((text) => grouped.select(sql.raw(text).as('n'))),
       )
+    })
+
+    it('refuses an aggregate in a subquery that belongs to the outer query', async () => {
+      const counting = (argument) => (db) =>
+        notes(db)
+          .select((eb) => eb.selectFrom('kinds').select(argument(eb).as('n')).as('n'))
+          .where('notes.id', '<', 9)
+      const outer = [
+        (eb) => eb.fn.count('amount'),
+        () => sql`count(amount)`,
+        () => sql`count(${sql.ref('notes.id')})`,
+        (eb) => eb.selectFrom('kinds as k').select(eb.fn.count('notes.id').as('n')),
+      ].map((argument) => counting(argument)(shards))
+      await expectRefused('DAL_MERGE_UNSUPPORTED', outer)
+      await expectRefused('DAL_CROSS_SHARD_QUERY', [shards.selectFrom(outer[0].as('part')).selectAll()])
+      await expectSame(counting((eb) => eb.fn.count('id')))
+      await expectSame(counting(() => sql`count(id + ${sql.ref('notes.id')})`))
     })
 
     it('refuses a column that the grouped columns do not determine', async () => {

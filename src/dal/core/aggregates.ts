@@ -1,6 +1,18 @@
 // Finds the parts of an expression that read several rows: aggregates and window functions.
 import type * as K from 'kysely'
-import { aliasOf, columnOf, is, type Node, nodesOf, raw, withChildren } from './ast.ts'
+import {
+  aliasOf,
+  type ColumnRef,
+  columnOf,
+  is,
+  type Node,
+  nodesOf,
+  raw,
+  withChildren,
+  withoutAlias,
+} from './ast.ts'
+import type { Catalog } from './catalog.ts'
+import { codeOf, isDirection, mayNameColumn, namedColumnOf } from './raw-sql.ts'
 import type { Scope } from './scopes.ts'
 
 const MERGEABLE = /^(?:count|sum|avg|min|max)$/i
@@ -26,18 +38,46 @@ export function resultExpressionsOf({ selections = [], orderBy, having }: K.Sele
   return [...selections.map((each) => each.selection), ...(orderBy?.items ?? []), ...(having ? [having] : [])]
 }
 
-/** SQL assigns an aggregate to the outer query if all its columns come from there. */
-export function aggregatesOuterRows(subquery: K.SelectQueryNode, outer: Scope): boolean {
-  const isOuter = (node: Node): boolean => {
-    const table = columnOf(node)?.table
-    const items = [...(subquery.from?.froms ?? []), ...(subquery.joins ?? []).map((join) => join.table)]
-    const own = items.map((item) => aliasOf(item) ?? (item as K.TableNode).table?.identifier.name)
-    return table === undefined ? !subquery.from : outer.relations.has(table) && !own.includes(table)
+/**
+ * SQL assigns an aggregate to the outer query if all its columns come from there. `enclosing` are the tables of the subqueries
+ * between the two.
+ */
+export function aggregatesOuterRows(
+  subquery: K.SelectQueryNode,
+  outer: Scope,
+  catalog: Catalog,
+  enclosing: readonly Node[] = [],
+): boolean {
+  const items = [
+    ...enclosing,
+    ...(subquery.from?.froms ?? []),
+    ...(subquery.joins ?? []).map((join) => join.table),
+  ]
+  const tableOf = (item: Node): string => (withoutAlias(item) as K.TableNode).table?.identifier.name ?? ''
+  // The columns of a derived table are not known.
+  const mayHave = (table: string, column: string): boolean => {
+    const columns = catalog.get(table)
+    return !columns || [...columns.keys()].some((name) => name.toLowerCase() === column.toLowerCase())
   }
-  return nodesOf(subquery, (node) => node === subquery || node.kind !== 'SelectQueryNode').some((node) => {
-    const columns = is(node, 'AggregateFunctionNode') ? nodesOf(node).filter((each) => columnOf(each)) : []
-    return columns.length > 0 && columns.every(isOuter)
+  const isOuter = ({ table, column }: ColumnRef): boolean =>
+    table === undefined
+      ? !items.some((item) => mayHave(tableOf(item), column)) &&
+        [...outer.relations.values()].some(({ name = '' }) => mayHave(name, column))
+      : outer.relations.has(table) && !items.some((item) => (aliasOf(item) ?? tableOf(item)) === table)
+  const select = withAggregateNodes(subquery)
+  return nodesOf(select, (node) => node === select || node.kind !== 'SelectQueryNode').some((node) => {
+    if (is(node, 'SelectQueryNode'))
+      return node !== select && aggregatesOuterRows(node, outer, catalog, items)
+    const columns = is(node, 'AggregateFunctionNode')
+      ? nodesOf(node).filter(mayReadColumn).map(namedColumnOf)
+      : []
+    return columns.length > 0 && columns.every((column) => column && isOuter(column))
   })
+}
+
+function mayReadColumn(node: Node): boolean {
+  if (!is(node, 'RawNode')) return columnOf(node) !== undefined
+  return !isDirection(codeOf(node)) && mayNameColumn(codeOf(node))
 }
 
 /** The SELECT with aggregate nodes for sql`sum(…)`, `eb.fn('sum', …)` and the like. It compiles to equivalent SQL. */

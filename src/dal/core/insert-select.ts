@@ -35,7 +35,7 @@ export function sourceOfInsert(
     keyColumnOf(owner.table, catalog).type === keyColumnOf(table, catalog).type
   if (!owner || !isBound || owner.isNullable || !scope.occurrences.includes(owner))
     return refuse(`list the columns, and for ${table.key} select the key of a bound table with the same type`)
-  const part = nonLocalPartOf(scope)
+  const part = nonLocalPartOf(scope, catalog)
   return part ? refuse(`remove ${part}`) : owner
 }
 

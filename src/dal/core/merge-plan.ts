@@ -473,7 +473,7 @@ class MergePlanner {
   }
 
   #checkExpression(expression: Node): void {
-    const obstacle = obstacleIn(expression, this.#scope)
+    const obstacle = obstacleIn(expression, this.#scope, this.#catalog)
     if (obstacle) this.#refuse(...obstacle)
   }
 

@@ -70,7 +70,7 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
   if (analysis.tableInRaw) throw rawSql(analysis.tableInRaw)
   const inlined = is(root, 'SelectQueryNode') && withoutCtes(root)
   if (inlined) return planQuery(new Analysis(inlined, context.layout), context, hint)
-  const shards = shardsOf(drivingOccurrence(analysis, conditions, copied))
+  const shards = shardsOf(drivingOccurrence(analysis, conditions, context.catalog, copied))
   if (shards.length === 0)
     throw dalError(
       'DAL_CROSS_SHARD_QUERY',
@@ -138,9 +138,14 @@ function planSingle(
 }
 
 /** The table whose shard determines the shard of every other occurrence. `copied` is the one that an insert selects from. */
-function drivingOccurrence(analysis: Analysis, { links }: Conditions, copied?: Occurrence): Occurrence {
+function drivingOccurrence(
+  analysis: Analysis,
+  { links }: Conditions,
+  catalog: Catalog,
+  copied?: Occurrence,
+): Occurrence {
   const [scope] = analysis.scopes
-  const driver = copied ?? (scope?.node === analysis.root ? driverIn(scope, analysis) : undefined)
+  const driver = copied ?? (scope?.node === analysis.root ? driverIn(scope, analysis, catalog) : undefined)
   const reached = new Set(driver && [driver])
   for (const from of reached) for (const link of links) if (link.from === from) reached.add(link.to)
   const isWritable = is(analysis.root, 'SelectQueryNode') || analysis.target?.type === 'sharded'
@@ -157,17 +162,17 @@ function drivingOccurrence(analysis: Analysis, { links }: Conditions, copied?: O
 }
 
 /** A table of the scope, or else of a shard-local derived table in it, of which each row of the result has a row. */
-function driverIn(scope: Scope, analysis: Analysis): Occurrence | undefined {
+function driverIn(scope: Scope, analysis: Analysis, catalog: Catalog): Occurrence | undefined {
   const own = scope.occurrences.find(({ isNullable }) => !isNullable)
   if (own || !is(scope.node, 'SelectQueryNode')) return own
   for (const [alias, { derived }] of scope.relations) {
-    const driver = derived && driverIn(derived, analysis)
+    const driver = derived && driverIn(derived, analysis, catalog)
     if (!driver) continue
     const inner = derived.node as K.SelectQueryNode
     const outer = withAggregateNodes(scope.node)
     // Engines pass the order of a derived table on to an outer query that has none.
     const passesOrder = inner.orderBy && !outer.orderBy && !isAggregated(outer)
-    const part = nonLocalPartOf(derived) ?? (passesOrder ? 'ORDER BY' : undefined)
+    const part = nonLocalPartOf(derived, catalog) ?? (passesOrder ? 'ORDER BY' : undefined)
     if (part) throw crossShard(analysis, `remove ${part} from ${alias}, or filter by one shard key`)
     checkPage(inner, analysis)
     return driver

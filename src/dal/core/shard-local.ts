@@ -19,6 +19,7 @@ import {
   transformed,
   withoutAlias,
 } from './ast.ts'
+import type { Catalog } from './catalog.ts'
 import { keyOwner } from './conditions.ts'
 import { codeOf, hasClause, unknownCallOf, volatileCallIn } from './raw-sql.ts'
 import type { Scope } from './scopes.ts'
@@ -46,7 +47,7 @@ export function globalClauseOf(root: Node): string | undefined {
 }
 
 /** The first part of an expression, other than an aggregate, that may read rows of several shards. */
-export function obstacleIn(expression: Node, scope: Scope): Obstacle | undefined {
+export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Obstacle | undefined {
   for (const node of ownNodesOf(expression)) {
     const call = unknownCallOf(node)
     if (call)
@@ -57,7 +58,7 @@ export function obstacleIn(expression: Node, scope: Scope): Obstacle | undefined
     const over = is(node, 'AggregateFunctionNode') ? node.over : undefined
     if (over && !over.partitionBy?.items.some(({ partitionBy }) => isKey(partitionBy, scope)))
       return ['a window function', 'partition it by the shard key']
-    if (is(node, 'SelectQueryNode') && aggregatesOuterRows(node, scope))
+    if (is(node, 'SelectQueryNode') && aggregatesOuterRows(node, scope, catalog))
       return ['an aggregate of outer columns in a subquery', 'move it out of the subquery']
   }
   return undefined
@@ -85,7 +86,7 @@ export function hasRightJoin({ joins = [] }: K.SelectQueryNode): boolean {
  * The construct that keeps the SELECT of a scope from being shard-local, given that its tables are joined on their keys.
  * LIMIT, OFFSET and ORDER BY are left to the caller.
  */
-export function nonLocalPartOf(scope: Scope): string | undefined {
+export function nonLocalPartOf(scope: Scope, catalog: Catalog): string | undefined {
   const select = withAggregateNodes(scope.node as K.SelectQueryNode)
   const groups = (select.groupBy?.items ?? []).map(({ groupBy }) => groupBy)
   const selected = (select.selections ?? []).map(({ selection }) => withoutAlias(selection))
@@ -98,7 +99,9 @@ export function nonLocalPartOf(scope: Scope): string | undefined {
     return 'grouping without the shard key'
   if (isDistinct(select) && !selected.some((node) => isKey(node, scope)))
     return 'DISTINCT without the shard key'
-  const obstacles = resultExpressionsOf(select).map((expression) => obstacleIn(expression, scope)?.[0])
+  const obstacles = resultExpressionsOf(select).map(
+    (expression) => obstacleIn(expression, scope, catalog)?.[0],
+  )
   return globalClauseOf(select) ?? obstacles.find(Boolean)
 }
 
