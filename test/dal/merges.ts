@@ -273,7 +273,10 @@ export function merges(engine) {
         ),
         copy(open({ tables: { ...TABLES, copies: { ...TABLES.copies, id } } })),
       ])
-      await expectRefused('DAL_CROSS_SHARD_QUERY', [into(shards, 'copies', rows.limit(1))])
+      await expectRefused('DAL_CROSS_SHARD_QUERY', [
+        into(shards, 'copies', rows.limit(1)),
+        into(shards, 'copies', rows.orderBy('notes.id')).returning('id'),
+      ])
       await expectRefused('DAL_CROSS_SOURCE_WRITE', [copy(open({ crossSourceWrites: undefined }))])
     })
 
@@ -339,6 +342,19 @@ export function merges(engine) {
         await expectSame(over('max(part)'))
         await expectSame(over('count(part) + 1'))
         await expectRefused('DAL_MERGE_UNSUPPORTED', [over('max(part) * 1000000')(shards)])
+      })
+
+      it('refuses DISTINCTROW, a running variable, and an expression over a number with leading zeros', async () => {
+        await shards.schema.alterTable('copies').addColumn('code', sql`int(5) zerofill`).execute()
+        await expectRefused('DAL_MERGE_UNSUPPORTED', [
+          notes(shards).select(sql`distinctrow bucket`.as('n')),
+          notes(shards).select(sql`@n := coalesce(@n, 0) + 1`.as('n')),
+          shards
+            .selectFrom('copies')
+            .select(sql`concat(${sql.ref('code')}, count(*))`.as('n'))
+            .groupBy('code'),
+        ])
+        await expectSame((db) => notes(db).select(sql`@last := id`.as('n')).where('id', '=', 5))
       })
 
       it('adds quotients only if no shard has rounded their sum', async () => {

@@ -78,7 +78,7 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
     )
   checkUnshardedTables(analysis, shards, context.layout)
   checkFanOut(root, namesOf(analysis))
-  if (copied) checkPage((root as K.InsertQueryNode).values as K.SelectQueryNode, analysis)
+  if (copied) checkCopy(root as K.InsertQueryNode, analysis)
   if (is(root, 'SelectQueryNode')) return { type: 'merge', shards, merge: planMerge(analysis, context) }
   return { type: 'split', units: shards.map((shard) => unitOf(shard, root)) }
 }
@@ -178,6 +178,14 @@ function driverIn(scope: Scope, analysis: Analysis, catalog: Catalog): Occurrenc
     return driver
   }
   return undefined
+}
+
+function checkCopy({ values, returning }: K.InsertQueryNode, analysis: Analysis): void {
+  const select = values as K.SelectQueryNode
+  checkPage(select, analysis)
+  // One database returns the inserted rows in that order.
+  if (returning && select.orderBy)
+    throw crossShard(analysis, 'remove ORDER BY or RETURNING, or filter by one shard key')
 }
 
 function checkPage({ limit, offset }: K.SelectQueryNode, analysis: Analysis): void {

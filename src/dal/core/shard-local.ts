@@ -42,8 +42,17 @@ export function globalClauseOf(root: Node): string | undefined {
     (!isSelect && (query.limit ?? query.orderBy) && 'LIMIT or ORDER BY in a write') ||
     (query.endModifiers && (query.limit ?? query.offset) && 'a row lock with LIMIT or OFFSET') ||
     (modifiers.some((modifier) => !(modifier as K.SelectModifierNode).modifier) && 'a raw modifier') ||
-    (fragments.some((node) => is(node, 'RawNode') && hasClause(node)) && 'a clause or comment in raw SQL')
+    (fragments.some((node) => is(node, 'RawNode') && hasClause(node)) && 'a clause or comment in raw SQL') ||
+    (carriesVariable(fragments) && 'a variable that passes a value from row to row')
   return clause || undefined
+}
+
+/** True if MySQL's `@name` is both assigned and read, as in the numbering `@n := @n + 1`. */
+function carriesVariable(nodes: readonly Node[]): boolean {
+  const code = nodes.map((node) => (is(node, 'RawNode') ? codeOf(node) : '')).join(' ')
+  return [...code.matchAll(/@\w+(?=\s*:=)/g)].some(([name]) =>
+    new RegExp(`${name}\\b(?!\\s*:=)`, 'i').test(code),
+  )
 }
 
 /** The first part of an expression, other than an aggregate, that may read rows of several shards. */
@@ -67,7 +76,9 @@ export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Ob
 export function hasRawDistinct({ selections }: K.SelectQueryNode): boolean {
   const fragments =
     selections?.[0] && nodesOf(withoutAlias(selections[0].selection), (node) => is(node, 'RawNode'))
-  return fragments?.some((node) => is(node, 'RawNode') && /^\s*distinct\b/i.test(codeOf(node))) ?? false
+  return (
+    fragments?.some((node) => is(node, 'RawNode') && /^\s*distinct(?:row)?\b/i.test(codeOf(node))) ?? false
+  )
 }
 
 export function isDistinct({ frontModifiers }: K.SelectQueryNode): boolean {

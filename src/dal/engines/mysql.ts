@@ -64,6 +64,7 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
 ])
 const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
 const UNSIGNED_FLAG = 32
+const ZEROFILL_FLAG = 64
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
 
@@ -215,6 +216,8 @@ function columnOf(field: Field): ResultColumn {
 }
 
 function castTypeOf({ columnType, columnLength, decimals, flags }: Field): string | undefined {
+  // A cast would lose the leading zeros, which show when the number becomes text.
+  if (flags & ZEROFILL_FLAG) return undefined
   const isUnsigned = (flags & UNSIGNED_FLAG) !== 0
   switch (columnType) {
     case TINY:
