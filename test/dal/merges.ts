@@ -196,7 +196,14 @@ export function merges(engine) {
         () => sql`count(${sql.ref('notes.id')})`,
         (eb) => eb.selectFrom('kinds as k').select(eb.fn.count('notes.id').as('n')),
       ].map((argument) => counting(argument)(shards))
-      await expectRefused('DAL_MERGE_UNSUPPORTED', outer)
+      const inRaw = [sql`(select count(amount))`, sql`(select count(${sql.ref('notes.id')}) from kinds)`]
+      await expectRefused('DAL_MERGE_UNSUPPORTED', [
+        ...outer,
+        ...inRaw.map((each) => notes(shards).select(each.as('n'))),
+      ])
+      await expectSame((db) =>
+        notes(db).select(sql`(select count(id) from kinds)`.as('n')).where('id', '<', 9),
+      )
       await expectRefused('DAL_CROSS_SHARD_QUERY', [shards.selectFrom(outer[0].as('part')).selectAll()])
       await expectSame(counting((eb) => eb.fn.count('id')))
       await expectSame(counting(() => sql`count(id + ${sql.ref('notes.id')})`))
@@ -208,6 +215,7 @@ export function merges(engine) {
         joined.groupBy('copies.id'),
         joined.groupBy(['copies.owner', 'notes.id']),
         notes(shards).select(sql.lit(1).as('n')).having(sql`1 = 1`),
+        notes(shards).select(sql.lit(1).as('n')).groupBy(sql`()`),
       ])
     })
 

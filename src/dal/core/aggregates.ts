@@ -17,6 +17,7 @@ import type { Scope } from './scopes.ts'
 
 const MERGEABLE = /^(?:count|sum|avg|min|max)$/i
 const CALL = /(?<![\p{L}\p{N}_.@])(count|sum|avg|min|max)\s*\((\s*distinct\b)?/iu
+const CALL_START = new RegExp(`${CALL.source}\\s*$`, CALL.flags)
 /** Stands for a parameter in the text of a fragment. */
 const PARAMETER = '\0'
 
@@ -73,6 +74,19 @@ export function aggregatesOuterRows(
       : []
     return columns.length > 0 && columns.every((column) => column && isOuter(column))
   })
+}
+
+/** The same for a subquery in raw SQL, as far as its text shows: it has no FROM, or aggregates a `sql.ref()` to a sharded table. */
+export function rawAggregatesOuterRows(node: K.RawNode, outer: Scope): boolean {
+  const { sqlFragments, parameters } = node
+  const code = codeOf(node)
+  if (!/\bselect\b/i.test(code) || !CALL.test(code)) return false
+  const isOuterArgument = (parameter: Node, at: number): boolean =>
+    CALL_START.test(sqlFragments[at]!) &&
+    /^\s*\)/.test(sqlFragments[at + 1]!) &&
+    outer.relations.get(columnOf(parameter)?.table ?? '')?.occurrence !== undefined
+  const hasFrom = nodesOf(node).some((each) => is(each, 'RawNode') && /\bfrom\b/i.test(codeOf(each)))
+  return !hasFrom || parameters.some(isOuterArgument)
 }
 
 function mayReadColumn(node: Node): boolean {

@@ -252,6 +252,8 @@ class MergePlanner {
     if (columnOf(node) && !this.#selections.some(aliasOf)) return node
     const inner = unwrapRaw(node)
     const code = is(inner, 'RawNode') ? (topLevelCodeOf(inner) ?? ',') : ''
+    if (is(inner, 'RawNode') && /^\s*\(\s*\)\s*$/.test(inner.sqlFragments.join('?')))
+      this.#refuse(`the empty list in ${clause}`, 'leave it out')
     if (is(inner, 'ValueNode') || /^\s*\d+\s*$|,|\b(?:asc|desc|nulls|rollup)\b/i.test(code))
       this.#refuse(`a position, list or direction in raw SQL in ${clause}`, 'give each expression separately')
     if (clause === 'GROUP BY') this.#checkExpression(node)

@@ -5,6 +5,7 @@ import {
   aggregatesOuterRows,
   hasAggregate,
   ownNodesOf,
+  rawAggregatesOuterRows,
   resultExpressionsOf,
   withAggregateNodes,
 } from './aggregates.ts'
@@ -67,7 +68,10 @@ export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Ob
     const over = is(node, 'AggregateFunctionNode') ? node.over : undefined
     if (over && !over.partitionBy?.items.some(({ partitionBy }) => isKey(partitionBy, scope)))
       return ['a window function', 'partition it by the shard key']
-    if (is(node, 'SelectQueryNode') && aggregatesOuterRows(node, scope, catalog))
+    const isOuterAggregate = is(node, 'SelectQueryNode')
+      ? aggregatesOuterRows(node, scope, catalog)
+      : is(node, 'RawNode') && rawAggregatesOuterRows(node, scope)
+    if (isOuterAggregate)
       return ['an aggregate of outer columns in a subquery', 'move it out of the subquery']
   }
   return undefined
