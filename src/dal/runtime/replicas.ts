@@ -3,7 +3,7 @@ import { nodeTaskWorld } from '../../engines/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import type { ReplicationSupport } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
-import type { LazyPool, Source } from './source.ts'
+import { CHECK_STATEMENTS_MS, type LazyPool, type Source } from './source.ts'
 
 /** The state of one replica, as its last check found it. */
 export interface ReplicaStatus {
@@ -45,8 +45,6 @@ interface Replica {
 const CHECKS_PER_MAX_LAG = 4
 /** Longest time between two samples, also after failures, in ms. */
 const INTERVAL_MS_MAX = 1_000
-/** Time for the statements of a sample or a check, in ms. The deadline also includes `connectTimeoutMs`. */
-const STATEMENTS_MS = 5_000
 
 /**
  * Picks replicas for reads. A periodic check samples the primary's log position and asks each replica whether it has applied
@@ -73,7 +71,7 @@ export class Replicas {
     this.#replication = replication
     this.#replicas = replicas.map((replica) => ({ ...replica, pending: [] }))
     this.#maxLagMs = maxLagMs
-    this.#timeoutMs = connectTimeoutMs + STATEMENTS_MS
+    this.#timeoutMs = connectTimeoutMs + CHECK_STATEMENTS_MS
     this.#world = world
   }
 

@@ -1,8 +1,19 @@
-import { abortable, isFenbuError, shownError } from '../../base/index.ts'
+import {
+  abortable,
+  isFenbuError,
+  runWithTimeout,
+  shownError,
+  TIMER_MS_MAX,
+  type Timers,
+} from '../../base/index.ts'
+import { peerTimers } from '../../engines/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
+
+/** Time for the statements of a check, in ms. Its deadline also includes `connectTimeoutMs`. */
+export const CHECK_STATEMENTS_MS = 5_000
 
 /** A pool that is opened on first use, and again after it was closed. */
 export class LazyPool {
@@ -72,6 +83,7 @@ export class Source {
   /** Counts the writes that this process has committed. */
   writes = 0
   readonly #openParticipant: () => Promise<Participant>
+  readonly #checkTimeoutMs: number
   #participant: Promise<Participant> | undefined
 
   constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
@@ -79,10 +91,25 @@ export class Source {
     this.url = url
     this.pool = new LazyPool(engine, url, options, checkOpen)
     this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)
+    this.#checkTimeoutMs = Math.min(options.connectTimeoutMs + CHECK_STATEMENTS_MS, TIMER_MS_MAX)
     this.#openParticipant = async () => {
       checkOpen()
       return await engine.sharding!.openParticipant(url, options)
     }
+  }
+
+  /**
+   * Reads the layout or the catalog over a control connection. All statements for this source may be waiting for the result, so
+   * a connection that does not answer in time is destroyed, and the check fails with `DAL_UNAVAILABLE`.
+   */
+  check<Result>(read: (session: Session) => Promise<Result>, timers: Timers = peerTimers): Promise<Result> {
+    const timeoutMs = this.#checkTimeoutMs
+    const timedOut = (): Error =>
+      dalError(
+        'DAL_UNAVAILABLE',
+        `${this.name} has not answered a check of its layout or schema within ${timeoutMs} ms; check that it is running, and retry`,
+      )
+    return runWithTimeout(timers, { timeoutMs, timedOut }, (signal) => this.control.use(read, signal))
   }
 
   /** The database for `fenbu/transaction`, with connections of its own. */

@@ -120,7 +120,7 @@ export class CatalogCache {
       .filter((shard, at, all) => all.findIndex(({ source }) => source === shard.source) === at)
     for (const shard of shards) {
       try {
-        return await sources[shard.source]!.control.use((session) =>
+        return await sources[shard.source]!.check((session) =>
           engine.sharding!.columnsOf(session, actualName(table.name, shard)),
         )
       } catch (error) {

@@ -95,7 +95,7 @@ export class LayoutGuard {
   /** A source that is down is checked when it is first used, unless something must be recorded. */
   async open(): Promise<void> {
     const { sources } = this.#cluster
-    const results = await Promise.allSettled(sources.map(({ control }) => control.use(readRecord)))
+    const results = await Promise.allSettled(sources.map((source) => source.check(readRecord)))
     const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
     const records = results.map((result) => (result.status === 'fulfilled' ? result.value : null))
     this.#id = records.find((record) => record)?.id
@@ -132,7 +132,7 @@ export class LayoutGuard {
 
   async #read(source: number): Promise<void> {
     const startMs = performance.now()
-    await this.#cluster.sources[source]!.control.use((session) => this.checkSession(source, session))
+    await this.#cluster.sources[source]!.check((session) => this.checkSession(source, session))
     this.#checkedAtMs[source] = startMs
   }
 

@@ -55,8 +55,9 @@ export class SchemaWatch {
   async checkNow(source: number): Promise<void> {
     const [tables, startMs] = [this.#tables[source]!, performance.now()]
     if (tables.length > 0) {
-      const { control } = this.#cluster.sources[source]!
-      const fingerprint = await control.use((session) => fingerprintOf(session, tables))
+      const fingerprint = await this.#cluster.sources[source]!.check((session) =>
+        fingerprintOf(session, tables),
+      )
       if (fingerprint !== this.#fingerprints[source]) await this.#onChange(source)
       this.#fingerprints[source] = fingerprint
     }

@@ -174,14 +174,15 @@ class OpenShards<Client extends object> implements Shards<Client> {
 
   /** A function `client` that ignores its URL would send every key to one database. */
   async #confirm(source: number): Promise<void> {
-    const { name, control } = this.#cluster.sources[source]!
+    const own = this.#cluster.sources[source]!
+    const { name } = own
     const [row] = await this.#owned[source]!.query('select layout from fenbu_layout')
     const seen: LayoutRecord | undefined = row && JSON.parse(String(Object.values(row)[0]))
-    if (seen?.source !== name || seen.id !== (await control.use(readRecord))?.id)
+    if (seen?.source !== name || seen.id !== (await own.check(readRecord))?.id)
       throw mismatch(
         `the client of ${name} is connected to another database; let it use the URL that it is given`,
       )
-    await control.use((session) => checkModels(session, this.#options.layout, this.#owned[source]!))
+    await own.check((session) => checkModels(session, this.#options.layout, this.#owned[source]!))
   }
 
   async #close(): Promise<void> {
