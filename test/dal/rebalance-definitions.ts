@@ -93,6 +93,20 @@ export function rebalanceDefinitions(engine) {
         )
       })
 
+      it('refuses a row whose large object would stay behind', async () => {
+        const { before, after } = await facts(['create table facts_0 (id integer, scan oid)'])
+        const attach = (condition) =>
+          runSql(
+            made,
+            before.sources.ds1,
+            `update facts_0 set scan = case when ${condition} then lo_create(0) end`,
+          )
+        await attach('true')
+        await expect(rebalance(after, { dryRun: true })).rejects.toThrow('refers in scan to a large object')
+        await attach(`id = ${STAYING}`)
+        expect(await rebalance(after, { dryRun: true })).toMatchObject({ hasChanged: true })
+      })
+
       it('refuses a row that no longer passes its check only if that row moves', async () => {
         const allow = (condition) =>
           `create or replace function allowed(id integer) returns boolean language sql as 'select ${condition}'`

@@ -129,8 +129,8 @@ export class TableMove {
     }
     const [model] = models.values()
     for (const from of this.#origins())
-      for (const { condition, reason } of model!.definition.refusedRows)
-        if (await this.#movesAny(from, condition))
+      for (const { condition, reason, mayMoveInSource = false } of model!.definition.refusedRows)
+        if (await this.#movesAny(from, condition, mayMoveInSource))
           throw failed(
             `a row of ${this.#labelOf(from)} cannot be copied exactly, because it ${reason}; change that first`,
           )
@@ -257,12 +257,15 @@ export class TableMove {
     })
   }
 
-  async #movesAny(from: Shard, condition: string): Promise<boolean> {
+  async #movesAny(from: Shard, condition: string, ignoresOwnSource: boolean): Promise<boolean> {
     if (!this.#key)
       return !!(await this.#scalar(from, `select 1 from ${this.#nameOf(from)} where ${condition} limit 1`))
-    let batches = 0
-    await this.#eachMovedKey(from, async () => void batches++, condition)
-    return batches > 0
+    let isFound = false
+    const note = async (moved: readonly { readonly to: Shard }[]): Promise<void> => {
+      isFound ||= moved.some(({ to }) => !ignoresOwnSource || to.source !== from.source)
+    }
+    await this.#eachMovedKey(from, note, condition)
+    return isFound
   }
 
   #origins(): Set<Shard> {

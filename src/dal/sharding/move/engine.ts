@@ -92,7 +92,12 @@ export interface Definition {
   /** A property that the statements would not reproduce. */
   readonly obstacle?: string | undefined
   /** Conditions for rows that the new table would not take unchanged. */
-  readonly refusedRows: readonly { readonly condition: string; readonly reason: string }[]
+  readonly refusedRows: readonly {
+    readonly condition: string
+    readonly reason: string
+    /** The row is refused only if it goes to another source. */
+    readonly mayMoveInSource?: boolean
+  }[]
 }
 
 /** The rows of a catalog query. MySQL sends some of their texts as bytes. */

@@ -16,6 +16,10 @@ const COLUMNS = `select attname, concat_ws(' ', quote_ident(attname), format_typ
 from pg_attribute join pg_type t on t.oid = atttypid left join pg_attrdef on (adrelid, adnum) = (attrelid, attnum)
 where attrelid = to_regclass($1) and attnum > 0 and not attisdropped order by attnum`
 
+/** The type `lo` is a domain over `oid`. */
+const OID_COLUMNS = `select quote_ident(attname) from pg_attribute join pg_type t on t.oid = atttypid
+where attrelid = to_regclass($1) and attnum > 0 and 'oid'::regtype in (t.oid, t.typbasetype)`
+
 /** The sequences of serial and identity columns. */
 const SEQUENCES = `select seqrelid::regclass, attname, case attidentity when 'a' then 'always' when 'd' then 'by default' end,
   format_type(seqtypid, null), format('increment %s minvalue %s maxvalue %s start %s cache %s %scycle',
@@ -122,10 +126,17 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
     uniques: uniquesOf(await read(UNIQUES)),
     names: [...constraints, ...objects].flatMap(([each]) => each || []),
     obstacle: obstacle || undefined,
-    // A check that calls now(), or a function that was replaced, can fail for a row that once passed it.
-    refusedRows: constraints.flatMap(([constraint, , , check]) =>
-      check ? [{ condition: `not (${check})`, reason: `no longer passes the check ${constraint}` }] : [],
-    ),
+    refusedRows: [
+      // A check that calls now(), or a function that was replaced, can fail for a row that once passed it.
+      ...constraints.flatMap(([constraint, , , check]) =>
+        check ? [{ condition: `not (${check})`, reason: `no longer passes the check ${constraint}` }] : [],
+      ),
+      ...(await read(OID_COLUMNS)).map(([column]) => ({
+        condition: `${column} in (select oid from pg_largeobject_metadata)`,
+        reason: `refers in ${column} to a large object, which would stay in its source`,
+        mayMoveInSource: true,
+      })),
+    ],
   }
 }
 
