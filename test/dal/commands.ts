@@ -10,15 +10,21 @@ import { contentsOf, twoFullSources } from './rebalance.ts'
 import { interrupt } from './rebalance-safety.ts'
 import { count, createTables, KEYS, TABLES } from './sharding.ts'
 
-/** Runs Node until it exits, or kills it with SIGKILL when its stderr matches. */
+/** A module that kills its process with SIGKILL. A signal from the parent could arrive after any number of further steps. */
+const killerAt = (pattern) =>
+  `data:text/javascript,${encodeURIComponent(`const write = process.stderr.write.bind(process.stderr)
+    process.stderr.write = (text, ...rest) => {
+      const result = write(text, ...rest)
+      if (${pattern}.test(text)) process.kill(process.pid, 'SIGKILL')
+      return result
+    }`)}`
+
+/** Runs Node until it exits, or until it writes a text that matches `killAt` to stderr. */
 export async function node(args, killAt?) {
-  const child = spawn(process.execPath, args)
+  const child = spawn(process.execPath, killAt ? ['--import', killerAt(killAt), ...args] : args)
   const output = { stdout: '', stderr: '' }
   child.stdout.on('data', (text) => (output.stdout += text))
-  child.stderr.on('data', (text) => {
-    output.stderr += text
-    if (killAt?.test(output.stderr)) child.kill('SIGKILL')
-  })
+  child.stderr.on('data', (text) => (output.stderr += text))
   const [code, signal] = await once(child, 'close')
   return { ...output, code, signal }
 }

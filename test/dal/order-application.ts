@@ -183,6 +183,7 @@ export function orderApplication(engine) {
             .groupBy('buyer')
             .having((eb) => eb.fn.count('voucher'), '>', 1)
             .orderBy('spent', 'desc')
+            .orderBy('buyer')
             .limit(4),
         'the best articles with their titles': (db) =>
           db
