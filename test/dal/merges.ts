@@ -192,7 +192,7 @@ export function merges(engine) {
           .where('notes.id', '<', 9)
       const outer = [
         (eb) => eb.fn.count('amount'),
-        () => sql`count(amount)`,
+        () => sql`count(amount * bucket)`,
         () => sql`count(${sql.ref('notes.id')})`,
         (eb) => eb.selectFrom('kinds as k').select(eb.fn.count('notes.id').as('n')),
       ].map((argument) => counting(argument)(shards))

@@ -12,7 +12,7 @@ import {
   withoutAlias,
 } from './ast.ts'
 import type { Catalog } from './catalog.ts'
-import { codeOf, isDirection, mayNameColumn, namedColumnOf } from './raw-sql.ts'
+import { codeOf, namesIn } from './raw-sql.ts'
 import type { Scope } from './scopes.ts'
 
 const MERGEABLE = /^(?:count|sum|avg|min|max)$/i
@@ -60,19 +60,24 @@ export function aggregatesOuterRows(
     const columns = catalog.get(table)
     return !columns || [...columns.keys()].some((name) => name.toLowerCase() === column.toLowerCase())
   }
+  const isInner = ({ table, column }: ColumnRef): boolean =>
+    items.some((item) =>
+      table === undefined ? mayHave(tableOf(item), column) : (aliasOf(item) ?? tableOf(item)) === table,
+    )
   const isOuter = ({ table, column }: ColumnRef): boolean =>
     table === undefined
-      ? !items.some((item) => mayHave(tableOf(item), column)) &&
-        [...outer.relations.values()].some(({ name = '' }) => mayHave(name, column))
-      : outer.relations.has(table) && !items.some((item) => (aliasOf(item) ?? tableOf(item)) === table)
+      ? [...outer.relations.values()].some(({ name = '' }) => mayHave(name, column))
+      : outer.relations.has(table)
   const select = withAggregateNodes(subquery)
   return nodesOf(select, (node) => node === select || node.kind !== 'SelectQueryNode').some((node) => {
     if (is(node, 'SelectQueryNode'))
       return node !== select && aggregatesOuterRows(node, outer, catalog, items)
-    const columns = is(node, 'AggregateFunctionNode')
-      ? nodesOf(node).filter(mayReadColumn).map(namedColumnOf)
-      : []
-    return columns.length > 0 && columns.every((column) => column && isOuter(column))
+    if (!is(node, 'AggregateFunctionNode')) return false
+    const columns = nodesOf(node).flatMap((each) =>
+      is(each, 'RawNode') ? namesIn(each) : (columnOf(each) ?? []),
+    )
+    // A qualified column of neither kind belongs to a subquery in the argument.
+    return columns.some(isOuter) && columns.every((each) => !isInner(each) && (isOuter(each) || !each.table))
   })
 }
 
@@ -87,11 +92,6 @@ export function rawAggregatesOuterRows(node: K.RawNode, outer: Scope): boolean {
     outer.relations.get(columnOf(parameter)?.table ?? '')?.occurrence !== undefined
   const hasFrom = nodesOf(node).some((each) => is(each, 'RawNode') && /\bfrom\b/i.test(codeOf(each)))
   return !hasFrom || parameters.some(isOuterArgument)
-}
-
-function mayReadColumn(node: Node): boolean {
-  if (!is(node, 'RawNode')) return columnOf(node) !== undefined
-  return !isDirection(codeOf(node)) && mayNameColumn(codeOf(node))
 }
 
 /** The SELECT with aggregate nodes for sql`sum(…)`, `eb.fn('sum', …)` and the like. It compiles to equivalent SQL. */

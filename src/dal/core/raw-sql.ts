@@ -79,8 +79,16 @@ export function hasClause(node: RawNode): boolean {
 export function namedColumnOf(node: Node): ColumnRef | undefined {
   const inner = unwrapRaw(node)
   if (!is(inner, 'RawNode')) return columnOf(inner)
-  const [, table, column] = /^\s*(?:(\w+)\.)?([a-z_]\w*)\s*$/i.exec(codeOf(inner).replace(/["`]/g, '')) ?? []
-  return column === undefined ? undefined : { table, column }
+  return /^\s*[\w."`]+\s*$/.test(codeOf(inner)) ? namesIn(inner)[0] : undefined
+}
+
+/** The words in the text of a fragment that may be columns. */
+export function namesIn(node: RawNode): ColumnRef[] {
+  const code = codeOf(node).replace(NOT_COLUMNS, ' ').replace(/["`]/g, '')
+  return [...code.matchAll(/\b(?:(\w+)\.)?([a-z_]\w*)/gi)].map(([, table, column]) => ({
+    table,
+    column: column!,
+  }))
 }
 
 /** False if the code has only calls, casts, operators and numbers. */
