@@ -115,6 +115,9 @@ it.each([
   ['ssl_mode=VERIFY_CA', { rejectUnauthorized: true, verifyIdentity: false }],
   ['sslMode=verify-full', { rejectUnauthorized: true, verifyIdentity: true }],
   ['ssl=true', { rejectUnauthorized: true, verifyIdentity: true }],
+  ['sslaccept=strict', { rejectUnauthorized: true, verifyIdentity: true }],
+  ['sslaccept=accept_invalid_certs', { rejectUnauthorized: false, verifyIdentity: false }],
+  ['sslaccept=strict&ssl-mode=DISABLED', undefined],
   [
     'ssl-ca=test/host/certificates/ca.crt',
     { rejectUnauthorized: true, verifyIdentity: false, ca: expect.stringContaining('BEGIN CERTIFICATE') },

@@ -53,7 +53,8 @@ export function parseMysqlUrl(given: string): MysqlUrl {
   const socket = take(url, 'socket')
   if (socket !== undefined) url.searchParams.set('socketPath', socket.replace(/^\((.*)\)$/, '$1'))
   const files = tlsFiles(url)
-  const mode = tlsMode(url) ?? (files.ca ? 'authority' : files.cert ? 'unverified' : 'off')
+  const implied = prismaTlsMode(url)
+  const mode = tlsMode(url) ?? (files.ca ? 'authority' : files.cert ? 'unverified' : implied)
   const verifyIdentity = mode === 'identity'
   const rejectUnauthorized = verifyIdentity || mode === 'authority'
   return {
@@ -74,6 +75,13 @@ function tlsMode(url: URL): TlsMode | undefined {
   if (mode !== undefined) return mode
   const allowed = 'DISABLED, PREFERRED, REQUIRED, VERIFY_CA, VERIFY_IDENTITY'
   throw invalidEngineUrl(url.href, `ssl-mode is ${shown(name)}; allowed: ${allowed}`)
+}
+
+/** Prisma's `sslaccept` turns on TLS. It counts only if no other parameter configures TLS. */
+function prismaTlsMode(url: URL): TlsMode {
+  const accept = take(url, 'sslaccept')
+  if (accept === undefined || url.searchParams.has('ssl')) return 'off'
+  return accept === 'accept_invalid_certs' ? 'unverified' : 'identity'
 }
 
 function tlsFiles(url: URL): Pick<MysqlTls, 'ca' | 'cert' | 'key'> {
