@@ -365,6 +365,26 @@ export function merges(engine) {
         await expectSame((db) => notes(db).select(sql`@last := id`.as('n')).where('id', '=', 5))
       })
 
+      it('compares the values of a BIT expression as numbers', async () => {
+        const tables = { flags: { key: 'id' } }
+        const dbs = [one, made.sharded({ sources: await made.sources(), tables })]
+        for (const db of dbs) {
+          await db.schema
+            .createTable('flags')
+            .addColumn('id', 'integer')
+            .addColumn('mask', sql`bit(8)`)
+            .execute()
+          for (const [id, mask] of [9, 100, 10, 2, 33, 7, 8, 95].entries())
+            await db.insertInto('flags').values({ id, mask }).execute()
+        }
+        for (const query of [
+          (flags) => flags.select((eb) => [eb.fn.min('mask').as('least'), eb.fn.max('mask').as('most')]),
+          (flags) => flags.select('id').orderBy((eb) => eb.fn.coalesce('mask', 'mask')),
+          (flags) => flags.select('id').orderBy('mask'),
+        ])
+          await expectSame((db) => query(db.selectFrom('flags')), dbs[1])
+      })
+
       it('adds quotients only if no shard has rounded their sum', async () => {
         const total = (text) => (db) => notes(db).select(sql.raw(text).as('n'))
         await expectSame(total('sum(id / 100)'))

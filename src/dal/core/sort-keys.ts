@@ -23,6 +23,8 @@ export type ValueType =
   | 'padded-text'
   /** The raw values sort as they are: booleans, UUIDs, bytes, MySQL's dates. */
   | 'ordered'
+  /** MySQL's BIT: a column has bytes of one length, but an expression may have decimal digits. */
+  | 'bits'
   | 'timestamp'
   | 'enum'
   /** SQLite: each value has a type of its own. */
@@ -138,6 +140,8 @@ export function sortKeyOf(
       return Number
     case 'ordered':
       return (raw) => raw
+    case 'bits':
+      return (raw) => Uint8Array.of((raw as Uint8Array).length, ...(raw as Uint8Array))
     case 'timestamp':
       return (raw) => parseMicros(raw as string) ?? specialTime(raw as string, unsupported)
     case 'dynamic':

@@ -210,6 +210,7 @@ function columnOf(field: Field): ResultColumn {
     return { name, type: 'integer', decode: decodeShortInteger, castType }
   const known = TYPES.get(columnType)
   if (known) return { name, type: known[0], decode: known[1], castType }
+  if (columnType === BIT) return { name, type: 'bits', decode: undefined }
   // MariaDB's uuid and inet6 sort by their stored bytes.
   const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
   return { name, type, decode: undefined }
