@@ -1,7 +1,8 @@
-import { isFenbuError, withTimeout } from '../base/index.ts'
+import { isFenbuError, unlessCode, withoutCredentials, withTimeout } from '../base/index.ts'
 import { openCoordinationEngine, type ZooKeeperEngine } from '../engines/index.ts'
 import { nodeTimers } from '../host/index.ts'
 import { connect as connectMq, type MqClient } from '../mq/index.ts'
+import { inspectError } from './errors.ts'
 import { type InspectSettings, tlsFor, urlsOf } from './settings.ts'
 import { checkLogFile, isReplicatedLog, openDatabases, type Targets } from './transactions/index.ts'
 
@@ -11,6 +12,8 @@ interface Closable {
 
 /** Longest wait for a client to close, in ms. A pool waits for its statements, even on a server that hangs. */
 const CLOSE_MS_MAX = 2_000
+/** The servers and the chroot of a URL that has one. */
+const CHROOT = /^((?:zookeeper|fenbu):\/\/[^/?#]*)(\/[^?#]*[^/?#])/
 
 /**
  * Clients that stay open between polls. One is opened at its first use. After a failure or an abort it is closed, which ends
@@ -64,10 +67,31 @@ export async function withOwn<Client extends Closable, Result>(
   }
 }
 
-export function openTree(settings: InspectSettings, url: string): Promise<ZooKeeperEngine> {
+/**
+ * Rejects with `INSPECT_NOT_FOUND` if the chroot of a URL does not exist. A client would create it, open to everyone, and a
+ * misspelt one would then look like a deployment without problems.
+ */
+export async function checkChroot(settings: InspectSettings, url: string): Promise<void> {
+  const [, servers, path] = CHROOT.exec(url) ?? []
+  if (servers === undefined || path === undefined) return
+  const isMissing = await withOwn(openTree(settings, servers), ({ client }) =>
+    unlessCode(
+      client.exists(path).then((stat) => !stat),
+      'COORDINATION_NO_AUTH',
+    ),
+  )
+  if (isMissing)
+    throw inspectError(
+      'INSPECT_NOT_FOUND',
+      `${withoutCredentials(servers)} has no znode ${path}; correct the path in the URL, or start the application that creates it`,
+    )
+}
+
+export async function openTree(settings: InspectSettings, url: string): Promise<ZooKeeperEngine> {
+  await checkChroot(settings, url)
   const { timeoutMs: callTimeoutMs, digest: secret } = settings
   const credentials = secret ? { credentials: [{ scheme: 'digest', secret }] } : {}
-  return openCoordinationEngine(url, { callTimeoutMs, ...credentials, ...tlsFor(settings, url) })
+  return await openCoordinationEngine(url, { callTimeoutMs, ...credentials, ...tlsFor(settings, url) })
 }
 
 export function openBroker(settings: InspectSettings): MqClient {

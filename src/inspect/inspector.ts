@@ -8,7 +8,7 @@ import { openRegistry, type Registry } from '../registry/index.ts'
 import { databasesLeftOut, listInDoubt } from '../transaction/index.ts'
 import { cliError } from './cli-errors.ts'
 import { ClusterMonitor } from './cluster/index.ts'
-import { KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
+import { checkChroot, KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
 import { inspectError } from './errors.ts'
 import { listLocks, openLocks } from './locks.ts'
 import {
@@ -304,6 +304,9 @@ export class Inspector {
   /** The cache is off, so that no list is stale. */
   async #openRegistry(): Promise<Registry> {
     const urls = urlsOf(this.settings, 'registry')
+    // One of several registries may be down.
+    const tolerated = urls.length > 1 ? ['COORDINATION_REQUEST_TIMEOUT'] : []
+    await Promise.all(urls.map((url) => unlessCode(checkChroot(this.settings, url), ...tolerated)))
     const open = this.settings.isDubbo ? (await import('../dubbo/index.ts')).openDubboRegistry : openRegistry
     return await open(urls.join(), { cacheFolder: false, ...tlsFor(this.settings, urls[0]) })
   }

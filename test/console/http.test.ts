@@ -158,6 +158,18 @@ describe('a view', () => {
     expect(await (await open({ mq: [url], lock: [url] })).problems()).toEqual([])
   })
 
+  it('reports a chroot that does not exist, and does not create it', async () => {
+    const { url } = await serve()
+    const { coordination } = await closing(connect(url))
+    const shop = [`${url}/apps/shop`]
+    const page = await open({ coordination: shop, registry: shop, lock: shop }, { rules: shop[0] })
+    for (const view of ['services', 'locks', 'znode'])
+      expect(await page.view(view)).toMatchObject({ message: expect.stringContaining('no znode /apps/shop') })
+    expect(await coordination.exists('/apps')).toBeFalsy()
+    await coordination.ensure('/apps/shop')
+    await expect.poll(page.problems).toEqual([])
+  })
+
   it('has the counts of a RabbitMQ whose statistics are disabled, and does not guess its consumers', async () => {
     const broker = createServer(({ url }, response) => {
       const counts = url.includes('enable_queue_totals=true') && { messages_ready: 2 }

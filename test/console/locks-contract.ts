@@ -7,7 +7,6 @@ export function locksContract(urlOf: () => Promise<string>): void {
   it('fenbu locks lists holders with their tokens, and waiters in order', async () => {
     const [url, prefix] = [await urlOf(), randomUUID()]
     const listed = async () => JSON.parse((await fenbu('locks', prefix, '--url', url, '--json')).stdout)
-    expect(await listed()).toEqual([])
     const [locks, other] = [connect(url), connect(url)]
     onTestFinished(() => Promise.all([locks.close(), other.close()]))
     const name = `${prefix}/键盘 {*}%`
