@@ -57,12 +57,15 @@ export function addressOf(
   return all.map(withoutCredentials).join() || undefined
 }
 
-/** Throws `INSPECT_NOT_CONFIGURED` if the source has no URL. */
+/** The URLs of a source, with `digest` as the login of those that have none. Throws `INSPECT_NOT_CONFIGURED`. */
 export function urlsOf(
-  { urls }: InspectSettings,
+  { urls, digest }: InspectSettings,
   source: Exclude<Source, 'outbox'>,
 ): readonly [string, ...string[]] {
-  const [first, ...others] = urls[source] ?? []
+  const login = digest && `${encodeURIComponent(digest).replace('%3A', ':')}@`
+  const [first, ...others] = (urls[source] ?? []).map((url) =>
+    login && !url.includes('@') ? url.replace(/^(?:zookeeper|fenbu):\/\//, `$&${login}`) : url,
+  )
   if (first === undefined) throw notConfigured(source)
   return [first, ...others]
 }

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, request as httpRequest } from 'node:http'
 import { json } from 'node:stream/consumers'
@@ -299,6 +300,27 @@ describe('a view', () => {
       instances: { items: [{ health: 'unreachable', problem: expect.any(String) }] },
       rules: { failure: { flag: '--coordination' } },
     })
+  })
+
+  it('logs in to the registry and the broker of a server with the credentials of a file', async () => {
+    const [name, password] = ['ops', 'p@ss:50%']
+    const digest = `${name}:${password}`
+    const { url } = await serve({
+      coordination: { requireAuth: [`${name}:${createHash('sha1').update(digest).digest('base64')}`] },
+      mq: {
+        users: [
+          {
+            name,
+            password,
+            tags: ['administrator'],
+            permissions: { '/': { configure: '.*', write: '.*', read: '.*' } },
+          },
+        ],
+      },
+    })
+    const urls = { registry: [url], management: [url], lock: [url] }
+    expect(await (await open(urls, { digest })).problems()).toEqual([])
+    expect(await (await open(urls)).problems()).toHaveLength(2)
   })
 
   it('has the status of a server with passwords only with its secret', async () => {
