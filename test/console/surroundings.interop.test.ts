@@ -1,10 +1,12 @@
 // The console beside a migration, a busy application, and a broker that is not set up as the defaults are.
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { Inspector } from '../../src/inspect/index.ts'
 import { recover } from '../../src/inspect/transactions/index.ts'
+import { connect as connectLocks } from '../../src/lock/index.ts'
 import { connect, listInDoubt, openOutbox } from '../../src/transaction/index.ts'
 import { startRelay } from '../engines/relay.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
@@ -73,6 +75,23 @@ it('leaves no statement waiting for a lock when it gives up a poll', async () =>
   deadline.abort()
   await expect.poll(waiters).toBe(0)
   expect(await poll).toBe('failed')
+})
+
+it('reads locks, transactions and outboxes as a role that may only read', async () => {
+  const { url } = await sharedPostgres()
+  const [pool, role] = [poolOf(url), `reader_${randomUUID().slice(0, 8)}`]
+  await createOutbox(pool)
+  await (await connect({ log: url, databases: { shop: pool } })).close()
+  await (await closing(Promise.resolve(connectLocks(url)))).lock('a')
+  await pool.query(`create role ${role} login in role pg_read_all_data`)
+  const reader = url.replace('postgres@', `${role}@`)
+  const inspector = await inspectorOf({
+    urls: { lock: [reader], log: [reader] },
+    databases: { shop: reader },
+  })
+  expect(await inspector.locks()).toMatchObject([{ name: 'a' }])
+  expect(await inspector.transactions()).toMatchObject({ rows: [] })
+  expect(await inspector.outbox()).toMatchObject({ waiting: 0 })
 })
 
 it('takes only the given databases, and exits although they have gone silent', async () => {

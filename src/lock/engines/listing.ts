@@ -118,7 +118,7 @@ async function postgresListing(url: string, timeoutMs: number): Promise<LockList
   return {
     async queues() {
       // The first lock creates the tables.
-      const schema = await unlessCode(lockSchemaOf(engine, named, false), 'ENGINE_TABLE_MISSING')
+      const schema = await unlessCode(lockSchemaOf(engine, named, false, ['select']), 'ENGINE_TABLE_MISSING')
       if (schema === undefined) return new Map()
       const rows = await engine.query<{ queue: string; places: string }>(lockStatements(schema).listAll, [], {
         timeoutMs,

@@ -57,15 +57,16 @@ interface Tables {
  * Returns the quoted schema of the database's lock tables, and creates them if there are none. They are looked up in the
  * catalog, because roles with different `search_path`s would each find tables of their own, and not exclude each other. Existing
  * tables are used where they are: a process of an earlier version may hold locks in them. `named` restricts the search to
- * one schema. Fails with `LOCK_TABLE_UNUSABLE`.
+ * one schema. Fails with `LOCK_TABLE_UNUSABLE`, also if the role lacks one of the `privileges`.
  */
 export async function lockSchemaOf(
   engine: PostgresEngine,
   named?: string,
   createsTables = true,
+  privileges: readonly string[] = ['select', 'insert', 'update', 'delete'],
 ): Promise<string> {
   const candidates = candidatesOf(named)
-  const find = (): Promise<readonly Tables[]> => engine.query<Tables>(findStatement(candidates))
+  const find = (): Promise<readonly Tables[]> => engine.query<Tables>(findStatement(candidates, privileges))
   let found = await find()
   // A role that may not create tables can still use those that exist.
   if (areMissing(found)) {
@@ -87,7 +88,7 @@ export async function lockSchemaOf(
     throw lockError(
       'LOCK_TABLE_UNUSABLE',
       `${engine.url}: the role ${role} may not use the lock tables in the schema ${schema}; as their owner run ` +
-        `"grant usage on schema ${schema} to ${role}; grant select, insert, update, delete on ` +
+        `"grant usage on schema ${schema} to ${role}; grant ${privileges.join(', ')} on ` +
         `${schema}.fenbu_lock, ${schema}.fenbu_lock_record, ${schema}.fenbu_lock_domain to ${role}"`,
     )
   return schema
@@ -105,10 +106,8 @@ where locks.relname = 'fenbu_lock' and locks.relkind in ('r', 'p') and locks.rel
 ${named === undefined ? '' : `and nspname = '${named}'`}`
 }
 
-function findStatement(candidates: string): string {
-  const privileges = ['select', 'insert', 'update', 'delete'].map(
-    (each) => `has_table_privilege(locks.oid, '${each}')`,
-  )
+function findStatement(candidates: string, needed: readonly string[]): string {
+  const privileges = needed.map((each) => `has_table_privilege(locks.oid, '${each}')`)
   return `select quote_ident(nspname) as schema, quote_ident(current_user) as role, (domains.oid is not null)::text as complete,
 (has_schema_privilege(locks.relnamespace, 'usage') and has_table_privilege(domains.oid, 'select')
   and ${privileges.join(' and ')})::text as usable
