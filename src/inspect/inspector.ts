@@ -19,6 +19,7 @@ import {
   QueueMonitor,
   readDeadLetters,
   replayDeadLetters,
+  servingHost,
   type TransferPlan,
   type WatchedQueue,
 } from './queues/index.ts'
@@ -62,6 +63,7 @@ export class Inspector {
   readonly #cluster = new ClusterMonitor()
   /** The time at which each in-doubt transaction was first listed. */
   #listedMs: ReadonlyMap<string, number> = new Map()
+  /** The host that has answered last. Each server computes rates of its own, so the polls stay with one. */
   #managementHost = 0
 
   constructor(settings: InspectSettings) {
@@ -265,17 +267,17 @@ export class Inspector {
     return this.settings.hasTlsProviders ? (this.settings.tls ?? {}) : undefined
   }
 
-  /** After a failure, the next host is asked first: this one may be silent. */
   async #withManagement<Result>(
     signal: Signal,
     read: (url: string, options: ManagementOptions) => Promise<Result>,
   ): Promise<Result> {
     const [url] = urlsOf(this.settings, 'management')
-    const [firstHost, { timeoutMs }] = [this.#managementHost, this.settings]
+    const options = { timeoutMs: this.settings.timeoutMs, signal, ...tlsFor(this.settings, url) }
     try {
-      return await read(url, { timeoutMs, signal, firstHost, ...tlsFor(this.settings, url) })
+      const firstHost = await servingHost(url, { ...options, firstHost: this.#managementHost })
+      this.#managementHost = firstHost
+      return await read(url, { ...options, firstHost })
     } catch (error) {
-      if (this.#managementHost === firstHost) this.#managementHost++
       const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
       if (!url.startsWith('fenbu:') || cause?.code !== 'ECONNRESET') throw error
       const advice =

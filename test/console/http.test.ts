@@ -189,9 +189,8 @@ describe('a view', () => {
     const relay = await closing(startRelay(url))
     relay.silence()
     const urls = { management: [`${relay.url},${new URL(url).host}`] }
-    const inspector = new Inspector({ urls, databases: {}, outboxes: [], timeoutMs: 60_000 })
-    await expect(inspector.queues(AbortSignal.timeout(50))).rejects.toThrow()
-    expect(await inspector.queues()).toEqual([])
+    const inspector = new Inspector({ urls, databases: {}, outboxes: [], timeoutMs: 50 })
+    expect(await inspector.queues(new AbortController().signal)).toEqual([])
   })
 
   it('has data again when its server is back', async () => {
