@@ -1,5 +1,5 @@
-import { abortable, BackgroundTask, type TaskWorld } from '../base/index.ts'
-import { type Failure, failureOf, type Source } from '../inspect/index.ts'
+import { BackgroundTask, type TaskWorld } from '../base/index.ts'
+import { type Failure, failureOf, type Source, withinTime } from '../inspect/index.ts'
 
 /** A question that is asked repeatedly. Requests for the same `key` share the answers. */
 export interface Poll<Value = unknown> {
@@ -73,7 +73,7 @@ export class Polls {
       }
       shared.isOutdated = false
       const startMs = this.#world.clock.monotonicMs()
-      publish({ value: await abortable(read(signal), signal) })
+      publish({ value: await withinTime(this.#world.timers, { timeoutMs: TIMEOUT_MS, signal }, read) })
       return Math.max(
         this.#intervalMs,
         Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (this.#world.clock.monotonicMs() - startMs)),
@@ -81,7 +81,8 @@ export class Polls {
     }
     const task = new BackgroundTask(this.#world, {
       run,
-      timeoutMs: TIMEOUT_MS,
+      // The run's own limit comes first, and has an error that an operator understands.
+      timeoutMs: 2 * TIMEOUT_MS,
       backoffMs: this.#intervalMs,
       backoffMsMax: PAUSE_FACTOR * this.#intervalMs,
       reporter: { failed: (error) => publish({ failure: failureOf(error, source) }), recovered() {} },

@@ -1,4 +1,11 @@
-import { isFenbuError, unlessCode, withoutCredentials, withTimeout } from '../base/index.ts'
+import {
+  isFenbuError,
+  runWithTimeout,
+  type Timers,
+  unlessCode,
+  withoutCredentials,
+  withTimeout,
+} from '../base/index.ts'
 import { openCoordinationEngine, type ZooKeeperEngine } from '../engines/index.ts'
 import { nodeTimers } from '../host/index.ts'
 import { connect as connectMq, type MqClient } from '../mq/index.ts'
@@ -54,14 +61,25 @@ export class KeptClients {
   }
 }
 
-/** Runs an action with a client of its own, so that a failed poll cannot interrupt it. */
+/** Bounds a wait for an engine, and rejects with `INSPECT_TIMEOUT`. `work` must end when its signal aborts. */
+export function withinTime<Result>(
+  timers: Timers,
+  limit: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const timedOut = (): Error => inspectError('INSPECT_TIMEOUT', `no answer within ${limit.timeoutMs} ms`)
+  return runWithTimeout(timers, { ...limit, timedOut }, work)
+}
+
+/** Runs an action with a client of its own, so that a failed poll cannot interrupt it. At `timeoutMs`, it closes the client. */
 export async function withOwn<Client extends Closable, Result>(
   opening: Promise<Client> | Client,
   use: (client: Client) => Promise<Result>,
+  timeoutMs: number = Number.POSITIVE_INFINITY,
 ): Promise<Result> {
   const client = await opening
   try {
-    return await use(client)
+    return await withinTime(nodeTimers, { timeoutMs }, () => use(client))
   } finally {
     await closeQuietly(Promise.resolve(client))
   }

@@ -1,6 +1,10 @@
 import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../base/index.ts'
 
-type InspectErrorCode = 'INSPECT_NOT_APPLICABLE' | 'INSPECT_NOT_CONFIGURED' | 'INSPECT_NOT_FOUND'
+type InspectErrorCode =
+  | 'INSPECT_NOT_APPLICABLE'
+  | 'INSPECT_NOT_CONFIGURED'
+  | 'INSPECT_NOT_FOUND'
+  | 'INSPECT_TIMEOUT'
 
 /** Errors of the console's questions and actions. */
 export const INSPECT_ERRORS: ErrorTable<InspectErrorCode> = {
@@ -18,6 +22,11 @@ export const INSPECT_ERRORS: ErrorTable<InspectErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The queue, znode, transaction or outbox event does not exist, or no longer does.',
     remedy: 'Check the name in its list.',
+  },
+  INSPECT_TIMEOUT: {
+    outcome: 'unknown',
+    meaning: 'An engine did not complete a poll or an action of the console in time.',
+    remedy: 'Check the engine for locks and alarms, and the present state before you repeat an action.',
   },
 }
 

@@ -1,3 +1,4 @@
+export { withinTime } from './connections.ts'
 export { inspectError } from './errors.ts'
 export { Inspector } from './inspector.ts'
 export * from './overview.ts'

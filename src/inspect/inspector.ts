@@ -50,6 +50,8 @@ export interface InDoubtList {
 
 /** Time limit of a poll's statement on MySQL, in ms. A statement must not outlast the poll that has given it up. */
 const STATEMENT_MS_MAX = 25_000
+/** Time limit of an action of many requests, as a multiple of the limit of one. A replay has limits of its own. */
+const ACTION_TIMEOUTS = 12
 
 /**
  * The questions and actions of an operator, on one deployment. A question changes nothing; it resolves with undefined for a
@@ -203,7 +205,12 @@ export class Inspector {
   }
 
   async readDeadLetters(queue: string, count: number): Promise<Types.DeadLetters> {
-    return await withOwn(openBroker(this.settings), (client) => readDeadLetters(client, queue, count))
+    const { timeoutMs } = this.settings
+    return await withOwn(
+      openBroker(this.settings),
+      (client) => readDeadLetters(client, queue, count, timeoutMs),
+      this.#actionMs,
+    )
   }
 
   async replay(
@@ -219,15 +226,17 @@ export class Inspector {
   }
 
   resolve(request: Types.ResolveRequest): Promise<Types.ResolveResult> {
-    return withOwn(openTargets(this.settings), ({ log, databases, schema }) =>
-      resolveTransaction({ log, databases, schema }, request),
+    return withOwn(
+      openTargets(this.settings),
+      ({ log, databases, schema }) => resolveTransaction({ log, databases, schema }, request),
+      this.#actionMs,
     )
   }
 
   /** Resolves with the number of events that are due now. An unknown id changes nothing, also for the other ids. */
   async retry({ database, messageIds }: Types.RetryRequest): Promise<number> {
     return await withOwn(
-      openOutboxDatabase(this.outboxNamed(database), this.settings.schema),
+      openOutboxDatabase(this.outboxNamed(database), this.settings.schema, this.#actionMs),
       async (opened) => {
         const events = await opened.events()
         const found = await events.list(messageIds ? { messageIds } : { hasFailed: true })
@@ -239,6 +248,7 @@ export class Inspector {
           )
         return await retryEvents(events, found)
       },
+      this.#actionMs,
     )
   }
 
@@ -261,6 +271,10 @@ export class Inspector {
     ]
     if (all.length === 0) throw notConfigured('outbox')
     return all.filter(({ url }, at) => all.findLastIndex((other) => other.url === url) === at)
+  }
+
+  get #actionMs(): number {
+    return ACTION_TIMEOUTS * this.settings.timeoutMs
   }
 
   get #providerTls(): InspectSettings['tls'] {

@@ -56,7 +56,7 @@ it('reports and aborts a poll that hangs, and goes on', async () => {
   })
   const { readings } = watch()
   await until(33_000)
-  expect([hung.aborted, ...readings]).toEqual([true, expect.stringContaining('within 30000 ms'), 2])
+  expect([hung.aborted, ...readings]).toEqual([true, 'no answer within 30000 ms', 2])
 })
 
 it('serves no reading from before an action, even of a poll that was running', async () => {

@@ -64,3 +64,23 @@ it("shows RabbitMQ's disk alarm", async () => {
   await clear()
   await expect.poll(page.problems).toEqual([])
 })
+
+it('warns instead of hanging when an alarm blocks the copy of a dead letter near its delivery limit', async () => {
+  const world = await openWorld('own-broker')
+  const channel = await world.app.mq.channel()
+  const fields = { queue: 'a.dead', durable: true, arguments: new Map([['x-queue-type', 'quorum']]) }
+  const depth = async () => (await channel.call('queue.declare', fields)).messageCount
+  await depth()
+  channel.publish({ exchange: '', routingKey: 'a.dead' }, Buffer.from('1'), { deliveryMode: 2 })
+  const page = await startConsole([...world.flags, '--write', '--timeout-ms', '5000'])
+  await diskAlarm(world)
+  const read = async () => {
+    await expect.poll(depth).toBe(1)
+    return await page.act('read-dead-letters', { queue: 'a' })
+  }
+  for (let count = 0; count < 10; count++) expect(await read()).toMatchObject({ read: 1 })
+  expect(await read()).toMatchObject({
+    message: expect.stringMatching(/resource alarm.*may make the broker drop it/),
+  })
+  expect(await page.stop()).toEqual([0, null])
+})

@@ -30,6 +30,11 @@ const inspectorOf = (settings) =>
     Promise.resolve(new Inspector({ urls: {}, databases: {}, outboxes: [], timeoutMs: 60_000, ...settings })),
   )
 
+async function lockWaiters(pool) {
+  const text = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+  return (await pool.query(text)).rowCount
+}
+
 async function createOutbox(pool) {
   await (await openOutbox(pool, { topics: [{ name: 'a', publish: async () => {} }] })).close()
 }
@@ -67,14 +72,25 @@ it('leaves no statement waiting for a lock when it gives up a poll', async () =>
   const migration = await pool.connect()
   onTestFinished(() => migration.release(true))
   await migration.query('begin; lock table fenbu_outbox')
-  const text = `select pid from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
-  const waiters = async () => (await pool.query(text)).rows.length
+  const waiters = () => lockWaiters(pool)
   const deadline = new AbortController()
   const poll = (await inspectorOf({ databases: { shop: url } })).outbox(deadline.signal).catch(() => 'failed')
   await expect.poll(waiters).toBe(1)
   deadline.abort()
   await expect.poll(waiters).toBe(0)
   expect(await poll).toBe('failed')
+})
+
+it('gives up an action that waits for a lock, and leaves no statement behind', async () => {
+  const { url } = await sharedPostgres()
+  const pool = poolOf(url)
+  await createOutbox(pool)
+  const migration = await pool.connect()
+  onTestFinished(() => migration.release(true))
+  await migration.query('begin; lock table fenbu_outbox')
+  const inspector = await inspectorOf({ databases: { shop: url }, timeoutMs: 30 })
+  await expect(inspector.retry({ database: 'shop' })).rejects.toMatchObject({ code: 'INSPECT_TIMEOUT' })
+  await expect.poll(() => lockWaiters(pool)).toBe(0)
 })
 
 it('reads locks, transactions and outboxes as a role that may only read', async () => {

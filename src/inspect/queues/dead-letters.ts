@@ -17,7 +17,12 @@ const SAMPLE_BYTES_MAX = 4 * 1024
 const REPLAY_TIMEOUT_MS = 30_000
 
 /** Reads the first dead letters of a queue and puts them back. That counts as a delivery, which `getMessages` makes safe. */
-export async function readDeadLetters(client: MqClient, queue: string, count: number): Promise<DeadLetters> {
+export async function readDeadLetters(
+  client: MqClient,
+  queue: string,
+  count: number,
+  confirmMs: number,
+): Promise<DeadLetters> {
   const found = await findDeadLetterQueue(client, queue)
   if (found === undefined) return { total: 0, read: 0, groups: [], moved: 0, mayBeReordered: false }
   const { ready } = await measureQueue(client, found.name)
@@ -30,7 +35,7 @@ export async function readDeadLetters(client: MqClient, queue: string, count: nu
     groups.set(`${reason} ${error}`, { reason, error, count: count + 1, samples: sampled })
     read++
   }
-  const result = await getMessages(client, found.name, { count, remove: false }, add)
+  const result = await getMessages(client, found.name, { count, remove: false, confirmMs }, add)
   return {
     total: Math.max(ready, read),
     read,

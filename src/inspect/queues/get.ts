@@ -1,4 +1,4 @@
-import { isFenbuError, shownError, sleep } from '../../base/index.ts'
+import { isFenbuError, shownError, sleep, withTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { UNBUFFERED_ACKS_MAX } from '../../mq/client/internal.ts'
 import { EMPTY_TABLE, mqError, withWireTypes } from '../../mq/core/index.ts'
@@ -17,6 +17,13 @@ const READ_ON_MAX = 10_000
 /** Longest wait for the broker to requeue a batch, and the interval of the checks, in ms. */
 const REQUEUE_MS_MAX = 5_000
 const REQUEUE_POLL_MS = 5
+
+interface GetOptions {
+  readonly count: number
+  readonly remove: boolean
+  /** Longest wait for the confirm of a copy, in ms. Default: no limit. */
+  readonly confirmMs?: number
+}
 
 interface GetResult {
   /** Number of messages that had to be moved to the tail of the queue. */
@@ -37,7 +44,7 @@ interface GetResult {
 export async function getMessages(
   client: MqClient,
   queue: string,
-  { count, remove }: { readonly count: number; readonly remove: boolean },
+  { count, remove, confirmMs }: GetOptions,
   show: (body: Uint8Array, message: Fetched) => void,
 ): Promise<GetResult> {
   const channel = await client.channel()
@@ -70,7 +77,7 @@ export async function getMessages(
     isInOrder &&= messageCount <= READ_ON_MAX && (await readOn(messageCount, () => true))
     moved = held
   }
-  if (moved.length > 0) await republish(client, queue, moved, ack)
+  if (moved.length > 0) await republish(client, queue, moved, ack, confirmMs)
   else if (keepsOrder && !(await requeueInOrder(client, channel, queue, held))) isInOrder = false
   // The broker requeues whatever is unacknowledged.
   await channel.close()
@@ -154,6 +161,7 @@ async function republish(
   queue: string,
   messages: readonly Fetched[],
   ack: (message: Fetched) => void,
+  confirmMs: number | undefined,
 ): Promise<void> {
   let settle = (_problem?: string): void => {}
   const channel = await client.channel({
@@ -162,8 +170,9 @@ async function republish(
     closed: (reason) => settle(shownError(reason)),
   })
   await channel.call('confirm.select')
+  const timedOut = (): string => `no confirm within ${confirmMs} ms, as during a resource alarm`
   for (const message of messages) {
-    const problem = await new Promise<string | undefined>((resolve) => {
+    const settled = new Promise<string | undefined>((resolve) => {
       settle = resolve
       channel.publish(
         { exchange: '', routingKey: queue, mandatory: true },
@@ -171,6 +180,7 @@ async function republish(
         requeuedProperties(message),
       )
     })
+    const problem = await (confirmMs ? withTimeout(nodeTimers, confirmMs, settled, timedOut) : settled)
     if (problem !== undefined)
       throw mqError(
         'MQ_RESOURCE_ERROR',
