@@ -366,6 +366,17 @@ describe('an action', () => {
     ])
   })
 
+  it('reads fewer dead letters if they are large', async () => {
+    const { page, app } = await openOnServer()
+    const channel = await app.mq.channel()
+    const depth = async () => (await channel.call('queue.declare', { queue: 'a.dead' })).messageCount
+    await depth()
+    for (let count = 0; count < 9; count++)
+      channel.publish({ exchange: '', routingKey: 'a.dead' }, new Uint8Array(4 * 2 ** 20), {})
+    await expect.poll(depth).toBe(9)
+    expect(await page.act('read-dead-letters', { queue: 'a' })).toMatchObject({ read: 8, total: 9 })
+  })
+
   it('excludes another on its queue, and a replay stops without loss when its page leaves', async () => {
     const { page, app } = await openOnServer()
     const { handled } = await deadLetters({ app })

@@ -10,6 +10,8 @@ import { DEAD, deathOf, errorGroupOf, filterOf, textOf } from './message-filter.
 import { findDeadLetterQueue, replayRoute } from './replay.ts'
 import { Transfer, type TransferPlan } from './transfer.ts'
 
+/** Size of the bodies after which a read ends. They stay in memory until they are put back. */
+const READ_BYTES_MAX = 32 * 1024 * 1024
 const SAMPLES_MAX = 5
 /** Limit on the body and on the headers of a sample. */
 const SAMPLE_BYTES_MAX = 4 * 1024
@@ -35,7 +37,12 @@ export async function readDeadLetters(
     groups.set(`${reason} ${error}`, { reason, error, count: count + 1, samples: sampled })
     read++
   }
-  const result = await getMessages(client, found.name, { count, remove: false, confirmMs }, add)
+  const result = await getMessages(
+    client,
+    found.name,
+    { count, remove: false, bytesMax: READ_BYTES_MAX, confirmMs },
+    add,
+  )
   return {
     total: Math.max(ready, read),
     read,

@@ -21,6 +21,8 @@ const REQUEUE_POLL_MS = 5
 interface GetOptions {
   readonly count: number
   readonly remove: boolean
+  /** Size of the bodies after which no further message is shown. Default: no limit. */
+  readonly bytesMax?: number
   /** Longest wait for the confirm of a copy, in ms. Default: no limit. */
   readonly confirmMs?: number
 }
@@ -44,16 +46,17 @@ interface GetResult {
 export async function getMessages(
   client: MqClient,
   queue: string,
-  { count, remove, confirmMs }: GetOptions,
+  { count, remove, bytesMax = Number.POSITIVE_INFINITY, confirmMs }: GetOptions,
   show: (body: Uint8Array, message: Fetched) => void,
 ): Promise<GetResult> {
   const channel = await client.channel()
   const ack = ({ method }: Fetched): void =>
     channel.send('basic.ack', { deliveryTag: method.fields.deliveryTag })
   const held: Fetched[] = []
-  for (let left = count; left > 0; left--) {
+  for (let left = count, bytes = 0; left > 0 && bytes < bytesMax; left--) {
     const message = await channel.get(queue)
     if (message === undefined) break
+    bytes += message.body.length
     show(message.body, message)
     if (remove) ack(message)
     else held.push(message)
