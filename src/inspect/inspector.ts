@@ -2,13 +2,22 @@ import { unlessCode } from '../base/index.ts'
 import type { CoordinationClient } from '../engines/index.ts'
 import { openRuleStore, type Rule, type RuleStore, ruleStore } from '../governance/index.ts'
 import { selects } from '../governance/internal.ts'
+import { nodeTimers } from '../host/index.ts'
 import { parseMqUrl } from '../mq/client/internal.ts'
 import type { MqClient } from '../mq/index.ts'
 import { openRegistry, type Registry } from '../registry/index.ts'
 import { databasesLeftOut, listInDoubt } from '../transaction/index.ts'
 import { cliError } from './cli-errors.ts'
 import { ClusterMonitor } from './cluster/index.ts'
-import { checkChroot, KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
+import {
+  checkChroot,
+  KeptClients,
+  openBroker,
+  openTargets,
+  openTree,
+  withinTime,
+  withOwn,
+} from './connections.ts'
 import { inspectError } from './errors.ts'
 import { listLocks, openLocks } from './locks.ts'
 import {
@@ -48,7 +57,7 @@ export interface InDoubtList {
   readonly databasesLeftOut: readonly string[]
 }
 
-/** Time limit of a poll's statement on MySQL, in ms. A statement must not outlast the poll that has given it up. */
+/** Time limit of one outbox in a poll, and of its statements on MySQL, in ms. It is below that of the whole poll. */
 const STATEMENT_MS_MAX = 25_000
 /** Time limit of an action of many requests, as a multiple of the limit of one. A replay has limits of its own. */
 const ACTION_TIMEOUTS = 12
@@ -146,10 +155,10 @@ export class Inspector {
     )
   }
 
-  /** The events that have failed or are overdue. */
+  /** The events that have failed or are overdue. Rejects only if no database answers. */
   async outbox(signal?: AbortSignal): Promise<OutboxState> {
     const { outboxes, schema } = this.settings
-    const read = (target: OutboxTarget): Promise<readonly OutboxState[]> =>
+    const read = (target: OutboxTarget, signal: AbortSignal): Promise<readonly OutboxState[]> =>
       this.#clients.use(
         `outbox ${target.name}`,
         () => openOutboxDatabase(target, schema, STATEMENT_MS_MAX),
@@ -163,8 +172,25 @@ export class Inspector {
         },
         signal,
       )
-    const found = (await Promise.all(this.#outboxes.map(read))).flat()
+    const targets = this.#outboxes
+    const answers = await Promise.allSettled(
+      targets.map((target) =>
+        withinTime(nodeTimers, { timeoutMs: STATEMENT_MS_MAX, signal }, (limit) => read(target, limit)),
+      ),
+    )
+    const errors = answers.flatMap((answer, at) =>
+      answer.status === 'rejected' ? { name: targets[at]!.name, error: answer.reason } : [],
+    )
+    if (errors.length === targets.length) throw errors[0]!.error
+    const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+    const message = errors
+      .map(({ name, error }) => {
+        const { message: text } = failureOf(error)
+        return text.startsWith(`${name} `) ? text : `${name}: ${text}`
+      })
+      .join('\n')
     return {
+      ...(errors[0] && { failure: { ...failureOf(errors[0].error, 'outbox'), message } }),
       events: found.flatMap(({ events }) => events).sort((a, b) => b.ageMs - a.ageMs),
       topics: found.flatMap(({ topics }) => topics),
       waiting: found.reduce((sum, { waiting }) => sum + waiting, 0),

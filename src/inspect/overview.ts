@@ -104,8 +104,9 @@ export function transactionProblems(
     )
 }
 
-export function outboxProblems({ topics }: OutboxState): readonly Problem[] {
-  return topics.map((topic) => problem({ code: 'outbox-stuck', ...topic }, { view: 'outbox' }))
+export function outboxProblems({ topics, failure }: OutboxState): readonly Problem[] {
+  const stuck = topics.map((topic) => problem({ code: 'outbox-stuck', ...topic }, { view: 'outbox' }))
+  return failure ? [sourceProblem('outbox', failure), ...stuck] : stuck
 }
 
 function alarmCause(

@@ -83,9 +83,11 @@ export function failureOf(error: unknown, source?: Source): Failure {
   const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
   const message = isFenbuError(error) ? error.message : shownError(error)
   const because = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : ''
+  // Transactions and outboxes are also read from each `--database`, so it may be one of those that has failed.
+  const mayBeDatabase = (source === 'log' || source === 'outbox') && code !== 'INSPECT_NOT_CONFIGURED'
   return {
     code: typeof code === 'string' ? shortText(code) : 'UNKNOWN',
     message: shortText(message + because),
-    ...(source && { source, flag: flagOf(source) }),
+    ...(source && { source, flag: flagOf(source) + (mayBeDatabase ? ' / --database' : '') }),
   }
 }

@@ -370,6 +370,8 @@ export interface OutboxList extends Page<OutboxEvent> {
   readonly unlisted: number
   /** Databases without the table of failures, whose attempts and errors are not known. */
   readonly withoutFailures: readonly string[]
+  /** Names the databases that did not answer, whose events are missing. */
+  readonly failure?: Failure
 }
 
 export interface OutboxEvent {

@@ -4,11 +4,12 @@ import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { Inspector } from '../../src/inspect/index.ts'
+import { Inspector, outboxProblems } from '../../src/inspect/index.ts'
 import { recover } from '../../src/inspect/transactions/index.ts'
 import { connect as connectLocks } from '../../src/lock/index.ts'
 import { connect, listInDoubt, openOutbox } from '../../src/transaction/index.ts'
 import { startRelay } from '../engines/relay.ts'
+import { freePort } from '../free-port.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
 import { closing } from '../orm/databases.ts'
 import { startConsole } from './client.ts'
@@ -63,6 +64,22 @@ it.each([
     { topic: 'b', count: 1, error: 'refused' },
   ])
   expect(await inspector.retry({ database: 'shop' })).toBe(1)
+})
+
+it('lists the stuck events of one database while another is down', async () => {
+  const { url } = await sharedPostgres()
+  const pool = poolOf(url)
+  await createOutbox(pool)
+  await pool.query(`insert into fenbu_outbox (message_id, topic, event, due_ms) values ('1', 'a', '{}', 1)`)
+  const down = `postgres://127.0.0.1:${await freePort()}/stock`
+  const inspector = await inspectorOf({ databases: { stock: down, shop: url } })
+  expect(outboxProblems(await inspector.outbox())).toMatchObject([
+    {
+      code: 'source-down',
+      failure: { flag: '--outbox / --database', message: expect.stringMatching(/^stock cannot be reached/) },
+    },
+    { code: 'outbox-stuck', database: 'shop' },
+  ])
 })
 
 it('leaves no statement waiting for a lock when it gives up a poll', async () => {

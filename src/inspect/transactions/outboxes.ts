@@ -20,7 +20,7 @@ export interface OutboxDatabase {
   close(): unknown
 }
 
-export interface OutboxState extends Pick<OutboxList, 'waiting' | 'withoutFailures'> {
+export interface OutboxState extends Pick<OutboxList, 'waiting' | 'withoutFailures' | 'failure'> {
   /** Oldest first. Of a large backlog, only a part. */
   readonly events: readonly OutboxEvent[]
   /** The topics with events that have failed or are overdue. */

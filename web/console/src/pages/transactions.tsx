@@ -3,7 +3,7 @@ import type { OutboxEvent, Resolution, RetryRequest, TransactionRow } from '../.
 import { useView } from '../client.ts'
 import { Action, dialogButton } from '../parts/action.tsx'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
-import { ago, badge, count, detail, link, Notice, names, prose } from '../parts/text.tsx'
+import { ago, badge, count, detail, FailureNotice, link, Notice, names, prose } from '../parts/text.tsx'
 import { listQuery } from '../route.ts'
 import { duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -104,6 +104,7 @@ export function OutboxView(): VNode {
     <View title={t.pages.transactions} tabs={TABS} event={useView('outbox', listQuery())}>
       {(page) => (
         <>
+          {page.failure && <FailureNotice failure={page.failure} />}
           <DatabasesNotice text={words.withoutFailures} databases={page.withoutFailures} />
           {page.unlisted > 0 && <Notice tone="warning">{words.unlisted(number(page.unlisted))}</Notice>}
           <List
