@@ -2,10 +2,13 @@ import { expect, it } from 'vitest'
 import { clusterProblems, queueProblems, transactionProblems } from '../../src/inspect/index.ts'
 import { QueueMonitor } from '../../src/inspect/queues/index.ts'
 
-/** The queue after polls with these depths, two seconds apart. */
-function after(depths, { isStream = false, monitor = new QueueMonitor() } = {}) {
+/** The queue after polls with these depths. */
+function after(depths, { isStream = false, intervalMs = 2_000, monitor = new QueueMonitor() } = {}) {
   const poll = (ready, at) =>
-    monitor.record([{ row: { name: 'a', ready, consumers: 1, dead: 0 }, parts: [], isStream }], 2_000 * at)
+    monitor.record(
+      [{ row: { name: 'a', ready, consumers: 1, dead: 0 }, parts: [], isStream }],
+      intervalMs * at,
+    )
   return depths.map(poll).at(-1)[0]
 }
 
@@ -18,6 +21,11 @@ it.each([
 ])('a queue that %s', (_, depths, codes) => {
   expect(queueProblems([after(depths)]).map(({ code }) => code)).toEqual(codes)
   expect(queueProblems([after(depths, { isStream: true })])).toEqual([])
+})
+
+it('finds growth also at the longest poll interval, but not across a longer gap', () => {
+  const grows = (intervalMs) => after([0, 2, 4, 6, 8, 10, 12], { intervalMs }).isGrowing
+  expect([grows(60_000), grows(600_000)]).toEqual([true, false])
 })
 
 it('estimates the time until a queue is empty, and keeps ten minutes of its history', () => {

@@ -11,9 +11,9 @@ export interface WatchedQueue extends QueueGroup {
 type Point = Pick<QueueRow, (typeof PLOTTED)[number]> & { readonly atMs: number }
 
 const PLOTTED = ['ready', 'unacked', 'dead', 'publishRate', 'ackRate'] as const
-/** Polls from which a trend is computed, and the age at which one no longer counts, in ms. */
+/** Polls from which a trend is computed, and the gap between two after which it starts again, in ms. */
 const TREND_POLLS = 16
-const TREND_MS_MAX = 120_000
+const GAP_MS_MAX = 120_000
 /** Polls and messages before a queue counts as growing. RabbitMQ updates its counts only every 5 s. */
 const GROWTH_POLLS_MIN = 7
 const GROWTH_MIN = 10
@@ -28,7 +28,8 @@ export class QueueMonitor {
 
   /** Adds a poll, and returns its queues with their trends. */
   record(groups: readonly QueueGroup[], atMs: number): readonly WatchedQueue[] {
-    const recent = this.#depths.filter((poll) => poll.atMs < atMs && atMs - poll.atMs <= TREND_MS_MAX)
+    const isAfterGap = atMs - (this.#depths.at(-1)?.atMs ?? 0) > GAP_MS_MAX
+    const recent = isAfterGap ? [] : this.#depths.filter((poll) => poll.atMs < atMs)
     const ready = new Map(groups.filter(({ row }) => !row.outage).map(({ row }) => [row.name, row.ready]))
     this.#depths = [...recent, { atMs, ready }].slice(-TREND_POLLS)
     return groups.map((group) => {
