@@ -92,7 +92,7 @@ export interface Views {
 
 export type ViewName = keyof Views
 
-/** After a `failed`, the stream stays open, and has `data` again once the engine answers. */
+/** `atMs` is the time of the oldest reading in `data`. After a `failed`, the stream has `data` again once the engine answers. */
 export type ViewEvent<Name extends ViewName = ViewName> =
   | { readonly type: 'data'; readonly atMs: number; readonly data: Views[Name]['data'] }
   | { readonly type: 'failed'; readonly failure: Failure }

@@ -5,10 +5,14 @@ import { type Failure, failureOf, type Source, withinTime } from '../inspect/ind
 export interface Poll<Value = unknown> {
   readonly key: string
   readonly source: Source
+  /** True if a long duration means waiting for a silent peer, and no load on the engine. */
+  readonly isCheap?: boolean
   read(signal: AbortSignal): Promise<Value>
 }
 
-export type Reading<Value = unknown> = { readonly value: Value } | { readonly failure: Failure }
+export type Reading<Value = unknown> =
+  | { readonly value: Value; readonly atMs: number }
+  | { readonly failure: Failure }
 
 interface Shared {
   readonly task: BackgroundTask
@@ -59,7 +63,7 @@ export class Polls {
   }
 
   /** A poll without listeners ends only when its next run is due, so a change of page or search reuses its reading. */
-  #add({ key, source, read }: Poll): Shared {
+  #add({ key, source, isCheap, read }: Poll): Shared {
     const publish = (reading: Reading): void => {
       if (shared.isOutdated) return
       shared.last = reading
@@ -73,7 +77,11 @@ export class Polls {
       }
       shared.isOutdated = false
       const startMs = this.#world.clock.monotonicMs()
-      publish({ value: await withinTime(this.#world.timers, { timeoutMs: TIMEOUT_MS, signal }, read) })
+      publish({
+        value: await withinTime(this.#world.timers, { timeoutMs: TIMEOUT_MS, signal }, read),
+        atMs: Date.now(),
+      })
+      if (isCheap) return this.#intervalMs
       return Math.max(
         this.#intervalMs,
         Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (this.#world.clock.monotonicMs() - startMs)),

@@ -28,7 +28,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
   const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
   const outbox = poll('outbox', 'outbox', (signal) => inspector.outbox(signal))
   const locks = poll('locks', 'lock', (signal) => inspector.locks(signal))
-  const cluster = poll('cluster', 'cluster', () => inspector.cluster())
+  const cluster = { ...poll('cluster', 'cluster', () => inspector.cluster()), isCheap: true }
   const checks = [
     check(cluster, inspect.clusterProblems),
     check(services, inspect.serviceProblems),
@@ -153,7 +153,7 @@ function eventOf(view: View, readings: readonly (Reading | undefined)[]): ViewEv
     const result = view.render(readings)
     return 'failure' in result
       ? { type: 'failed', ...result }
-      : { type: 'data', atMs: Date.now(), data: result.value }
+      : { type: 'data', atMs: result.atMs, data: result.value }
   } catch (error) {
     return { type: 'failed', failure: inspect.failureOf(error) }
   }
@@ -190,6 +190,7 @@ function overview(
         JSON.stringify(Object.values(one)),
       )
       return {
+        atMs: Math.min(Date.now(), ...readings.flatMap((one) => (one && 'atMs' in one ? one.atMs : []))),
         value: {
           problems: page,
           unchecked,
@@ -211,7 +212,8 @@ function check<Value>(asked: Poll<Value>, problemsOf: (value: Value) => readonly
 function single<Value, Data>(asked: Poll<Value>, render: (value: Value) => Data): View<Data> {
   return {
     polls: [asked],
-    render: ([reading]) => ('failure' in reading! ? reading : { value: render(reading!.value as Value) }),
+    render: ([reading]) =>
+      'failure' in reading! ? reading : { ...reading!, value: render(reading!.value as Value) },
   }
 }
 

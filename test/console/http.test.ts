@@ -16,9 +16,9 @@ import { clientOf, dataWhere, eventsOf } from './client.ts'
 import { locksContract } from './locks-contract.ts'
 import { deadLetters, provideService, queueWithoutConsumer } from './situations.ts'
 
-async function open(urls = {}, { canWrite = true, ...settings } = {}) {
+async function open(urls = {}, { canWrite = true, pollMs = 20, ...settings } = {}) {
   const logged = []
-  const options = { port: 0, canWrite, pollMs: 20, onAction: (entry) => logged.push(entry) }
+  const options = { port: 0, canWrite, pollMs, onAction: (entry) => logged.push(entry) }
   const { link } = await closing(
     openConsole({ urls, databases: {}, outboxes: [], timeoutMs: 60_000, ...settings }, options),
   )
@@ -191,6 +191,14 @@ describe('a view', () => {
     const urls = { management: [`${relay.url},${new URL(url).host}`] }
     const inspector = new Inspector({ urls, databases: {}, outboxes: [], timeoutMs: 50 })
     expect(await inspector.queues(new AbortController().signal)).toEqual([])
+  })
+
+  it('has the time of its reading, not that of the request', async () => {
+    const page = await open({ registry: ['static:order=127.0.0.1:1'] }, { pollMs: 60_000 })
+    const timeOf = async (view) => (await (await page.request(`views/${view}`)).json()).atMs
+    const readMs = await timeOf('services')
+    await expect.poll(Date.now).toBeGreaterThan(readMs)
+    expect([await timeOf('services'), await timeOf('overview')]).toEqual([readMs, readMs])
   })
 
   it('has data again when its server is back', async () => {

@@ -3,12 +3,13 @@ import { sleep } from '../../src/base/index.ts'
 import { Polls } from '../../src/console/polls.ts'
 import { virtualTaskWorld } from '../task-world.ts'
 
-function open(read) {
+function open(read, isCheap = false) {
   const { world, time, until } = virtualTaskWorld()
   const [polls, startsMs] = [new Polls(world, 2_000), []]
   const poll = {
     key: 'queues',
     source: 'management',
+    isCheap,
     read: (signal) => read(startsMs.push(Math.floor(time.nowMs)), world, signal),
   }
   const watch = () => {
@@ -41,11 +42,17 @@ it('shares one poll, and polls only while somebody watches', async () => {
   expect(third.readings).toEqual([5])
 })
 
-it('pauses five times as long as a slow poll took', async () => {
-  const { startsMs, until, watch } = open((count, { timers }) => sleep(timers, 1_000).then(() => count))
+it.each([
+  ['five times as long as a slow poll took', false, [0, 6_000, 12_000]],
+  ['no longer than usual after a poll that only waited', true, [0, 3_000, 6_000, 9_000, 12_000]],
+])('pauses %s', async (_, isCheap, expected) => {
+  const { startsMs, until, watch } = open(
+    (count, { timers }) => sleep(timers, 1_000).then(() => count),
+    isCheap,
+  )
   watch()
   await until(13_000)
-  expect(startsMs).toEqual([0, 6_000, 12_000])
+  expect(startsMs).toEqual(expected)
 })
 
 it('reports and aborts a poll that hangs, and goes on', async () => {
