@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { extname } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { isFenbuError } from '../base/index.ts'
-import { HttpListener, nodeTaskWorld } from '../host/index.ts'
+import { HttpListener, nodeTaskWorld, nodeUnrefTimers } from '../host/index.ts'
 import { addressOf, failureOf, Inspector, type InspectSettings, SOURCES } from '../inspect/index.ts'
 import { cliError } from '../inspect/internal.ts'
 import { consoleFile, PACKAGE_VERSION } from '../installation/index.ts'
@@ -57,6 +57,8 @@ const STATUSES: Readonly<Record<string, number>> = {
 const HOSTS = ['127.0.0.1', 'localhost', '[::1]']
 const BODY_BYTES_MAX = 1024 * 1024
 const CONNECTIONS_MAX = 512
+/** Time for which the polls of a closed stream go on, in ms. The page replaces its stream every few seconds. */
+const LINGER_MS = 1_000
 
 /** Starts the HTTP server. It contacts no engine before a request needs it. Rejects with `HOST_…`. */
 export async function openConsole(settings: InspectSettings, options: ConsoleOptions): Promise<OpenConsole> {
@@ -167,10 +169,10 @@ class Routes {
   #show(view: View, isStream: boolean, response: ServerResponse): void {
     const send = isStream ? openEvents(response) : undefined
     const end = watchView(this.#polls, view, (event, isComplete) => {
-      if (send && !response.writableNeedDrain) send(event)
+      if (send && !response.closed && !response.writableNeedDrain) send(event)
       if (!send && isComplete && !response.headersSent) sendJson(response, 200, event)
     })
-    response.once('close', end)
+    response.once('close', isStream ? () => nodeUnrefTimers.after(LINGER_MS, end) : end)
   }
 
   async #run(action: Action, response: ServerResponse): Promise<void> {

@@ -3,8 +3,10 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { hostname, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { startRelay } from '../engines/relay.ts'
+import { closing } from '../orm/databases.ts'
 import { installInEmptyProject, packCopy } from '../packaging/empty-project.ts'
-import { launchChromium } from '../pages/chromium.ts'
+import { launchChromium, newPage } from '../pages/chromium.ts'
 import { LOW_CONTRAST } from '../pages/low-contrast.ts'
 import { dataWhere, startConsole } from './client.ts'
 import {
@@ -393,4 +395,27 @@ it('opens each view from its URL, with readable text in both languages and theme
 
   const other = await visit(browser, served.link.replace('/#', '/?lang=zh-CN#'), { colorScheme: 'dark' })
   await button(other, '浅色').waitFor()
+})
+
+it('serves more windows than the browser has connections to a host', async () => {
+  const { served, page } = await open('fenbu')
+  for (let windows = 1; windows < 8; windows++) {
+    const next = await newPage(page.context())
+    await next.goto(served.link)
+    await next.getByText('No problems found').waitFor()
+  }
+  expect(page.context().pages()).toHaveLength(8)
+})
+
+it('says so when its tunnel goes silent, and recovers with it', async () => {
+  const world = await situations.openWorld('fenbu')
+  const served = await startConsole(world.flags, {}, main)
+  const tunnel = await closing(startRelay(served.origin))
+  const page = await visit(browser, served.link.replace(served.origin, tunnel.url))
+  await page.getByText('No problems found').waitFor()
+  tunnel.silence()
+  await page.getByText('The console does not answer').waitFor()
+  expect(await page.getByText('No problems found').count()).toBe(0)
+  tunnel.acceptConnections()
+  await page.getByText('No problems found').waitFor()
 })

@@ -12,6 +12,13 @@ import { readEvents } from './server-sent-events.ts'
 import { store, stored, update } from './state.ts'
 
 const RECONNECT_MS = 1_000
+/**
+ * Time after which a stream is replaced, in ms. A browser has six connections to a host for all its windows, and does not notice
+ * that a tunnel has gone silent.
+ */
+const STREAM_MS = 4_000
+/** Longest wait for a stream to open, in ms. */
+const OPEN_MS_MAX = 15_000
 
 /** The page's own code for a console process that does not answer. */
 export const UNREACHABLE = 'CONSOLE_UNREACHABLE'
@@ -96,13 +103,23 @@ async function follow<Name extends ViewName>(
   onEvent: (event: ViewEvent<Name>) => void,
 ): Promise<void> {
   while (!signal.aborted) {
+    const stream = new AbortController()
+    const end = (): void => stream.abort('ended')
+    let timer = setTimeout(() => stream.abort(`No answer within ${OPEN_MS_MAX} ms.`), OPEN_MS_MAX)
+    signal.addEventListener('abort', end)
     try {
       // The console may have been restarted with other flags.
-      update({ session: await (await request('session', signal)).json() })
-      const response = await request(path, signal)
+      update({ session: await (await request('session', stream.signal)).json() })
+      const response = await request(path, stream.signal)
+      clearTimeout(timer)
+      timer = setTimeout(end, STREAM_MS)
       for await (const event of readEvents<ViewEvent<Name>>(response.body!)) onEvent(event)
     } catch (error) {
-      if (!signal.aborted) onEvent({ type: 'failed', failure: failureOf(error) })
+      if (stream.signal.reason === 'ended') continue
+      onEvent({ type: 'failed', failure: failureOf(error) })
+    } finally {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', end)
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS))
   }
