@@ -3,7 +3,7 @@ import type { OutboxEvent, Resolution, RetryRequest, TransactionRow } from '../.
 import { useView } from '../client.ts'
 import { Action, dialogButton } from '../parts/action.tsx'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
-import { ago, badge, count, detail, FailureNotice, link, Notice, names, prose } from '../parts/text.tsx'
+import { ago, badge, count, detail, FailureNotice, link, NONE, Notice, names, prose } from '../parts/text.tsx'
 import { listQuery } from '../route.ts'
 import { duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -116,7 +116,7 @@ export function OutboxView(): VNode {
             columns={[
               [words.event, ({ topic, key, messageId }) => [names(topic, key), detail(messageId)], 'text'],
               [t.transactions.database, ({ database }) => names(database)],
-              [t.transactions.lastError, ({ error }) => names(error), 'text'],
+              [t.transactions.lastError, ({ error }) => error ?? NONE, 'text'],
               [words.attempts, ({ attempts }) => count(attempts), 'number'],
               [words.age, ({ ageMs }) => duration(ageMs), 'number'],
               [

@@ -5,7 +5,7 @@ import type { EventOf } from '../client.ts'
 import { currentPlace, navigate, parameter, urlOf, urlWith } from '../route.ts'
 import { clock, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
-import { FailureNotice } from './text.tsx'
+import { FailureNotice, names } from './text.tsx'
 
 interface ViewProps<Data> {
   readonly title: string
@@ -25,9 +25,7 @@ export function View<Data>({ title, parent, tabs, event, children }: ViewProps<D
     <>
       <header>
         {parent && <a href={urlOf(parent)}>{t.pages[parent]}</a>}
-        <h1>
-          <bdi>{title}</bdi>
-        </h1>
+        <h1>{names(title)}</h1>
         {event?.type === 'data' && <span class="live">{t.updated(clock(event.atMs))}</span>}
       </header>
       {tabs && (

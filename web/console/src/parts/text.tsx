@@ -2,6 +2,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import type { Failure, Value, ViewName } from '../../../../src/console/api.ts'
 import { UNREACHABLE } from '../client.ts'
 import { urlOf } from '../route.ts'
+import { visible } from '../visible.ts'
 import { bytes, dateTime, duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
 
@@ -18,7 +19,7 @@ export function prose(text: string): ComponentChildren {
 
 /** Names from the application, isolated so that right-to-left text cannot reorder its neighbours. */
 export function names(...list: readonly (string | undefined)[]): ComponentChildren {
-  const given = list.filter(Boolean)
+  const given = list.flatMap((name) => (name ? visible(name) : []))
   return given.length === 0 ? NONE : given.map((name, at) => [at > 0 && ', ', <bdi key={at}>{name}</bdi>])
 }
 
