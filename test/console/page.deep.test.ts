@@ -67,7 +67,7 @@ describe.each([
     const { world, page, dialog } = await open(kind)
     await expectAllClear(page)
     await situations.serviceWithoutProvider(world)
-    await followProblem(page, 'No provider', 'No instance is registered')
+    await followProblem(page, 'No provider', 'lists no instance')
     await page.getByRole('region', { name: 'Rules in force' }).getByText('"retries"').waitFor()
     await button(page, 'Call by name…').click()
     await dialog.getByLabel('Method').fill('refund')
@@ -364,7 +364,7 @@ it('opens each view from its URL, with readable text in both languages and theme
   } = await dataWhere(served.watch('transactions'), ({ items }) => items[0]?.error)
   const views = [
     ['/', 'Needs attention', '待处理问题'],
-    ['/services', 'Available', '可用'],
+    ['/services', 'Registered', '已注册'],
     ['/services?name=order', 'Rules in force', '生效的规则'],
     ['/queues', 'Time to empty', '预计清空'],
     ['/queues?name=orders', 'Queues in the broker', '底层队列'],

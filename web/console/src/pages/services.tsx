@@ -45,7 +45,10 @@ export function ServicesView(): VNode {
             [
               words.health,
               ({ up }) =>
-                badge(up > 0 ? 'ok' : 'critical', up > 0 ? words.available : t.problems['no-provider']),
+                badge(
+                  up > 0 ? 'neutral' : 'critical',
+                  up > 0 ? words.states.registered : t.problems['no-provider'],
+                ),
             ],
             [words.versions, ({ versions }) => names(...versions), 'text'],
             [words.instances, ({ up }) => count(up), 'number'],
