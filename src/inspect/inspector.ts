@@ -33,7 +33,7 @@ import {
   type WatchedQueue,
 } from './queues/index.ts'
 import { callMethod, createCaller, describeInstances, instancesOf, ServiceList } from './services/index.ts'
-import { failureOf, type InspectSettings, notConfigured, tlsFor, urlsOf } from './settings.ts'
+import { failureOf, type InspectSettings, notConfigured, timeoutFor, tlsFor, urlsOf } from './settings.ts'
 import {
   describeTransaction,
   type OutboxState,
@@ -89,13 +89,15 @@ export class Inspector {
       const named = (await rules)?.rules.flatMap(({ service = '*' }) =>
         service.endsWith('*') ? [] : service,
       )
-      return await this.#services.read(registry, named ?? [], this.settings.timeoutMs)
+      return await this.#services.read(registry, named ?? [], this.#registryMs)
     })
   }
 
   async service(name: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.ServiceDetail> {
     const { timeoutMs, isDubbo } = this.settings
-    const instances = await this.#withRegistry(signal, (registry) => instancesOf(registry, [name], timeoutMs))
+    const instances = await this.#withRegistry(signal, (registry) =>
+      instancesOf(registry, [name], this.#registryMs),
+    )
     const applies = ({ service = '*' }: Rule): boolean =>
       selects({ service }, { side: 'consumer', service: name, method: '', group: '' })
     const [described, rules] = await Promise.all([
@@ -225,9 +227,13 @@ export class Inspector {
   call(request: Types.CallRequest, signal: AbortSignal): Promise<Types.CallResult> {
     const { timeoutMs, isDubbo } = this.settings
     const options = { timeoutMs, tls: this.#providerTls, dubbo: isDubbo ? {} : undefined }
-    return withOwn(this.#openRegistry(), (registry) =>
-      withOwn(createCaller(registry, options), (caller) => callMethod(caller, request, timeoutMs, signal)),
-    )
+    return withOwn(this.#openRegistry(), async (registry) => {
+      // The search for a server of the registry must not use up the call's time.
+      await instancesOf(registry, [request.service], this.#registryMs)
+      return await withOwn(createCaller(registry, options), (caller) =>
+        callMethod(caller, request, timeoutMs, signal),
+      )
+    })
   }
 
   async readDeadLetters(queue: string, count: number): Promise<Types.DeadLetters> {
@@ -297,6 +303,10 @@ export class Inspector {
     ]
     if (all.length === 0) throw notConfigured('outbox')
     return all.filter(({ url }, at) => all.findLastIndex((other) => other.url === url) === at)
+  }
+
+  get #registryMs(): number {
+    return timeoutFor(this.settings, urlsOf(this.settings, 'registry')[0])
   }
 
   get #actionMs(): number {

@@ -74,6 +74,12 @@ export function notConfigured(source: Source): Error {
   return inspectError('INSPECT_NOT_CONFIGURED', `this needs the flag ${flagOf(source)}`)
 }
 
+/** The time limit of a request to a cluster. A new client may first try each server of a silent minority, for 5 s each. */
+export function timeoutFor({ timeoutMs }: InspectSettings, url: string): number {
+  const hosts = /:\/\/(?:[^/?#]*@)?([^/?#]*)/.exec(url)?.[1]?.split(',').length ?? 1
+  return timeoutMs * (1 + Math.floor(hosts / 2))
+}
+
 export function tlsFor({ tls }: InspectSettings, url: string): { readonly tls?: Certificates } {
   return tls && /^(?:zookeeper|fenbu|etcd|consul|rediss|valkeys|amqps|https):/i.test(url) ? { tls } : {}
 }

@@ -5,8 +5,11 @@ import { join } from 'node:path'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
+import { connect as connectApp } from '../../src/index.ts'
 import { Inspector } from '../../src/inspect/index.ts'
+import { startServer } from '../../src/server/index.ts'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
+import { startRelay } from '../engines/relay.ts'
 import { freePort } from '../free-port.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
@@ -15,7 +18,7 @@ import { closing } from '../orm/databases.ts'
 import { CURRENT } from '../release/released-build.js'
 import { spawnServer } from '../release/server-process.js'
 import { dataWhere, startConsole } from './client.ts'
-import { transactionInDoubt } from './situations.ts'
+import { provideService, queueWithoutConsumer, transactionInDoubt } from './situations.ts'
 
 function ending(pool) {
   onTestFinished(() => pool.end())
@@ -66,6 +69,30 @@ it('reports a killed fenbu server, and recovers with it', async () => {
       return server.ready
     },
   })
+})
+
+it('reads and acts at the default timeout, also if the first server that a client tries is silent', async () => {
+  const { url } = await closing(startServer({ temporary: true, port: 0, drainTimeoutMs: 0 }))
+  const app = await closing(connectApp(url))
+  await provideService({ app })
+  await queueWithoutConsumer({ app })
+  const relay = await closing(startRelay(url))
+  relay.silence()
+  const both = [`${relay.url},${new URL(url).host}`]
+  const use = async (_, at) => {
+    // Clients with the same options would share a connection.
+    const settings = { databases: {}, outboxes: [], timeoutMs: 5_000 - at }
+    const urls = { lock: both, registry: both, mq: both }
+    const inspector = await closing(Promise.resolve(new Inspector({ urls, ...settings })))
+    return await Promise.all([
+      inspector.locks(),
+      inspector.services(),
+      inspector.readDeadLetters('mails', 1),
+      inspector.call({ service: 'order', method: 'buy', args: '[]' }, new AbortController().signal),
+    ])
+  }
+  for (const answers of await Promise.all(Array.from({ length: 8 }, use)))
+    expect(answers).toMatchObject([[], [{ name: 'order' }], { total: 0 }, { value: { text: '{}' } }])
 })
 
 it('reports a killed PostgreSQL, and recovers with it', async () => {
