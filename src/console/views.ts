@@ -114,6 +114,8 @@ export function viewsOf(inspector: Inspector): ViewTable {
     locks: (fields) => listView(fields, locks, (rows, query) => pageOf(rows, query, ({ name }) => name)),
     znode(fields) {
       const [{ path = '/' }, query] = [fields.optional('path', fields.text), listQuery(fields)]
+      if (!path.startsWith('/'))
+        throw inspectError('INSPECT_NOT_FOUND', 'the path of a znode starts with a slash')
       return single(
         poll(JSON.stringify(['znode', path, query]), 'coordination', (signal) =>
           inspector.znode(path, query, signal),
@@ -186,9 +188,7 @@ function overview(
           down.set(source, inspect.sourceProblem(source, reading.failure))
         return reading && 'value' in reading ? problemsOf(reading.value) : []
       })
-      const page = pageOf(inspect.worstFirst([...down.values(), ...problems]), query, (one) =>
-        JSON.stringify(Object.values(one)),
-      )
+      const page = pageOf(inspect.worstFirst([...down.values(), ...problems]), query, inspect.problemText)
       return {
         atMs: Math.min(Date.now(), ...readings.flatMap((one) => (one && 'atMs' in one ? one.atMs : []))),
         value: {

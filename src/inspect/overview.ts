@@ -43,6 +43,12 @@ export function worstFirst(problems: readonly Problem[]): readonly Problem[] {
     .sort((a, b) => ORDER.indexOf(a.code) - ORDER.indexOf(b.code) || sizeOf(b) - sizeOf(a))
 }
 
+/** The text that a search examines: the kind of a problem in words, its names and its error. */
+export function problemText({ code, severity: _severity, link: _link, ...cause }: Problem): string {
+  const values = 'failure' in cause ? [cause.source, cause.failure.message] : Object.values(cause).flat()
+  return [code.replaceAll('-', ' '), ...values.filter((value) => typeof value === 'string')].join('\n')
+}
+
 export function sourceProblem(source: Source, failure: Failure): Problem {
   return problem({ code: 'source-down', source, failure }, { view: VIEWS[source] })
 }

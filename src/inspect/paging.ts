@@ -8,7 +8,7 @@ export function pageOf<Item>(
   { search = '', page = 1, pageSize = PAGE_SIZE_DEFAULT }: ListQuery,
   textOf: (item: Item) => string,
 ): Page<Item> {
-  const wanted = search.toLowerCase()
+  const wanted = search.trim().toLowerCase()
   const found = wanted === '' ? all : all.filter((item) => textOf(item).toLowerCase().includes(wanted))
   const pages = Math.max(1, Math.ceil(found.length / pageSize))
   const shown = Math.min(page, pages)

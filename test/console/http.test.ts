@@ -139,6 +139,10 @@ describe('a view', () => {
       expect(await page.view(view)).toMatchObject({ code: 'INSPECT_NOT_CONFIGURED', flag })
     expect(await page.view('queues')).toMatchObject({ code: 'CLI_MANAGEMENT_FAILED', flag: '--management' })
     expect(await page.view('znode')).toMatchObject({ path: '/' })
+    expect(await page.view('znode', { path: 'a' })).toEqual({
+      code: 'INSPECT_NOT_FOUND',
+      message: expect.any(String),
+    })
     const overview = await page.view('overview')
     expect(overview).toMatchObject({
       problems: { items: [{ code: 'source-down', source: 'management' }] },
@@ -273,7 +277,7 @@ describe('a view', () => {
       await closing(app.lock(name))
       await queueWithoutConsumer({ app }, name)
     }
-    const query = { search: '-X', pageSize: 1, page: 2 }
+    const query = { search: ' -X ', pageSize: 1, page: 2 }
     const second = (item) => ({ items: [item], total: 2, page: 2, pages: 2 })
     for (const view of ['services', 'locks'])
       expect(await page.view(view, query)).toMatchObject(second({ name: 'two-x' }))

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { clusterProblems, queueProblems, transactionProblems } from '../../src/inspect/index.ts'
+import { clusterProblems, problemText, queueProblems, transactionProblems } from '../../src/inspect/index.ts'
 import { QueueMonitor } from '../../src/inspect/queues/index.ts'
 
 /** The queue after polls with these depths. */
@@ -45,6 +45,11 @@ it.each([
   [{ reason: 'under-way', ageMs: 60_000, databases: [] }, 0],
 ])('the transaction %j makes %i problem', (row, count) => {
   expect(transactionProblems([{ id: 'a/1/1', databases: ['orders'], ...row }])).toHaveLength(count)
+})
+
+it('searches a problem by its kind and its names, not by the fields of its link', () => {
+  const [problem] = queueProblems([{ row: { name: 'a"b', ready: 1, consumers: 0 } }])
+  expect(problemText(problem)).toBe('no consumer\na"b')
 })
 
 it('does not count a member as down that only the console cannot reach', () => {
