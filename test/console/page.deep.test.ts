@@ -419,3 +419,11 @@ it('says so when its tunnel goes silent, and recovers with it', async () => {
   tunnel.acceptConnections()
   await page.getByText('No problems found').waitFor()
 })
+
+it("measures ages on the console's clock, not on the browser's", async () => {
+  const { world, page } = await open('fenbu')
+  await world.app.lock('sku/42')
+  await page.clock.setFixedTime(Date.now() + 86_400_000)
+  await openPage(page, 'Locks')
+  expect(await page.locator('time').textContent()).toMatch(/^(\d+ min )?(\d+ s )?ago$/)
+})

@@ -113,7 +113,10 @@ async function follow<Name extends ViewName>(
       const response = await request(path, stream.signal)
       clearTimeout(timer)
       timer = setTimeout(end, STREAM_MS)
-      for await (const event of readEvents<ViewEvent<Name>>(response.body!)) onEvent(event)
+      for await (const event of readEvents<ViewEvent<Name>>(response.body!)) {
+        if (event.type === 'data') update({ dataMs: event.atMs })
+        onEvent(event)
+      }
     } catch (error) {
       if (stream.signal.reason === 'ended') continue
       onEvent({ type: 'failed', failure: failureOf(error) })

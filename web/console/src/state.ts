@@ -5,6 +5,8 @@ import type { Session } from '../../../src/console/api.ts'
 interface State {
   readonly theme: 'light' | 'dark'
   readonly session?: Session
+  /** The time of the shown data. The clock of the browser may differ from that of the console's machine. */
+  readonly dataMs?: number
   /** Held here, because the row that opened a dialog disappears when its action succeeds. */
   readonly dialog?: ComponentChildren
 }

@@ -2,6 +2,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import type { Failure, Value, ViewName } from '../../../../src/console/api.ts'
 import { UNREACHABLE } from '../client.ts'
 import { urlOf } from '../route.ts'
+import { state } from '../state.ts'
 import { visible } from '../visible.ts'
 import { bytes, dateTime, duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -30,7 +31,7 @@ export function count(value: number | null, tone?: Tone): VNode {
 }
 
 export function ago(atMs: number | undefined): VNode {
-  return atMs ? <time title={dateTime(atMs)}>{t.ago(duration(Date.now() - atMs))}</time> : NONE
+  return atMs ? <time title={dateTime(atMs)}>{t.ago(duration(state.dataMs! - atMs))}</time> : NONE
 }
 
 export function badge(tone: Tone, text: string): VNode {
