@@ -187,7 +187,10 @@ describe.each([
     }
     const name = `q&a=#${MARKUP}`
     const queue = app.mq.queue(name)
-    await queue.consume(() => Promise.reject(new Error(MARKUP)), { retryDelaysMs: [], onDead() {} })
+    await queue.consume(() => Promise.reject(new Error(`${MARKUP}\n  at line two`)), {
+      retryDelaysMs: [],
+      onDead() {},
+    })
     await queue.send({ text: MARKUP, padding: 'x'.repeat(100_000) })
     await expectText(row(page, 'Dead letters'))
     await link(page, name).click()
@@ -196,6 +199,7 @@ describe.each([
     await page.locator('summary').click()
     await expectText(page.locator('.group .value'))
     await expectText(page.locator('.group dd'))
+    expect(await page.locator('.group dd').allInnerTexts()).toContain(`Error: ${MARKUP}\n  at line two`)
     await page.getByText(/Truncated: the whole value has 97\.\d KiB/).waitFor()
 
     await situations.provideService(world, 'order', { metadata: { note: MARKUP } })
