@@ -97,18 +97,20 @@ function Replay({ queue, group, onEnd }: ReplayProps): VNode {
       />
     </Field>
   )
+  const request = {
+    queue,
+    dryRun: false,
+    ...(group && { group: { reason: group.reason, error: group.error } }),
+    ...(limits.limit && { limit: Number(limits.limit) }),
+    ...(limits.rate && { rate: Number(limits.rate) }),
+  }
   return (
     <Action
       name="replay"
       label={words.replay}
       onEnd={onEnd}
-      request={{
-        queue,
-        dryRun: false,
-        ...(group && { group: { reason: group.reason, error: group.error } }),
-        ...(limits.limit && { limit: Number(limits.limit) }),
-        ...(limits.rate && { rate: Number(limits.rate) }),
-      }}
+      request={request}
+      limitedTo={({ replayed }) => (replayed > 0 ? { ...request, limit: replayed } : undefined)}
       result={({ replayed, skipped, dryRun }) => (
         <Notice tone={dryRun ? 'neutral' : 'ok'}>
           {(dryRun ? words.wouldReplay : words.replayed)(number(replayed), number(skipped))}

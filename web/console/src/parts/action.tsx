@@ -15,13 +15,15 @@ interface ActionProps<Name extends ActionName> {
   /** The fields of the request. */
   readonly children?: ComponentChildren
   readonly result: (result: Actions[Name]['result']) => ComponentChildren
+  /** The request that does no more than a dry run has shown; undefined if there is nothing to do. Default: `request`. */
+  readonly limitedTo?: (dryRun: Actions[Name]['result']) => Actions[Name]['request'] | undefined
   /** Called when a run that was not dry has ended, with whatever outcome. */
   readonly onEnd?: () => void
 }
 
 /** A form that shows the equivalent command of an action, runs the action, and shows its progress and result. */
 export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode {
-  const { name, request, label, children, result, onEnd } = props
+  const { name, request, label, children, result, limitedTo = () => request, onEnd } = props
   const body = JSON.stringify(request)
   const [run, setRun] = useState<{
     body: string
@@ -35,13 +37,16 @@ export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode
   const hasDryRun = 'dryRun' in request
   const isRunning = event?.type === 'started' || event?.type === 'progress'
   const canStart = state.session?.canWrite === true && !isRunning
-  const canRun = canStart && (!hasDryRun || (run?.body === body && run.isDry && event?.type === 'done'))
+  const checked =
+    run?.body === body && run.isDry && event?.type === 'done' ? limitedTo(event.result) : undefined
+  const canRun = canStart && (!hasDryRun || checked !== undefined)
 
   async function start(isDry: boolean): Promise<void> {
+    const sent = isDry ? { ...request, dryRun: true } : (checked ?? request)
     running.current = new AbortController()
     const { signal } = running.current
     setRun({ body, isDry, event: { type: 'started', command: '' } })
-    for await (const event of runAction(name, isDry ? { ...request, dryRun: true } : request, signal))
+    for await (const event of runAction(name, sent, signal))
       setRun({ body, isDry, event: signal.aborted && event.type === 'failed' ? { type: 'stopped' } : event })
     if (!isDry) onEnd?.()
   }
@@ -55,7 +60,7 @@ export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode
     <div class="action">
       <form onSubmit={submit}>
         {children}
-        <Command name={name} body={body} />
+        <Command name={name} body={JSON.stringify(checked ?? request)} />
         {state.session?.canWrite === false && <Notice tone="neutral">{prose(t.action.needsWrite)}</Notice>}
         <div class="buttons">
           <button type="submit" class={canRun && hasDryRun ? '' : 'primary'} aria-disabled={!canStart}>
