@@ -54,7 +54,7 @@ export function addressOf(
     source === 'outbox'
       ? [...Object.values(databases), ...outboxes.map(({ url }) => url)]
       : (urls[source] ?? [])
-  return all.map(withoutCredentials).join() || undefined
+  return all.map(withoutCredentials).join(source === 'outbox' ? '\n' : ',') || undefined
 }
 
 /** The URLs of a source, with `digest` as the login of those that have none. Throws `INSPECT_NOT_CONFIGURED`. */
