@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { createBackup } from '../../src/server/index.ts'
-import { dataWhere, startConsole } from './client.ts'
+import { startConsole } from './client.ts'
 import { consoleContract } from './contract.ts'
 import { diskAlarm, noQuorum, openWorld } from './situations.ts'
 
@@ -41,33 +41,41 @@ it('shows which members can stop and a lost quorum, also after the given member 
   const world = await openWorld('cluster')
   const { addresses } = world.cluster
   const page = await startConsole(['--url', `fenbu://${addresses[2]}`, '--timeout-ms', '2000'])
-  const healthy = await dataWhere(page.watch('cluster'), ({ members }) =>
-    members.every(({ canStop }) => canStop),
-  )
-  expect(healthy.members.map(({ address }) => address).sort()).toEqual(addresses.toSorted())
-  expect(healthy.members[0]).toMatchObject({
+  // Each state is awaited as a whole: leaders change and step down group by group.
+  const cluster = async () => {
+    const { members, groups } = await page.view('cluster')
+    return { members: addresses.map((one) => members.find(({ address }) => address === one)), groups }
+  }
+  const healthy = {
+    canStop: true,
     disk: expect.any(Object),
     groups: { coordination: { role: 'voter', lag: expect.any(Number) } },
+  }
+  await expect.poll(cluster).toMatchObject({
+    members: [healthy, healthy, healthy],
+    groups: expect.arrayContaining([
+      expect.objectContaining({ leader: expect.toBeOneOf(addresses), reachable: 3, needed: 2 }),
+    ]),
   })
-  expect(healthy.groups[0]).toMatchObject({ leader: expect.toBeOneOf(addresses), reachable: 3, needed: 2 })
 
   await world.cluster.stopMember(2)
-  const { members } = await dataWhere(page.watch('cluster'), ({ members }) =>
-    members.some((one) => !one.isReachable && one.canStop),
-  )
-  expect(members.filter(({ canStop }) => canStop)).toMatchObject([{ address: addresses[2] }])
-  expect(members.find(({ canStop }) => !canStop).atRisk[0]).toMatchObject({ remaining: 1, needed: 2 })
+  const needed = {
+    canStop: false,
+    atRisk: expect.arrayContaining([expect.objectContaining({ remaining: 1, needed: 2 })]),
+  }
+  await expect
+    .poll(cluster)
+    .toMatchObject({ members: [needed, needed, { isReachable: false, canStop: true }] })
 
   const restore = await noQuorum(world)
-  const { problems } = await dataWhere(
-    page.watch('overview'),
-    ({ problems }) => problems.items[0]?.reachable === 1,
-  )
-  expect(problems.items[0]).toMatchObject({
-    code: 'no-quorum',
-    needed: 2,
-    groups: expect.arrayContaining(['coordination']),
-  })
+  await expect
+    .poll(async () => (await page.problems())[0])
+    .toMatchObject({
+      code: 'no-quorum',
+      reachable: 1,
+      needed: 2,
+      groups: expect.arrayContaining(['coordination']),
+    })
   await restore()
   await expect.poll(page.problems).toEqual([])
 })

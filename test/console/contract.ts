@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { hostname } from 'node:os'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import { dataWhere, startConsole } from './client.ts'
+import { startConsole } from './client.ts'
 import * as situations from './situations.ts'
 
 export function consoleContract(kind: situations.WorldKind): void {
@@ -14,17 +14,12 @@ export function consoleContract(kind: situations.WorldKind): void {
 
   it('lists the problems of queues worst first, and replays dead letters group by group', async () => {
     const { world, page } = await open()
-    expect(await page.problems()).toEqual([])
-    const { handled } = await situations.deadLetters(world)
+    await expect.poll(page.problems).toEqual([])
+    const { handled, untilDead } = await situations.deadLetters(world)
     const consume = await situations.queueWithoutConsumer(world)
     const endGrowth = await situations.growingQueue(world)
     await situations.serviceWithoutProvider(world)
-    const { problems } = await dataWhere(
-      page.watch('overview'),
-      ({ problems }) =>
-        problems.total === 4 && problems.items[1].ready === 3 && problems.items[3].count === 5,
-    )
-    expect(problems.items).toMatchObject([
+    await expect.poll(page.problems).toMatchObject([
       {
         code: 'no-provider',
         service: 'payment',
@@ -33,12 +28,12 @@ export function consoleContract(kind: situations.WorldKind): void {
       },
       { code: 'no-consumer', queue: 'mails', ready: 3, severity: 'warning' },
       { code: 'queue-growing', queue: 'reports', perSecond: expect.toSatisfy((rate) => rate > 0) },
-      { code: 'dead-letters', queue: 'orders', link: { view: 'queue', name: 'orders' } },
+      { code: 'dead-letters', queue: 'orders', count: 5, link: { view: 'queue', name: 'orders' } },
     ])
     await Promise.all([endGrowth(), consume(), situations.provideService(world, 'payment')])
-    expect((await page.view('queues', { sort: 'dead', pageSize: 1 })).items).toMatchObject([
-      { name: 'orders', dead: 5, consumers: 1 },
-    ])
+    await expect
+      .poll(() => page.view('queues', { sort: 'dead', pageSize: 1 }))
+      .toMatchObject({ items: [{ name: 'orders', dead: 5, consumers: 1 }] })
 
     const read = await page.act('read-dead-letters', { queue: 'orders' })
     expect(read).toMatchObject({
@@ -57,26 +52,26 @@ export function consoleContract(kind: situations.WorldKind): void {
       queue: 'orders',
       group: { reason, error },
     }))
+    await untilDead(5)
     expect(await page.act('replay', { ...stock, dryRun: true })).toEqual({
       replayed: 3,
       skipped: 2,
       dryRun: true,
     })
+    await untilDead(5)
     expect(handled).toEqual([])
     expect((await page.events('replay', { ...stock, dryRun: false })).slice(-2)).toEqual([
       { type: 'progress', read: 5, total: 5 },
       { type: 'done', result: { replayed: 3, skipped: 2, dryRun: false } },
     ])
     await expect.poll(() => handled.toSorted()).toEqual([1, 2, 3])
+    await untilDead(2)
     expect(await shell(await page.command('replay', { ...card, dryRun: false }))).toBe(
       '2 message(s) replayed\n',
     )
     await expect.poll(() => handled.toSorted()).toEqual([1, 2, 3, 4, 5])
-    await dataWhere(
-      page.watch('overview'),
-      ({ problems, pending }) => problems.total === 0 && pending.length === 0,
-    )
-    expect(commandsDone(page)).toEqual(['mq get', 'mq replay', 'mq replay'])
+    await expect.poll(page.problems).toEqual([])
+    await expect.poll(() => commandsDone(page)).toEqual(['mq get', 'mq replay', 'mq replay'])
   })
 
   it('shows services, locks and znodes, and calls methods', async () => {
@@ -90,15 +85,18 @@ export function consoleContract(kind: situations.WorldKind): void {
     expect((await page.view('services')).items).toEqual([
       { name: 'order', up: 1, draining: 0, versions: ['1.2.0'] },
     ])
-    expect(await page.view('service', { name: 'order' })).toMatchObject({
-      instances: {
-        items: [{ version: '1.2.0', weight: 7, health: 'up', metadata: { 'dubbo.token': '***' } }],
-      },
-      interfaces: [
-        { version: '1.2.0', methods: expect.arrayContaining([expect.objectContaining({ name: 'buy' })]) },
-      ],
-      rules: { version: 1, items: [{ text: expect.stringContaining('"ord*"') }] },
-    })
+    // On a busy machine, the instance may miss the short time limit of one probe.
+    await expect
+      .poll(() => page.view('service', { name: 'order' }))
+      .toMatchObject({
+        instances: {
+          items: [{ version: '1.2.0', weight: 7, health: 'up', metadata: { 'dubbo.token': '***' } }],
+        },
+        interfaces: [
+          { version: '1.2.0', methods: expect.arrayContaining([expect.objectContaining({ name: 'buy' })]) },
+        ],
+        rules: { version: 1, items: [{ text: expect.stringContaining('"ord*"') }] },
+      })
     const buy = { service: 'order', method: 'buy', args: `["it's 键盘", -9007199254740993]` }
     const { value } = await page.act('call', buy)
     expect(JSON.parse(value.text)).toEqual({ item: "it's 键盘", count: '-9007199254740993' })
@@ -131,9 +129,9 @@ export function consoleContract(kind: situations.WorldKind): void {
       token: `${lease.token.value}`,
       process: `${hostname()}:${process.pid}`,
     }
-    expect((await page.view('locks')).items).toMatchObject([
-      { name: 'sku/42', kind: 'lock', holders: [holder], waiterCount: 0 },
-    ])
+    await expect
+      .poll(() => page.view('locks'))
+      .toMatchObject({ items: [{ name: 'sku/42', kind: 'lock', holders: [holder], waiterCount: 0 }] })
     await lease.close()
   })
 
@@ -159,8 +157,7 @@ export function consoleContract(kind: situations.WorldKind): void {
 
     const { sent } = await situations.stuckOutboxEvent(world)
     const { balances } = await situations.transactionInDoubt(world)
-    const { problems } = await dataWhere(page.watch('overview'), ({ problems }) => problems.total === 2)
-    expect(problems.items).toMatchObject([
+    await expect.poll(page.problems).toMatchObject([
       { code: 'transaction-in-doubt', reason: 'committed' },
       {
         code: 'outbox-stuck',
@@ -170,7 +167,7 @@ export function consoleContract(kind: situations.WorldKind): void {
         error: expect.stringContaining('refused it'),
       },
     ])
-    const { id } = problems.items[0].link
+    const [{ id }] = (await page.view('transactions')).items
     expect(await page.view('transaction', { id })).toMatchObject({
       resolutions: ['recover'],
       locks: expect.arrayContaining([

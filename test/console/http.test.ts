@@ -391,7 +391,15 @@ describe('an action', () => {
 
   it('excludes another on its queue, and a replay stops without loss when its page leaves', async () => {
     const { page, app } = await openOnServer()
-    const { handled } = await deadLetters({ app })
+    const { handled, untilDead } = await deadLetters({ app })
+    // At one message a second, the replay outlasts the time limit of the test.
+    const ids = Array.from({ length: 300 }, (_, at) => at + 1)
+    const channel = await app.mq.channel()
+    for (const id of ids.slice(5))
+      channel.publish({ exchange: '', routingKey: 'orders.dead' }, Buffer.from(`{"id":${id}}`), {
+        contentType: 'application/json',
+      })
+    await untilDead(ids.length)
     const running = eventsOf(await page.post('actions/replay', { queue: 'orders', rate: 1, dryRun: false }))
     expect((await running.next()).value.type).toBe('started')
     expect(await page.act('read-dead-letters', { queue: 'orders' })).toMatchObject({ code: 'CONSOLE_BUSY' })
@@ -400,7 +408,7 @@ describe('an action', () => {
       .poll(() => page.logged.at(-1))
       .toMatchObject({ action: 'replay', outcome: 'CLI_INTERRUPTED' })
     expect((await page.act('replay', { queue: 'orders', dryRun: false })).replayed).toBeGreaterThan(0)
-    await expect.poll(() => handled.toSorted()).toEqual([1, 2, 3, 4, 5])
+    await expect.poll(() => handled.toSorted((a, b) => a - b)).toEqual(ids)
   })
 })
 

@@ -6,12 +6,14 @@ import { fenbu } from '../cli/command-line.ts'
 export function locksContract(urlOf: () => Promise<string>): void {
   it('fenbu locks lists holders with their tokens, and waiters in order', async () => {
     const [url, prefix] = [await urlOf(), randomUUID()]
-    const listed = async () => JSON.parse((await fenbu('locks', prefix, '--url', url, '--json')).stdout)
+    const list = async (...args) =>
+      (await fenbu('locks', ...args, '--url', url, '--timeout-ms', '60000')).stdout
+    const listed = async () => JSON.parse(await list(prefix, '--json'))
     const [locks, other] = [connect(url), connect(url)]
     onTestFinished(() => Promise.all([locks.close(), other.close()]))
     const name = `${prefix}/键盘 {*}%`
     const lease = await locks.lock(name)
-    const waiting = other.lock(name)
+    const waiting = other.lock(name, { timeoutMs: 240_000 })
     const permits = [await locks.permit(`${prefix}/pool`, 2), await other.permit(`${prefix}/pool`, 2)]
     await expect.poll(listed).toMatchObject([
       {
@@ -30,9 +32,7 @@ export function locksContract(urlOf: () => Promise<string>): void {
     ])
     const [, { holders, waiters }] = await listed()
     expect(holders[0].token).toBe(lease.token?.value.toString())
-    expect((await fenbu('locks', name, '--url', url)).stdout).toContain(
-      `${name}\tlock\tholds\texclusive\t${lease.token?.value ?? '-'}\t`,
-    )
+    expect(await list(name)).toContain(`${name}\tlock\tholds\texclusive\t${lease.token?.value ?? '-'}\t`)
     await Promise.all([lease, ...permits].map((held) => held.close()))
     const next = await waiting
     expect(await listed()).toMatchObject([{ name, holders: [{ id: waiters[0].id }], waiters: [] }])

@@ -136,7 +136,8 @@ export async function growingQueue({ app }: World, name = 'reports') {
 
 /**
  * Makes three dead letters with the error `out of stock: sku N`, and two with `<b>card declined</b>`. The consumer stays, and
- * adds the `id` of each message that it gets from then on to `handled`.
+ * adds the `id` of each message that it gets from then on to `handled`. `untilDead` waits for a number of ready dead letters:
+ * RabbitMQ returns those that an action has held only after the action has ended.
  */
 export async function deadLetters({ app }: World, name = 'orders') {
   const queue = app.mq.queue(name)
@@ -150,13 +151,11 @@ export async function deadLetters({ app }: World, name = 'orders') {
   for (let id = 1; id <= 5; id++) await queue.send({ id, item: 'HHKB键盘', password: 'hunter2' })
   await expect.poll(() => dead).toBe(5)
   const channel = await app.mq.channel()
-  await expect
-    .poll(
-      async () =>
-        (await channel.call('queue.declare', { queue: `${name}.dead`, passive: true })).messageCount,
-    )
-    .toBe(5)
-  return { handled }
+  const depth = async () =>
+    (await channel.call('queue.declare', { queue: `${name}.dead`, passive: true })).messageCount
+  const untilDead = async (count) => await expect.poll(depth).toBe(count)
+  await untilDead(5)
+  return { handled, untilDead }
 }
 
 /** Kills a coordinator after its decision to commit. Once the transaction is recovered, `balances` gives 90 and 110. */

@@ -121,11 +121,10 @@ describe('in an empty project', () => {
     const web = commands.start(/^npx fenbu console/, project)
     const page = clientOf((await web.printed(/(http:\S+)\n/))[1]!)
     expect(await (await fetch(page.origin)).text()).toContain('<html')
-    expect((await page.view('services')).items).toMatchObject([{ name: 'order' }, { name: 'stock' }])
-    expect((await page.view('queues')).items).toMatchObject([{ consumers: 1 }])
-    expect((await page.view('locks')).items).toMatchObject([
-      { name: expect.stringMatching(/^worker:order:/) },
-    ])
+    const rows = (view) => async () => (await page.view(view)).items
+    await expect.poll(rows('services')).toMatchObject([{ name: 'order' }, { name: 'stock' }])
+    await expect.poll(rows('queues')).toMatchObject([{ consumers: 1 }])
+    await expect.poll(rows('locks')).toMatchObject([{ name: expect.stringMatching(/^worker:order:/) }])
     await web.signal('SIGINT')
 
     // A second stock service has its own stock, and takes the calls when the first has stopped.

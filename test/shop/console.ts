@@ -7,8 +7,8 @@ export function describeConsole(theShop: () => OpenShop): void {
     const [, link] = await theShop().program.printed(/in the console:\s+(http:\S+)\n/)
     const page = clientOf(link)
     const names = async (view) => (await page.view(view)).items.map(({ name }) => name)
-    expect(await names('services')).toEqual(expect.arrayContaining(['order', 'stock']))
-    expect(await names('queues')).not.toEqual([])
+    await expect.poll(() => names('services')).toEqual(expect.arrayContaining(['order', 'stock']))
+    await expect.poll(() => names('queues')).toContainEqual(expect.any(String))
     await expect.poll(() => page.view('overview')).toMatchObject({ problems: { items: [] }, unchecked: [] })
   })
 }
