@@ -375,7 +375,7 @@ it('opens each view from its URL, with readable text in both languages and theme
     ['/transactions', 'Compensating', '补偿中'],
     [`/transactions?id=${encodeURIComponent(id)}`, 'Ways to resolve it', '处理方式'],
     ['/transactions?view=outbox', 'Next attempt', '下次尝试'],
-    ['/locks', 'Fencing token', '隔离令牌'],
+    ['/locks', 'Fencing token', '持有者'],
     ['/znodes?path=/fenbu', 'Data and stat', '数据与状态'],
     ['/cluster', 'Safe to stop', '可安全停止'],
   ]

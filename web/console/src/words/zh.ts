@@ -282,7 +282,7 @@ export const CHINESE: Words = {
     kinds: { lock: '锁', semaphore: '信号量' },
     modes: { exclusive: '独占', shared: '共享', permit: '许可' },
     holder: '持有者',
-    token: '隔离令牌',
+    token: 'Fencing token',
     requested: '申请时间',
     waiters: '等待者',
     waiting: (count) => `${count} 个等待中`,
