@@ -27,7 +27,7 @@ export function LocksView(): VNode {
             [words.holder, ofHolders(whoOf)],
             [words.token, ofHolders(({ token }) => (token ? <code>{token}</code> : NONE)), 'number'],
             [words.requested, ofHolders(({ sinceMs }) => ago(sinceMs))],
-            [words.waiters, waitersOf],
+            [words.waiters, waitersOf, 'text'],
           ]}
         />
       )}
