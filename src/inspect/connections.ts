@@ -11,7 +11,7 @@ import { nodeTimers } from '../host/index.ts'
 import { connect as connectMq, type MqClient } from '../mq/index.ts'
 import { inspectError } from './errors.ts'
 import { type InspectSettings, timeoutFor, tlsFor, urlsOf } from './settings.ts'
-import { checkLogFile, isReplicatedLog, openDatabases, type Targets } from './transactions/index.ts'
+import { hasTable, isReplicatedLog, openDatabases, type Targets } from './transactions/index.ts'
 
 interface Closable {
   close(): unknown
@@ -119,7 +119,9 @@ export function openBroker(settings: InspectSettings): MqClient {
 
 export async function openTargets(settings: InspectSettings): Promise<Targets & Closable> {
   const [url] = urlsOf(settings, 'log')
-  await checkLogFile(url)
+  await checkUsedFile(url, 'fenbu_coordinator', 'decision log')
+  for (const each of Object.values(settings.databases))
+    await checkUsedFile(each, 'fenbu_prepared', 'database')
   const tree = isReplicatedLog(url) ? await openTree(settings, url) : undefined
   try {
     const { databases, close } = await openDatabases(settings.databases)
@@ -133,6 +135,15 @@ export async function openTargets(settings: InspectSettings): Promise<Targets & 
     await tree?.close()
     throw error
   }
+}
+
+/** The transaction manager would add its tables to any other SQLite file, and switch it to WAL. */
+async function checkUsedFile(url: string, table: string, role: string): Promise<void> {
+  if (url.startsWith('sqlite:') && !(await hasTable(url, table)))
+    throw inspectError(
+      'INSPECT_NOT_FOUND',
+      `${url} is not a ${role} of fenbu/transaction: it has no table ${table}; correct the path, or start the application that uses it`,
+    )
 }
 
 /** The caller has the result or the first error already, and a client that did not open has nothing to close. */

@@ -1,7 +1,10 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createServer, request as httpRequest } from 'node:http'
+import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
+import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openConsole } from '../../src/console/index.ts'
 import { createDubboServer, openDubboRegistry } from '../../src/dubbo/index.ts'
@@ -14,7 +17,7 @@ import { freePort } from '../free-port.ts'
 import { closing } from '../orm/databases.ts'
 import { clientOf, dataWhere, eventsOf } from './client.ts'
 import { locksContract } from './locks-contract.ts'
-import { deadLetters, provideService, queueWithoutConsumer } from './situations.ts'
+import { deadLetters, openWorld, provideService, queueWithoutConsumer } from './situations.ts'
 
 async function open(urls = {}, { canWrite = true, pollMs = 20, ...settings } = {}) {
   const logged = []
@@ -174,6 +177,26 @@ describe('a view', () => {
     await coordination.ensure('/apps/shop')
     await expect.poll(page.problems).toEqual([])
   })
+
+  it.each(['log', 'database'])(
+    'leaves another SQLite file unchanged if it is given as the %s',
+    async (role) => {
+      const { urls, folder } = await openWorld('fenbu')
+      const path = join(folder, 'other.db')
+      const other = new Libsql(path)
+      other.exec('create table note (text text)')
+      other.close()
+      const before = readFileSync(path)
+      const [log, orders] = role === 'log' ? [`sqlite:${path}`, urls.orders] : [urls.log, `sqlite:${path}`]
+      const page = await open({ log: [log] }, { databases: { orders } })
+      expect(await page.view('transactions')).toMatchObject({
+        code: 'INSPECT_NOT_FOUND',
+        message: expect.stringContaining('other.db is not a'),
+      })
+      await page.view('outbox')
+      expect(readFileSync(path).equals(before)).toBe(true)
+    },
+  )
 
   it('has the counts of a RabbitMQ whose statistics are disabled, and does not guess its consumers', async () => {
     const broker = createServer(({ url }, response) => {

@@ -12,6 +12,7 @@ export { describeTransaction, stateOf, transactionRow, waitsForSteps } from './s
 export {
   checkLogFile,
   checkLogUrl,
+  hasTable,
   isReplicatedLog,
   openDatabases,
   parseDatabases,

@@ -1,11 +1,10 @@
-import { existsSync } from 'node:fs'
 import { normalizeUrl, withoutCredentials } from '../../base/index.ts'
 import type { SqlDialect } from '../../engines/index.ts'
 import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../transaction/internal.ts'
 import { cliError } from '../cli-errors.ts'
 import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
 import { shortText } from '../values.ts'
-import { openDatabase } from './targets.ts'
+import { BUSY_MS, hasTable, openDatabase } from './targets.ts'
 
 export interface OutboxTarget {
   /** The given name, or else the URL without credentials. */
@@ -33,8 +32,6 @@ interface Opened {
 }
 
 const DATABASE = /^(?:([\w-]+)=\s*)?((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i
-/** Longest wait for the write lock of an SQLite file, in ms. */
-const BUSY_MS = 10_000
 /** Age from which an event without a recorded failure counts as stuck, in ms: no relay may be running. */
 const OVERDUE_MS = 60_000
 
@@ -103,32 +100,18 @@ async function openPool(name: string, url: string, statementMs: number | undefin
 
 /** A file of the transaction manager needs `openSqlite`, which respects a prepared branch. That would add a table to an ORM's file. */
 async function openFile(name: string, url: string): Promise<Opened> {
+  if (await hasTable(url, 'fenbu_prepared')) return await openPool(name, url, undefined)
   const { sqliteOf } = await import('../../engines/index.ts')
-  const { openSqlite } = await import('../../transaction/index.ts')
-  const { databaseOf, TABLE_SQL } = await import('../../transaction/internal.ts')
-  const { path, connect } = await sqliteOf(url)
-  if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)
-  const connection = connect()
-  try {
-    connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
-    if (
-      connection.query(`select name from sqlite_schema where name = 'fenbu_prepared'`, []).rows.length === 0
-    ) {
-      const session = {
-        handle: connection,
-        query: async <Row>(text: string, values: readonly unknown[] = []) =>
-          connection.query<Row>(text, values).rows,
-        lend: () => connection,
-        release() {},
-      }
-      const dialect = { tables: TABLE_SQL.sqlite, isRefusal: () => false }
-      return { database: { name, dialect, open: async () => session }, close: () => connection.close() }
-    }
-  } catch (error) {
-    connection.close()
-    throw error
+  const { TABLE_SQL } = await import('../../transaction/internal.ts')
+  const connection = (await sqliteOf(url)).connect()
+  connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
+  const session = {
+    handle: connection,
+    query: async <Row>(text: string, values: readonly unknown[] = []) =>
+      connection.query<Row>(text, values).rows,
+    lend: () => connection,
+    release() {},
   }
-  connection.close()
-  const file = await openSqlite(url)
-  return { database: databaseOf(name, file), close: () => file.close() }
+  const dialect = { tables: TABLE_SQL.sqlite, isRefusal: () => false }
+  return { database: { name, dialect, open: async () => session }, close: () => connection.close() }
 }

@@ -14,6 +14,9 @@ export interface Targets {
 /** The part of `--database` that is safe to quote. In an invalid URL, the password could be anywhere after it. */
 const BEFORE_CREDENTIALS = /^[\w-]*(=\w+:)?/
 
+/** Longest wait for the lock of an SQLite file, in ms. */
+export const BUSY_MS = 10_000
+
 /** The URLs of `NAME=URL` texts, by name. Throws `CLI_ARGUMENT_INVALID`. */
 export function parseDatabases(texts: readonly string[]): Readonly<Record<string, string>> {
   const urls: Record<string, string> = {}
@@ -80,6 +83,19 @@ export async function openDatabase(
   }
   const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
   return { handle: pool, close: () => pool.end() }
+}
+
+/** Whether an SQLite file has a table. Unlike `openSqlite`, this adds no table and keeps the journal mode. */
+export async function hasTable(url: string, table: string): Promise<boolean> {
+  await checkFile(url)
+  const { sqliteOf } = await import('../../engines/index.ts')
+  const connection = (await sqliteOf(url)).connect()
+  try {
+    connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
+    return connection.query('select 1 from sqlite_schema where name = $1', [table]).rows.length > 0
+  } finally {
+    connection.close()
+  }
 }
 
 /** Opening a misspelled path would create an empty database, in which nothing seems to be in doubt. */
