@@ -55,17 +55,17 @@ export function queueDefinition({ name, virtualHost, isDurable, isAutoDelete, ar
   return { name, vhost: virtualHost, durable: isDurable, auto_delete: isAutoDelete, arguments: args }
 }
 
+/** Adds no fields after a spread: V8 would give each record hidden classes of its own, which is slow for a long list. */
 export function queueRecord(server: ManagedBroker, queue: Queue): Fields {
-  return {
-    ...queueDefinition(queue),
+  const state = {
     exclusive: queue.isExclusive,
     type: queue.settings.type,
     node: NODE,
     state: 'running',
     consumers: queue.consumers.size,
-    ...messageCounts([listQueue(queue)]),
-    message_stats: queueStats(server, queue),
   }
+  const stats = { message_stats: queueStats(server, queue) }
+  return Object.assign(queueDefinition(queue), state, messageCounts([listQueue(queue)]), stats)
 }
 
 export function messageCounts(queues: readonly QueueListing[]): Fields {

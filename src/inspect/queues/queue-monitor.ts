@@ -55,22 +55,23 @@ export class QueueMonitor {
     return Object.fromEntries(columns)
   }
 
+  /** New fields precede each spread: after it, V8 would give each of many queues a hidden class of its own. */
   #withTrend(group: QueueGroup, atMs: number): WatchedQueue {
     const { name, ready } = group.row
     const start = this.#depths.findIndex((poll) => poll.ready.has(name))
     const polls = this.#depths.length - start
-    if (group.row.outage || polls < 2) return { ...group, atMs, isGrowing: false }
+    if (group.row.outage || polls < 2) return { atMs, isGrowing: false, ...group }
     const first = { atMs: this.#depths[start]!.atMs, ready: this.#depths[start]!.ready.get(name)! }
     const middle = this.#depths[start + Math.floor(polls / 2)]!.ready.get(name) ?? 0
     const { changePerSecond, emptyInSeconds } = trendOf(first, { atMs, ready })
     const row = {
-      ...group.row,
       growth: changePerSecond ?? 0,
+      ...group.row,
       ...(emptyInSeconds ? { emptyInMs: 1_000 * emptyInSeconds } : {}),
     }
     const isGrowing =
       polls >= GROWTH_POLLS_MIN && first.ready < middle && middle < ready && ready - first.ready >= GROWTH_MIN
-    return { ...group, row, atMs, isGrowing }
+    return { atMs, isGrowing, ...group, row }
   }
 }
 
