@@ -14,38 +14,54 @@ import { RawClient } from './mq/raw-client.js'
 
 export const title = 'Console'
 
-const QUEUES = 10_000
+/** The short list shows the time that the browser and the page take by themselves. */
+const QUEUES = [50, 10_000]
 const ROUNDS = { full: 11, quick: 2 }
 const DECLARERS = 50
 
 export async function run({ log, quick }) {
   const cli = join(publish(), 'cli/main.js')
   const data = await mkdtemp(join(tmpdir(), 'fenbu-bench-'))
-  const port = await freePort()
   const browser = await chromium.launch({ executablePath: process.env.FENBU_CHROMIUM ?? '/usr/bin/chromium' })
-  let server
+  const cases = []
   try {
-    server = await start(cli, 'server', '--port', `${port}`, '--data', data, '--log-level', 'warn')
-    await declareQueues(port)
-    const took = []
-    for (let round = 1; round <= (quick ? ROUNDS.quick : ROUNDS.full); round++) {
-      const served = await start(cli, 'console', '--port', '0', '--url', `fenbu://127.0.0.1:${port}`)
-      took.push(await firstRowsMs(browser, /http:\S+/.exec(served.line)[0]).finally(served.stop))
-      log(`round ${round}: ${took.at(-1)} ms`)
+    for (const queues of QUEUES) {
+      const port = await freePort()
+      const flags = ['--port', `${port}`, '--data', join(data, `${queues}`), '--log-level', 'warn']
+      cases.push({ queues, port, took: [], server: await start(cli, 'server', ...flags) })
+      await declareQueues(port, queues)
     }
-    return { bench: 'console', queues: QUEUES, medianMs: median(took), slowestMs: Math.max(...took) }
+    for (let round = 1; round <= (quick ? ROUNDS.quick : ROUNDS.full); round++)
+      for (const { queues, port, took } of cases) {
+        const served = await start(cli, 'console', '--port', '0', '--url', `fenbu://127.0.0.1:${port}`)
+        took.push(await firstRowsMs(browser, /http:\S+/.exec(served.line)[0], queues).finally(served.stop))
+        log(`round ${round}, ${queues} queues: ${took.at(-1)} ms`)
+      }
+    return {
+      bench: 'console',
+      cases: cases.map(({ queues, took }) => ({
+        queues,
+        medianMs: median(took),
+        slowestMs: Math.max(...took),
+      })),
+    }
   } finally {
     await browser.close()
-    await server?.stop()
+    for (const { server } of cases) await server.stop()
     await rm(data, { recursive: true })
   }
 }
 
-export function report({ queues, medianMs, slowestMs }) {
-  return `${table(['queues', 'ms until the first rows, median', 'slowest'], [[queues.toLocaleString('en'), medianMs, slowestMs]])}
+export function report({ cases }) {
+  const rows = cases.map(({ queues, medianMs, slowestMs }) => [
+    queues.toLocaleString('en'),
+    medianMs,
+    slowestMs,
+  ])
+  return `${table(['queues', 'ms until the first rows, median', 'slowest'], rows)}
 
 From the start of the navigation in Chromium to the frame after the rows, on a fenbu server with durable queues. Each round has a new
-console process and an empty browser cache.`
+console process and an empty browser cache. The browser shares the two cores, and its start takes most of the time of the short list.`
 }
 
 async function start(...args) {
@@ -57,17 +73,17 @@ async function start(...args) {
 }
 
 /** Several connections, so that their declarations share a sync. */
-async function declareQueues(port) {
+async function declareQueues(port, count) {
   let next = 0
   const declare = async () => {
     const client = await RawClient.open(port)
-    while (next < QUEUES) await client.declare(`queue-${next++}`, true)
+    while (next < count) await client.declare(`queue-${next++}`, true)
     client.end()
   }
   await Promise.all(Array.from({ length: DECLARERS }, declare))
 }
 
-async function firstRowsMs(browser, link) {
+async function firstRowsMs(browser, link, queues) {
   const page = await browser.newPage({ locale: 'en-US' })
   try {
     await page.addInitScript(() => {
@@ -78,7 +94,7 @@ async function firstRowsMs(browser, link) {
       })
     })
     await page.goto(link.replace('/#', '/queues#'))
-    await page.getByText(`${QUEUES.toLocaleString('en')} in total`).waitFor()
+    await page.getByText(`${queues.toLocaleString('en')} in total`).waitFor()
     return Math.round(await page.evaluate(() => globalThis.firstRows))
   } finally {
     await page.close()
