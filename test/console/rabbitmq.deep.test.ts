@@ -73,7 +73,7 @@ it('warns instead of hanging when an alarm blocks the copy of a dead letter near
   await depth()
   channel.publish({ exchange: '', routingKey: 'a.dead' }, Buffer.from('1'), { deliveryMode: 2 })
   const page = await startConsole([...world.flags, '--write', '--timeout-ms', '5000'])
-  await diskAlarm(world)
+  const clear = await diskAlarm(world)
   const read = async () => {
     await expect.poll(depth).toBe(1)
     return await page.act('read-dead-letters', { queue: 'a' })
@@ -82,5 +82,7 @@ it('warns instead of hanging when an alarm blocks the copy of a dead letter near
   expect(await read()).toMatchObject({
     message: expect.stringMatching(/resource alarm.*may make the broker drop it/),
   })
+  await clear()
+  await expect.poll(async () => (await page.act('read-dead-letters', { queue: 'a' })).read).toBeGreaterThan(0)
   expect(await page.stop()).toEqual([0, null])
 })
