@@ -84,6 +84,7 @@ export interface Views {
   readonly transaction: { readonly query: { readonly id: string }; readonly data: TransactionDetail }
   /** The events that have failed or are overdue. */
   readonly outbox: { readonly query: ListQuery; readonly data: OutboxList }
+  /** A lock with several holders has a row for each. */
   readonly locks: { readonly query: ListQuery; readonly data: Page<LockRow> }
   /** The list query applies to the children. The default path is `/`. */
   readonly znode: { readonly query: ListQuery & { readonly path?: string }; readonly data: Znode }

@@ -111,7 +111,12 @@ export function viewsOf(inspector: Inspector): ViewTable {
         ...totals,
         unlisted: Math.max(0, topics.reduce((sum, { count }) => sum + count, 0) - events.length),
       })),
-    locks: (fields) => listView(fields, locks, (rows, query) => pageOf(rows, query, ({ name }) => name)),
+    locks: (fields) =>
+      listView(fields, locks, (rows, query) =>
+        pageOf(rows.flatMap(rowsOfHolders), query, ({ name, holders }) =>
+          [name, ...holders.map(({ process, session, id }) => process ?? session ?? id)].join(' '),
+        ),
+      ),
     znode(fields) {
       const [{ path = '/' }, query] = [fields.optional('path', fields.text), listQuery(fields)]
       if (!path.startsWith('/'))
@@ -199,6 +204,11 @@ function overview(
       }
     },
   }
+}
+
+/** A read lock or a semaphore can have any number of holders. With one row for each, they are paged too. */
+function rowsOfHolders(lock: inspect.LockRow): readonly inspect.LockRow[] {
+  return lock.holders.length > 1 ? lock.holders.map((holder) => ({ ...lock, holders: [holder] })) : [lock]
 }
 
 function poll<Value>(key: string, source: Source, read: Poll<Value>['read']): Poll<Value> {

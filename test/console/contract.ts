@@ -132,7 +132,17 @@ export function consoleContract(kind: situations.WorldKind): void {
     await expect
       .poll(() => page.view('locks'))
       .toMatchObject({ items: [{ name: 'sku/42', kind: 'lock', holders: [holder], waiterCount: 0 }] })
-    await lease.close()
+    const readers = await Promise.all([1, 2, 3].map(() => world.app.locks.lockShared('prices')))
+    await expect
+      .poll(() => page.view('locks', { search: holder.process, pageSize: 2, page: 2 }))
+      .toMatchObject({
+        total: 4,
+        items: [
+          { name: 'prices', holders: [{ mode: 'shared' }] },
+          { name: 'sku/42', holders: [holder] },
+        ],
+      })
+    await Promise.all([lease, ...readers].map((held) => held.close()))
   })
 
   it('resolves a transaction in doubt and a stuck step, and retries an outbox event', async () => {

@@ -324,6 +324,39 @@ it('keeps the view, search, order and page in the URL, and the token out of it',
   await expectView('/queues?page=x&sort=y', 'queue-100')
 })
 
+it('pages and searches the methods of a service and the groups of dead letters', async () => {
+  const { world, served, page } = await open('fenbu')
+  // Errors that differ only in digits would form one group.
+  const words = [...'abcdefgh'].flatMap((first) => [...'stuvwxyz'].map((second) => `do_${first}${second}`))
+  const methods = Object.fromEntries(words.map((word) => [word, async () => {}]))
+  await world.app.provide('order', methods, { methods: words })
+  const queue = world.app.mq.queue('orders')
+  await queue.consume((word) => Promise.reject(new Error(word)), { retryDelaysMs: [], onDead() {} })
+  for (const word of words) await queue.send(word)
+  const expectPaged = async (card, rows, path) => {
+    await card.getByText('Page 1 of 2 · 64 rows').waitFor()
+    expect(await rows.count()).toBe(50)
+    await button(card, 'Next').click()
+    await expect.poll(() => rows.count()).toBe(14)
+    expect(page.url()).toBe(`${served.origin}${path}-page=2`)
+    await card.getByRole('searchbox').fill('DO_BT')
+    await expect.poll(() => rows.allTextContents()).toEqual([expect.stringContaining('do_bt')])
+    expect(page.url()).toBe(`${served.origin}${path}-search=DO_BT`)
+    await card.getByRole('searchbox').fill('absent')
+    await card.getByText('Nothing matches the search.').waitFor()
+    // The view's other list is not searched.
+    expect(await page.getByText('Nothing matches the search.').count()).toBe(1)
+  }
+
+  await page.goto(`${served.origin}/services?name=order`)
+  const methodList = page.getByRole('region', { name: 'Methods' })
+  await expectPaged(methodList, methodList.locator('tbody tr'), '/services?name=order&methods')
+  await followProblem(page, 'Dead letters', '64 messages')
+  await button(page, 'Read and group by error').click()
+  const groupList = page.getByRole('region', { name: 'Dead letters' })
+  await expectPaged(groupList, groupList.locator('.group'), '/queues?name=orders&errors')
+})
+
 it('says what is missing: the token, --write, a flag, an engine, or the console itself', async () => {
   const world = await situations.openWorld('fenbu')
   await situations.deadLetters(world)

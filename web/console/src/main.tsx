@@ -125,7 +125,7 @@ addEventListener('keydown', (event) => {
   if (isTyping || document.querySelector('dialog[open]') || event.ctrlKey || event.metaKey || event.altKey)
     return
   const page = PAGES[Number(event.key) - 1]?.[0]
-  const search = event.key === '/' && document.querySelector<HTMLElement>('.search input')
+  const search = event.key === '/' && document.querySelector<HTMLElement>('input[name=search]')
   if (page) navigate(urlOf(page))
   if (search) search.focus()
   if (page || search) event.preventDefault()

@@ -52,8 +52,11 @@ export function parameter(name: string): string | undefined {
   return new URLSearchParams(location.search).get(name) ?? undefined
 }
 
-export function listQuery(): ListQuery {
-  const [search, page] = [parameter('search'), Number(parameter('page'))]
+/** The second list of a view has a prefix before its parameters, as in `methods-page`. */
+export type ListPrefix = '' | 'methods-' | 'errors-'
+
+export function listQuery(prefix: ListPrefix = ''): ListQuery {
+  const [search, page] = [parameter(`${prefix}search`), Number(parameter(`${prefix}page`))]
   return { ...(search && { search }), ...(Number.isSafeInteger(page) && page > 1 && { page }) }
 }
 

@@ -1,9 +1,11 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { DeadLetterGroup, DeadLetters } from '../../../../src/console/api.ts'
+import { pageOf } from '../../../../src/inspect/paging.ts'
 import { Action, dialogButton, Field } from '../parts/action.tsx'
-import { Card, Facts } from '../parts/layout.tsx'
+import { Card, Facts, Pager, Search } from '../parts/layout.tsx'
 import { Notice, names, ValueText } from '../parts/text.tsx'
+import { listQuery } from '../route.ts'
 import { number } from '../words/format.ts'
 import { t } from '../words/language.ts'
 
@@ -43,13 +45,20 @@ export function DeadLettersCard({ queue, dead }: { readonly queue: string; reado
 
 function Groups({ letters, ...replay }: ReplayProps & { readonly letters: DeadLetters }): VNode {
   const words = t.deadLetters
+  const page = pageOf(
+    letters.groups,
+    listQuery('errors-'),
+    ({ reason, error }) => error || words.reasons[reason],
+  )
   return (
     <>
       <Notice tone={letters.read < letters.total ? 'warning' : 'neutral'}>
         {words.wereRead(number(letters.read), number(letters.total))}{' '}
         {letters.mayBeReordered && words.reordered}
       </Notice>
-      {letters.groups.map((group) => (
+      {letters.read > 0 && <Search prefix="errors-" />}
+      {letters.read > 0 && page.total === 0 && <p class="empty">{t.list.noMatch}</p>}
+      {page.items.map((group) => (
         <div class="group" key={`${group.reason} ${group.error}`}>
           <details>
             <summary>
@@ -75,6 +84,7 @@ function Groups({ letters, ...replay }: ReplayProps & { readonly letters: DeadLe
           {dialogButton(words.replay, <Replay {...replay} group={group} />)}
         </div>
       ))}
+      <Pager page={page} prefix="errors-" />
     </>
   )
 }

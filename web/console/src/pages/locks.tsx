@@ -11,22 +11,26 @@ const TABS = ['locks', 'znode'] as const
 
 export function LocksView(): VNode {
   const words = t.locks
-  const ofHolders = (cell: (holder: LockEntry) => ComponentChildren) => (lock: LockRow) =>
-    lock.holders.length === 0 ? NONE : lock.holders.map((holder) => <p key={holder.id}>{cell(holder)}</p>)
+  const ofHolder =
+    (cell: (holder: LockEntry) => ComponentChildren) =>
+    ({ holders: [holder] }: LockRow) =>
+      holder ? cell(holder) : NONE
   return (
     <View title={t.pages.locks} tabs={TABS} event={useView('locks', listQuery())}>
       {(page) => (
         <List
           title={t.list.total(number(page.total))}
           page={page}
-          keyOf={({ kind, name }) => `${kind} ${name}`}
+          keyOf={({ kind, name, holders: [holder] }) =>
+            `${kind} ${name} ${holder?.mode === 'exclusive' ? '' : holder?.id}`
+          }
           empty={words.none}
           columns={[
             [words.name, ({ name }) => <strong>{names(name)}</strong>, 'text'],
             [words.kind, ({ kind }) => words.kinds[kind] ?? kind],
-            [words.holder, ofHolders(whoOf)],
-            [words.token, ofHolders(({ token }) => (token ? <code>{token}</code> : NONE)), 'number'],
-            [words.requested, ofHolders(({ sinceMs }) => ago(sinceMs))],
+            [words.holder, ofHolder(whoOf)],
+            [words.token, ofHolder(({ token }) => (token ? <code>{token}</code> : NONE)), 'number'],
+            [words.requested, ofHolder(({ sinceMs }) => ago(sinceMs))],
             [words.waiters, waitersOf, 'text'],
           ]}
         />

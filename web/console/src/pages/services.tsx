@@ -1,9 +1,10 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { ServiceDetail } from '../../../../src/console/api.ts'
+import { pageOf } from '../../../../src/inspect/paging.ts'
 import { useView } from '../client.ts'
 import { Action, dialogButton, Field } from '../parts/action.tsx'
-import { Card, List, Table, View } from '../parts/layout.tsx'
+import { Card, List, View } from '../parts/layout.tsx'
 import {
   ago,
   aside,
@@ -90,37 +91,39 @@ export function ServiceView({ subject: name }: { readonly subject: string }): VN
               ],
             ]}
           />
-          <Card
+          <List
             title={words.methods}
             tools={
               interfaces.length === 0 &&
               dialogButton(words.callByName, <Call service={name} firstGroup={instances.items[0]?.group} />)
             }
-          >
-            <Table
-              rows={interfaces.flatMap(({ methods, ...of }) =>
+            prefix="methods-"
+            page={pageOf(
+              interfaces.flatMap(({ methods, ...of }) =>
                 methods.map((method): Method => ({ ...method, ...of })),
-              )}
-              keyOf={({ name, version, group }) => JSON.stringify([name, version, group])}
-              empty={words.noMethods}
-              columns={[
-                [words.method, (method) => <code>{signatureOf(method)}</code>, 'text'],
-                [
-                  words.traits,
-                  ({ kind, idempotent }) =>
-                    names(kind === 'stream' ? words.stream : '', idempotent ? words.idempotent : ''),
-                ],
-                [words.errors, ({ errors = [] }) => names(...errors), 'text'],
-                [words.version, ({ version }) => names(version)],
-                [words.group, ({ group }) => names(group)],
-                [
-                  t.action.column,
-                  (method) => dialogButton(words.call, <Call service={name} method={method} />),
-                  'number',
-                ],
-              ]}
-            />
-          </Card>
+              ),
+              listQuery('methods-'),
+              (method) => [signatureOf(method), method.version, method.group].join(' '),
+            )}
+            keyOf={({ name, version, group }) => JSON.stringify([name, version, group])}
+            empty={words.noMethods}
+            columns={[
+              [words.method, (method) => <code>{signatureOf(method)}</code>, 'text'],
+              [
+                words.traits,
+                ({ kind, idempotent }) =>
+                  names(kind === 'stream' ? words.stream : '', idempotent ? words.idempotent : ''),
+              ],
+              [words.errors, ({ errors = [] }) => names(...errors), 'text'],
+              [words.version, ({ version }) => names(version)],
+              [words.group, ({ group }) => names(group)],
+              [
+                t.action.column,
+                (method) => dialogButton(words.call, <Call service={name} method={method} />),
+                'number',
+              ],
+            ]}
+          />
           <Card
             title={words.rules}
             tools={

@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Page } from '../../../../src/console/api.ts'
 import type { EventOf } from '../client.ts'
-import { currentPlace, navigate, parameter, urlOf, urlWith } from '../route.ts'
+import { currentPlace, type ListPrefix, listQuery, navigate, urlOf, urlWith } from '../route.ts'
 import { clock, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
 import { FailureNotice, names } from './text.tsx'
@@ -131,45 +131,55 @@ export function Table<Row>({
   )
 }
 
+interface PagerProps<Row> {
+  readonly page: Page<Row>
+  readonly prefix?: ListPrefix
+}
+
 /** One page of a list, with its search text and page number in the URL. */
-export function List<Row>(
-  props: TableProps<Row> & Omit<CardProps, 'children'> & { readonly page: Page<Row> },
-): VNode {
+export function List<Row>(props: TableProps<Row> & Omit<CardProps, 'children'> & PagerProps<Row>): VNode {
+  const { page, prefix = '' } = props
   return (
-    <Card title={props.title} tools={[props.tools, <Search key="search" />]}>
-      <Table {...props} rows={props.page.items} empty={parameter('search') ? t.list.noMatch : props.empty} />
-      <Pager page={props.page} />
+    <Card title={props.title} tools={[props.tools, <Search key="search" prefix={prefix} />]}>
+      <Table {...props} rows={page.items} empty={listQuery(prefix).search ? t.list.noMatch : props.empty} />
+      <Pager page={page} prefix={prefix} />
     </Card>
   )
 }
 
-export function Search(): VNode {
+export function Search({ prefix = '' }: { readonly prefix?: ListPrefix }): VNode {
   const search = (text: string): void =>
-    navigate(urlWith({ search: text || undefined, page: undefined }), 'replaceState')
+    navigate(
+      urlWith({ [`${prefix}search`]: text || undefined, [`${prefix}page`]: undefined }),
+      'replaceState',
+    )
   return (
     <label class="search">
       <input
         type="search"
+        name={`${prefix}search`}
         maxLength={200}
         aria-label={t.list.search}
         placeholder={t.list.search}
-        value={parameter('search') ?? ''}
+        value={listQuery(prefix).search ?? ''}
         onInput={(event) => search(event.currentTarget.value)}
       />
-      <span class="key" aria-hidden="true">
-        /
-      </span>
+      {prefix === '' && (
+        <span class="key" aria-hidden="true">
+          /
+        </span>
+      )}
     </label>
   )
 }
 
-export function Pager({ page: { page, pages, total } }: { readonly page: Page<unknown> }): VNode | null {
+export function Pager({ page: { page, pages, total }, prefix = '' }: PagerProps<unknown>): VNode | null {
   // A disabled button would lose the focus.
   const button = (label: string, to: number): VNode => (
     <button
       type="button"
       aria-disabled={to < 1 || to > pages}
-      onClick={() => to >= 1 && to <= pages && navigate(urlWith({ page: to }))}
+      onClick={() => to >= 1 && to <= pages && navigate(urlWith({ [`${prefix}page`]: to }))}
     >
       {label}
     </button>
