@@ -10,6 +10,8 @@ import { createTables, FORMS, randomOf, randomRow, randomStatement, TABLES } fro
 const REFUSALS = ['DAL_CROSS_SHARD_QUERY', 'DAL_MERGE_UNSUPPORTED', 'DAL_KEY_UPDATE']
 /** The rows are replaced this often, in turn by very few, which leaves shards empty, and by many. */
 const ROUND = 125
+/** The mutant runner's default of 20 s is too short for 1,000 statements on a busy machine. */
+const TIMEOUT_MS = 240_000
 /** The schema changes this often, in statements. */
 const CHANGE_EVERY = 40
 
@@ -29,7 +31,7 @@ async function outcomeOf({ query, isOrdered, isStreamed }) {
  * Sends `count` random statements to shards and to one database. Each must give equal results or be refused. `timeZone` is
  * that of PostgreSQL's sessions, and `locale` that of its databases.
  */
-export function differential(engine, count, { timeoutMs, timeZone, locale } = {}) {
+export function differential(engine, count, { timeoutMs = TIMEOUT_MS, timeZone, locale } = {}) {
   describe(`shards against one database on ${engine}${timeZone ? ` in ${timeZone}` : ''}${locale ? ` under ${locale}` : ''}`, () => {
     const made = databases(engine, { timeZone, locale })
 
