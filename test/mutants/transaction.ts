@@ -503,7 +503,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'partially committed message passes for handled',
     file: 'src/transaction/saga/barrier.ts',
-    find: 'if (added.length === inserted.length) throw',
+    find: 'if (marksAtOnce && added.length === inserted.length) throw',
     replace: 'if (false) throw',
     why: 'Half of its work would be missing without any error.',
     tests: ['test/transaction/messages.test.ts'],

@@ -126,6 +126,24 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     for (const isNew of [true, false]) for (const text of TEXTS) expect(await record(text)).toBe(isNew)
   })
 
+  it('handles a message as new if the sweep has deleted only one of its expired rows', async () => {
+    const { client, query } = await open()
+    const inbox = await openInbox(client)
+    // Closing stops only the sweep.
+    await inbox.close()
+    let calls = 0
+    const handle = inbox.idempotent('delivery', async () => void calls++)
+    await handle(1, { messageId: 'm' })
+    for (const operator of ['=', '<>']) {
+      await query('update fenbu_barrier set made_ms = 1')
+      await query(`delete from fenbu_barrier where op ${operator} 'handled'`)
+      await handle(1, { messageId: 'm' })
+      await query('delete from fenbu_barrier where made_ms = 1')
+      await handle(1, { messageId: 'm' })
+    }
+    expect(calls).toBe(3)
+  })
+
   if (!hasOneConnection(name, dialect))
     it('commits nothing of a write that is in flight when the handler fails', async () => {
       const shop = await open()

@@ -3,6 +3,7 @@ import { connect, type DatabaseHandle, type Transactions } from '../../src/trans
 import { mysqlTables } from '../../src/transaction/resource/mysql/tables.ts'
 import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
 import { sqliteTables } from '../../src/transaction/resource/sqlite/dialect.ts'
+import { rowsIn } from './committed-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 
@@ -176,5 +177,28 @@ export function itOrdersConcurrentKeyedEvents(open: () => Promise<DatabaseHandle
     await expect
       .poll(() => query(transactions, database, 'select 1 from fenbu_event_key'), WAIT)
       .toHaveLength(1)
+  })
+
+  it('the sweep skips an expired counter that a transaction uses, and so cannot deadlock with it', async () => {
+    const [database, sent] = [await open(), [] as Published[]]
+    const { transactions, steps } = await start(database, sent)
+    for (const key of ['a', 'b', 'c']) await transactions.run((tx) => tx.publish(steps, 1, { key }))
+    await query(transactions, database, `update fenbu_event_key set seq = seq - ${25 * 3_600_000_000}`)
+    const [begun, over] = [gate(), gate()]
+    const slow = transactions.run(async (tx) => {
+      await tx.publish(steps, 2, { key: 'b' })
+      begun.open()
+      await over.opened
+      for (const key of ['a', 'c']) await tx.publish(steps, 2, { key })
+    })
+    await begun.opened
+    try {
+      await start(database, sent)
+      await expect.poll(() => rowsIn(database, 'fenbu_event_key'), WAIT).toBeLessThanOrEqual(1)
+    } finally {
+      over.open()
+    }
+    await slow
+    for (const key of ['a', 'b', 'c']) await expect.poll(() => eventsOf(sent, key), WAIT).toEqual([1, 2])
   })
 }

@@ -3,8 +3,8 @@ import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
 import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
-import { inOwnTransaction } from '../../src/transaction/resource/mysql/tables.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
+import { rowsIn } from './committed-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { itNumbersKeyedEvents, itOrdersConcurrentKeyedEvents } from './keyed-events-contract.ts'
 import { gate } from './manual-timeout.ts'
@@ -27,6 +27,10 @@ async function start(database: DatabaseHandle, failure?: Error) {
   const transactions = await connect({ log, databases: { database }, topics: [topic], lockTimeoutMs: 60_000 })
   onTestFinished(() => transactions.close())
   const handled: unknown[] = []
+  const query = (text: string) =>
+    transactions.run(async (tx) => {
+      await ((await tx.use(database)) as { query(text: string): Promise<unknown> }).query(text)
+    })
   return {
     transactions,
     topic,
@@ -37,27 +41,21 @@ async function start(database: DatabaseHandle, failure?: Error) {
       transactions.run(async (tx) => {
         for (const event of events) await tx.publish(topic, event)
       }),
-    age: (days: number) =>
-      transactions.run(async (tx) => {
-        const client = (await tx.use(database)) as { query(text: string): Promise<unknown> }
-        await client.query(`update fenbu_barrier set made_ms = made_ms - ${days * DAY_MS}`)
-      }),
+    query,
+    age: (days: number) => query(`update fenbu_barrier set made_ms = made_ms - ${days * DAY_MS}`),
   }
+}
+
+/** Deletes one batch of the barrier rows that are older than 30 days. True if more may be left. */
+function sweep(handle: DatabaseHandle): Promise<boolean> {
+  const database = databaseOf('database', handle)
+  const { removeExpired, nowMs } = database.dialect.tables!
+  const expiry = { key: ['gid', 'branch', 'op'], column: 'made_ms', before: `${nowMs} - ${30 * DAY_MS}` }
+  return withSession(database, (session) => removeExpired(session, 'fenbu_barrier', expiry))
 }
 
 function eventsIn(database: DatabaseHandle): Promise<number> {
   return rowsIn(database, 'fenbu_outbox')
-}
-
-/** On a connection that is not used again, whatever the read has begun there. */
-async function rowsIn(database: DatabaseHandle, source: string): Promise<number> {
-  const opened = databaseOf('database', database)
-  const text = `select 1 from ${source}`
-  // At the pool's isolation level MariaDB may show uncommitted events, or wait for them.
-  const rows = await withSession(opened, (session) =>
-    opened.dialect === mysqlDialect ? inOwnTransaction(session, text) : session.query(text),
-  )
-  return rows.length
 }
 
 /** The contract of the outbox and of idempotent handlers, for every dialect. */
@@ -176,23 +174,33 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     expect(handled).toEqual(['old'])
   })
 
+  it.each(['=', '<>'])(
+    `a message is new, and then remembered again, if the sweep has deleted only its row with op %s 'handled'`,
+    async (operator) => {
+      const database = await open()
+      const { handle, handled, age, query } = await start(database)
+      await handle('first', { messageId: 'other' })
+      await handle(1, { messageId: 'a' })
+      await age(31)
+      await query(`delete from fenbu_barrier where gid = 'a' and op ${operator} 'handled'`)
+      await handle(1, { messageId: 'a' })
+      await sweep(database)
+      await handle(1, { messageId: 'a' })
+      await expect(handle(2, { messageId: 'a' })).rejects.toMatchObject({ code: 'TX_KEY_REUSED' })
+      expect(handled).toEqual(['first', 1, 1])
+    },
+  )
+
   it('expired rows are deleted in bounded batches, until none is left', async () => {
     const handle = await open()
     const first = await start(handle)
     await first.handle(1, { messageId: 'young' })
     await first.transactions.close()
-    const [database, young] = [databaseOf('database', handle), await rowsIn(handle, 'fenbu_barrier')]
+    const young = await rowsIn(handle, 'fenbu_barrier')
     const rows = Array.from({ length: 2_500 }, (_, at) => `('${at}', 'pay', 'handled', 1)`)
     const second = await start(handle)
-    await second.transactions.run(async (tx) => {
-      const client = (await tx.use(handle)) as { query(text: string): Promise<unknown> }
-      await client.query(`insert into fenbu_barrier (gid, branch, op, made_ms) values ${rows}`)
-    })
-    const expiry = { key: ['gid', 'branch', 'op'], column: 'made_ms', before: '2' }
-    const { removeExpired } = database.dialect.tables!
-    expect(await withSession(database, (session) => removeExpired(session, 'fenbu_barrier', expiry))).toBe(
-      true,
-    )
+    await second.query(`insert into fenbu_barrier (gid, branch, op, made_ms) values ${rows}`)
+    expect(await sweep(handle)).toBe(true)
     expect(await rowsIn(handle, 'fenbu_barrier')).toBeGreaterThanOrEqual(young + 1_500)
     await second.handle(1, { messageId: 'young' })
     await expect.poll(() => rowsIn(handle, 'fenbu_barrier')).toBe(young)
@@ -210,6 +218,31 @@ export function itPassesOpenTransactions(open: () => Promise<DatabaseHandle>): v
     for (const messageId of [...ids, ...ids])
       await Promise.all([1, 2, 3, 4].map(() => handle(messageId, { messageId })))
     expect(handled).toEqual(ids)
+  })
+
+  it('the sweep does not wait for a transaction that has found expired rows, and so cannot deadlock with it', async () => {
+    const database = await open()
+    const first = await start(database)
+    await first.handle(1, { messageId: 'young' })
+    await first.transactions.close()
+    // This process has no handler that is in use, and so no sweep of its own.
+    const { transactions, query } = await start(database)
+    const rows = Array.from({ length: 250 }, (_, at) => `('${1_000 + at}', 'pay', 'handled', ${at})`)
+    const insert = 'insert into fenbu_barrier (gid, branch, op, made_ms) values'
+    await query(`${insert} ${rows}`)
+    const isInnoDb = databaseOf('database', database).dialect === mysqlDialect
+    await transactions.run(async (tx) => {
+      const client = (await tx.use(database)) as { query(text: string): Promise<unknown> }
+      // InnoDB locks the rows that an insert finds, and PostgreSQL does not.
+      await client.query(
+        `${insert} ${rows.slice(1)} ${isInnoDb ? 'on duplicate key update op = op' : 'on conflict do nothing'}`,
+      )
+      // Not `true`, although a whole batch is locked: the sweep would repeat it without a pause.
+      expect(await sweep(database)).toBe(false)
+      expect(await rowsIn(database, `fenbu_barrier where gid = '1000'`)).toBe(0)
+    })
+    while (await sweep(database));
+    expect(await rowsIn(database, `fenbu_barrier where gid <> 'young'`)).toBe(0)
   })
 
   it('a transaction that has not ended holds up neither other events nor other messages', async () => {

@@ -107,7 +107,8 @@ export class KeyedEvents {
 
   #removeCounters(session: Session): Promise<boolean> {
     const { removeExpired, nowMs } = this.#database.dialect.tables!
-    const expiry = { key: ['key_hash'], column: 'seq', before: `(${nowMs} - ${COUNTER_RETENTION_MS}) * 1000` }
+    const before = `(${nowMs} - ${COUNTER_RETENTION_MS}) * 1000`
+    const expiry = { key: ['key_hash'], column: 'seq', before, isUpdated: true }
     return removeExpired(session, keyedTablesIn(this.#database).keys, expiry)
   }
 

@@ -50,10 +50,10 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const text = inserts.get(key)!
       return session.query(text, rows.flatMap(Object.values))
     },
-    async removeExpired(session, table, { column, before }) {
+    async removeExpired(session, table, { column, before, isUpdated }) {
       const isExpired = `${column} < ${before}`
       const isOldest = fragments.isAmong(
-        `${table} where ${isExpired} order by ${column} limit ${REMOVED_MAX}`,
+        `${table} where ${isExpired} order by ${column} limit ${REMOVED_MAX} ${isUpdated ? fragments.free : ''}`,
       )
       // The condition is repeated for a row that another transaction updates meanwhile.
       const text = `delete from ${table} where ${isOldest} and ${isExpired} returning 'yes' as removed`

@@ -33,7 +33,7 @@ export interface TableSql {
     table: string,
     rows: readonly Row[],
   ): Promise<readonly Row[]>
-  /** Deletes a bounded number of expired rows. True if more may be left. */
+  /** Deletes a bounded number of expired rows, and skips those that a transaction uses. True if more may be left. */
   removeExpired(session: Session, table: string, expiry: Expiry): Promise<boolean>
   /** Runs one statement in a transaction of its own, which reads only committed rows. */
   queryAlone<Row>(session: Session, text: string, values: readonly string[]): Promise<readonly Row[]>
@@ -50,6 +50,8 @@ export interface Expiry {
   /** An indexed column. A row has expired if its value is less than the expression `before`. */
   readonly column: string
   readonly before: string
+  /** True if transactions update the rows. Only then may a sweep lock them first: on PostgreSQL that needs UPDATE. */
+  readonly isUpdated?: boolean
 }
 
 export interface EventRow {

@@ -24,6 +24,8 @@ type Queryable = Pick<Session, 'query'> & Partial<Pick<Branch, 'defer'>>
 
 /** A row that exists only while the handler runs. Other sessions see it only if the handler committed halfway. */
 const UNFINISHED = 'unfinished'
+/** Allows for the time between the inserts of a message's rows, and for the clock of a transaction that began earlier. */
+const EXPIRY_MARGIN_MS = 3_600_000
 
 /**
  * The sub-transaction barrier (Seata calls it the TCC fence). It inserts a row in the same local transaction as the
@@ -107,13 +109,34 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     const marksAtOnce = branch.defer !== undefined && this.database.dialect.tables!.insertsAtOnce
     const inserted = await this.#insertRows(branch, gid, branchKey, marksAtOnce ? [...ops, UNFINISHED] : ops)
     const added = inserted.filter((op) => op !== UNFINISHED)
+    if (marksAtOnce && added.length === inserted.length) throw this.#partiallyCommitted(gid, branchKey)
+    const found = ops.filter((op) => !added.includes(op))
+    if (added.length > 0 && found.length > 0)
+      added.push(...(await this.#replaceIfExpired(branch, gid, branchKey, found[0]!)))
     const isNew = added.includes(ops[0]!)
     if (marksAtOnce) {
-      if (added.length === inserted.length) throw this.#partiallyCommitted(gid, branchKey)
       if (!isNew) await this.#markFinished(branch, gid, branchKey)
     } else if (!isNew) await this.#checkFinished(branch, gid, branchKey)
     else await this.#markUnfinished(branch, gid, branchKey)
     return added
+  }
+
+  /**
+   * The sweep may have deleted only one of the two rows of a message. The other is then replaced, so that the message counts as
+   * new and its rows expire together again. Returns `op` if its row is new.
+   */
+  async #replaceIfExpired(
+    branch: Queryable,
+    gid: string,
+    branchKey: string,
+    op: string,
+  ): Promise<readonly string[]> {
+    const before = `${this.database.dialect.tables!.nowMs} - ${BARRIER_TABLE.retentionMs - EXPIRY_MARGIN_MS}`
+    const row = `from ${this.table.name} where gid = $1 and branch = $2 and op = $3 and made_ms < ${before}`
+    const key = [gid, branchKey, op]
+    // On InnoDB the delete alone would also lock a row that has not expired.
+    if ((await branch.query(`select op ${row}`, key)).length > 0) await branch.query(`delete ${row}`, key)
+    return this.#insertRows(branch, gid, branchKey, [op])
   }
 
   /**

@@ -26,7 +26,6 @@ export const mysqlMarkers: MarkerSql = {
 
   async replace(session, table, row, condition) {
     await inOwnTransaction(session, `insert ignore into ${table} values ${row}`)
-    // Marker rows are never updated, so the condition needs no second check.
-    while (await removeBatch(session, table, ['owner', 'low', 'high'], condition, 'true'));
+    while (await removeBatch(session, table, ['owner', 'low', 'high'], condition));
   },
 }

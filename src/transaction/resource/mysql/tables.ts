@@ -35,6 +35,8 @@ const BY_KEY = 'force index (primary)'
 
 /** With `sql_safe_updates`, MariaDB refuses a delete that joins a derived table. MySQL skips the comment. */
 const WITHOUT_SAFE_UPDATES = '/*M! set statement sql_safe_updates = 0 for */'
+/** MariaDB 10.5 cannot skip locked rows, and waits for them. */
+const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip locked */'
 
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
@@ -48,12 +50,8 @@ const events: EventTable = {
   },
 
   async remove(session, table, messageIds) {
-    await remove(
-      session,
-      table,
-      ['message_id'],
-      messageIds.map((id) => [id]),
-    )
+    const rows = messageIds.map((id) => [id])
+    await remove(session, table, ['message_id'], listOf(['message_id'], rows), rows)
   },
 }
 
@@ -163,8 +161,24 @@ export const mysqlTables: TableSql = {
     return added
   },
 
-  removeExpired: (session, table, { key, column, before }) =>
-    removeBatch(session, table, key, `${column} < ${before}`),
+  /**
+   * Skips locked rows. A transaction locks each row that its inserts find, so a sweep that waited for one row while it held
+   * another would deadlock with it.
+   */
+  async removeExpired(session, table, { key, column, before }) {
+    const isExpired = `${column} < ${before}`
+    const rows = await findBatch(session, table, key, isExpired)
+    if (rows.length === 0) return false
+    // The limit keeps the server from merging this query into the delete.
+    const unlocked = `select ${key.map((name) => `wanted_${name}`)} from ${joined(table, key, listOf(key, rows))}
+      where ${isExpired} limit ${rows.length} ${UNLOCKED}`
+    await remove(session, table, key, unlocked, rows)
+    if (rows.length < REMOVED_MAX) return false
+    // A batch of locked rows must not be repeated without a pause.
+    const last = rows.slice(-1)
+    const left = `select 1 as found from ${joined(table, key, listOf(key, last))} where ${isExpired}`
+    return (await inOwnTransaction(session, left, last.flat())).length === 0
+  },
 }
 
 async function exists(session: Session, table: string): Promise<boolean> {
@@ -178,39 +192,54 @@ async function exists(session: Session, table: string): Promise<boolean> {
   }
 }
 
-/**
- * Deletes a bounded number of the rows that meet `condition`. True if more may be left. `still`: the condition that is checked
- * again when a row is deleted.
- */
+/** Deletes a bounded number of the rows that meet `condition`, and that nobody updates. True if more may be left. */
 export async function removeBatch(
   session: Session,
   table: string,
   key: readonly string[],
   condition: string,
-  still: string = condition,
 ): Promise<boolean> {
-  const rows = await inOwnTransaction<object>(
-    session,
-    `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
-  )
-  if (rows.length > 0) await remove(session, table, key, rows.map(Object.values), still)
+  const rows = await findBatch(session, table, key, condition)
+  if (rows.length > 0) await remove(session, table, key, listOf(key, rows), rows)
   return rows.length === REMOVED_MAX
 }
 
-/** Uses a join, because for `delete … where key in (…)` MariaDB scans the whole table despite the index hint. */
+/** Primary keys, each as the values of its columns. */
+type Keys = readonly (readonly unknown[])[]
+
+async function findBatch(
+  session: Session,
+  table: string,
+  key: readonly string[],
+  condition: string,
+): Promise<Keys> {
+  const text = `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`
+  return (await inOwnTransaction<object>(session, text)).map(Object.values)
+}
+
+/** Deletes the rows whose keys the query `wanted` returns. `rows` are its parameters. */
 async function remove(
   session: Session,
   table: string,
   key: readonly string[],
-  rows: readonly (readonly unknown[])[],
-  condition = 'true',
+  wanted: string,
+  rows: Keys,
 ): Promise<void> {
-  const wanted = rows.map(
-    (_, row) => `select ${key.map((name, at) => `$${row * key.length + at + 1} as wanted_${name}`)}`,
-  )
-  const text = `${WITHOUT_SAFE_UPDATES} delete ${table} from (${wanted.join(' union all ')}) as wanted
-    straight_join ${table} ${BY_KEY} on ${key.map((name) => `${name} = wanted_${name}`).join(' and ')} where ${condition}`
+  const text = `${WITHOUT_SAFE_UPDATES} delete ${table} from ${joined(table, key, wanted)}`
   await inOwnTransaction(session, text, rows.flat())
+}
+
+/** A query that returns the keys, which it takes as parameters. */
+function listOf(key: readonly string[], rows: Keys): string {
+  return rows
+    .map((_, row) => `select ${key.map((name, at) => `$${row * key.length + at + 1} as wanted_${name}`)}`)
+    .join(' union all ')
+}
+
+/** Uses a join, because for `delete … where key in (…)` MariaDB scans the whole table despite the index hint. */
+function joined(table: string, key: readonly string[], wanted: string): string {
+  const isWanted = key.map((name) => `${name} = wanted_${name}`).join(' and ')
+  return `(${wanted}) as wanted straight_join ${table} ${BY_KEY} on ${isWanted}`
 }
 
 /**

@@ -1,0 +1,16 @@
+import type { DatabaseHandle } from '../../src/transaction/index.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
+import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
+import { inOwnTransaction } from '../../src/transaction/resource/mysql/tables.ts'
+import { withSession } from '../../src/transaction/resource/operations.ts'
+
+/** Counts the committed rows of a table, without waiting for an open transaction. */
+export async function rowsIn(database: DatabaseHandle, source: string): Promise<number> {
+  const opened = databaseOf('database', database)
+  const text = `select 1 from ${source}`
+  // At the pool's isolation level MariaDB may show uncommitted events, or wait for them.
+  const rows = await withSession(opened, (session) =>
+    opened.dialect === mysqlDialect ? inOwnTransaction(session, text) : session.query(text),
+  )
+  return rows.length
+}
