@@ -31,6 +31,8 @@ export default async function setup(): Promise<() => Promise<void>> {
   const engines = new Map<string, ReturnType<(typeof STARTERS)[EngineName]>>()
   let serial = 0
   const server = createServer(({ url = '' }, response) => {
+    // A busy test process could send its next request on an idle connection just as this server closes it.
+    response.setHeader('connection', 'close')
     const [, name, build] = url.split('/') as [string, EngineName, EngineBuild]
     const engine = engines.get(url) ?? STARTERS[name](build)
     engines.set(url, engine)
