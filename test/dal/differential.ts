@@ -4,7 +4,15 @@ import { preview } from '../../src/dal/index.ts'
 import { firstSeed } from '../effort.ts'
 import { databases } from './databases.ts'
 import { randomChanges } from './random-changes.ts'
-import { createTables, FORMS, randomOf, randomRow, randomStatement, TABLES } from './random-statements.ts'
+import {
+  CLAUSES,
+  createTables,
+  FORMS,
+  randomOf,
+  randomRow,
+  randomStatement,
+  TABLES,
+} from './random-statements.ts'
 
 /** The codes with which a valid statement may be refused. */
 const REFUSALS = ['DAL_CROSS_SHARD_QUERY', 'DAL_MERGE_UNSUPPORTED', 'DAL_KEY_UPDATE']
@@ -72,7 +80,11 @@ export function differential(engine, count, { timeoutMs = TIMEOUT_MS, timeZone, 
             `statement ${index}: ${inspect([statement.query.compile().sql, plan.statements[0]], { depth: 3 })}`,
           ).toEqual(expected)
         if (expected.code) tally.failed++
-        else if (plan.route === 'merge' && expected.rows.length > 0) tally.merged++
+        else if (plan.route === 'merge' && expected.rows.length > 0) {
+          tally.merged++
+          const { sql } = statement.query.compile()
+          for (const [name, pattern] of Object.entries(CLAUSES)) if (pattern.test(sql)) answered.add(name)
+        }
         if (!expected.code && (statement.written || plan.route === 'merge')) answered.add(statement.form)
         if (!statement.written) continue
         const contents = (db) => outcomeOf({ query: db.selectFrom(statement.written).selectAll() })
@@ -84,6 +96,8 @@ export function differential(engine, count, { timeoutMs = TIMEOUT_MS, timeZone, 
       )
       await annotate(`${engine}, ${count} statements: ${shares.join(', ')}`)
       expect([...answered]).toEqual(expect.arrayContaining(FORMS))
+      // The rarest occurs about once in 150 statements, so a short run with a fresh seed may lack it.
+      if (count >= 5_000) expect([...answered]).toEqual(expect.arrayContaining(Object.keys(CLAUSES)))
       expect(tally.refused / count).toBeLessThan(0.3)
       expect(tally.failed / count).toBeLessThan(0.05)
       expect(tally.merged / count).toBeGreaterThan(0.3)

@@ -600,6 +600,14 @@ export const FORMS = [
   'insert … select',
 ]
 
+/** Clauses that every long run must see merged, as patterns of the compiled SQL. */
+export const CLAUSES = {
+  'sort by an enum': /order by .*\bstate\b/,
+  "sort by text in the database's collation": /order by .*\blabel\b/,
+  'aggregate in raw SQL': / \* \((?:2|0\.5|1\.0)\)\)|COUNT\(distinct/,
+  'having on a decimal': /having .*\b(?:avg\(|price\b)/,
+}
+
 /** The same seed gives the same statement for any `db`. */
 export function randomStatement(seed, db, engine) {
   const random = randomOf(seed)
