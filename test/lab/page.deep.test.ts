@@ -248,6 +248,12 @@ describe('the lab in Chromium', () => {
         const { y, height } = await label.boundingBox()
         expect(y + height / 2).toBeLessThan(dimmed.y)
       }
+      const boxesOf = (selector) =>
+        page.locator(selector).evaluateAll((all) => all.map((each) => each.getBoundingClientRect().toJSON()))
+      const [messages, buttons] = [await boxesOf('.messages g'), await boxesOf('.stage [data-action=crash]')]
+      const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom
+      expect(Math.min(messages.length, buttons.length)).toBeGreaterThan(0)
+      expect(messages.filter((message) => buttons.some((button) => overlap(message, button)))).toEqual([])
     })
   })
 

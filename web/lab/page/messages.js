@@ -9,6 +9,8 @@ const LANE = 20
 const NARROW_LANE = 5
 /** Estimated width of a character of a label, in px. */
 const CHARACTER = 6.5
+/** Vertical distance from a dot to the far edge of its label, in px. */
+const LABEL = 20
 
 /** Draws the messages that are in flight at this instant into the layer above a stage. */
 export function showMessages(layer, { flights }, atMicros, { labels, lineBetween, width, hasLabels }) {
@@ -21,7 +23,8 @@ export function showMessages(layer, { flights }, atMicros, { labels, lineBetween
       const [from, to] = lineBetween(flight.from, flight.to)
       const length = Math.hypot(to.x - from.x, to.y - from.y) || 1
       const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length]
-      const share = progressOf(flight, atMicros)
+      const [first, last] = hasLabels ? pathBetweenRows(to.y - from.y, dx) : [0, 1]
+      const share = first + (last - first) * progressOf(flight, atMicros)
       const x = from.x + dx * length * share - dy * lane
       const y = from.y + dy * length * share + dx * lane
       const text = labels.message(flight.message) ?? ''
@@ -54,6 +57,19 @@ export function describeFlights({ flights }, atMicros, labels) {
       ? heartbeats
       : ''
   return named.map(([label, count]) => (count > 1 ? `${label} × ${count}` : label)).join(', ')
+}
+
+/**
+ * The first and last share of a link that a message travels, so that neither its dot nor its label covers the cards above and
+ * below. `rise` is the link's signed height, and `dx` the horizontal part of its direction.
+ */
+function pathBetweenRows(rise, dx) {
+  const inset = Math.abs(dx) * LANE + LABEL
+  // On a level link the message would hardly move.
+  if (Math.abs(rise) <= 1.25 * inset) return [0, 1]
+  // A message to the right runs below its link, and one to the left above it.
+  const coversSender = dx > 0 === rise < 0
+  return coversSender ? [inset / Math.abs(rise), 1] : [0, 1 - inset / Math.abs(rise)]
 }
 
 /** Undefined once the message has arrived or is lost. */
