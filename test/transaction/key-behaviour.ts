@@ -1,5 +1,11 @@
 import { expect, it, vi } from 'vitest'
-import type { Transaction, Transactions, TransactionsOptions } from '../../src/transaction/index.ts'
+import type {
+  DatabaseHandle,
+  Transaction,
+  Transactions,
+  TransactionsOptions,
+} from '../../src/transaction/index.ts'
+import { rowsIn } from './committed-rows.ts'
 import { gate } from './manual-timeout.ts'
 
 /** Two accounts of 100 in two databases, one of which has the keys. */
@@ -9,7 +15,9 @@ export interface KeyedBank {
   /** 10 from left to right. */
   move(tx: Transaction): Promise<unknown>
   balances(): Promise<readonly number[]>
-  /** A statement in the database of the keys. */
+  /** The database of the keys. */
+  readonly database: DatabaseHandle
+  /** A statement in that database. */
   query(text: string): Promise<unknown>
 }
 
@@ -29,7 +37,7 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
   })
 
   it('is free again after a rollback, refused for another request, and expires after a day', async () => {
-    const { start, move, balances, query } = await open()
+    const { start, move, balances, database, query } = await open()
     const work = (tx: Transaction): Promise<string> => move(tx).then(() => tx.gid)
     const transactions = await start()
     const failing = transactions.run({ key: 'a' }, (tx) =>
@@ -50,7 +58,10 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     expect(await balances()).toEqual([90, 110])
     await query(`update fenbu_key set made_ms = made_ms - ${2 * 3_600_000}`)
     const later = await start()
-    await expect.poll(() => later.run({ key: 'a', request: 10 }, work)).not.toBe(gid)
+    // Another key starts the sweep, which would skip this one while a retry has locked it.
+    await later.run({ key: 'b' }, async () => {})
+    await expect.poll(() => rowsIn(database, 'fenbu_key')).toBe(1)
+    expect(await later.run({ key: 'a', request: 10 }, work)).not.toBe(gid)
   })
 
   it('is awaited beyond the lock timeout, and has an unknown outcome while another transaction holds it', async () => {

@@ -174,9 +174,7 @@ export function itOrdersConcurrentKeyedEvents(open: () => Promise<DatabaseHandle
     await query(transactions, database, `update fenbu_event_key set seq = seq - ${25 * 3_600_000_000}`)
     await transactions.run((tx) => tx.publish(steps, 2, { key: 'young' }))
     await start(database, sent)
-    await expect
-      .poll(() => query(transactions, database, 'select 1 from fenbu_event_key'), WAIT)
-      .toHaveLength(1)
+    await expect.poll(() => rowsIn(database, 'fenbu_event_key'), WAIT).toBe(1)
   })
 
   it('the sweep skips an expired counter that a transaction uses, and so cannot deadlock with it', async () => {

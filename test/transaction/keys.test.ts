@@ -11,6 +11,7 @@ async function openBank(): Promise<KeyedBank & { readonly log: string }> {
     balances,
     start: (options) => start({ keys: { database: left }, ...options }),
     move: (tx) => add(tx, left, -10).then(() => add(tx, right, 10)),
+    database: left,
     query: (text) => left.query(text),
   }
 }

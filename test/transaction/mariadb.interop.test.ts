@@ -319,6 +319,7 @@ describe.each([
         return transactions
       },
       move: (tx) => addLeft(tx, left, -10).then(() => addRight(tx, right, 10)),
+      database: databases[side],
       query: (text) => (side === 'left' ? left.query(text) : right.query(text)),
     }
   })
