@@ -289,6 +289,8 @@ function plain(client, take, close) {
 
 /** The part of `sqlite3` that Sequelize uses, on `libsql`. */
 function sqlite3OnLibsql() {
+  /** `sqlite3` waits this long for a lock, without blocking the event loop. */
+  const BUSY_TIMEOUT_MS = 1_000
   class Database {
     constructor(path, _, onOpen) {
       this.filename = path
@@ -301,7 +303,7 @@ function sqlite3OnLibsql() {
     run(sql, values, callback) {
       this.all(sql, values, callback, false)
     }
-    all(sql, values = [], callback = () => {}, returnsRows = true) {
+    all(sql, values = [], callback = () => {}, returnsRows = true, untilMs = Date.now() + BUSY_TIMEOUT_MS) {
       const named = Object.fromEntries(Object.entries(values).map(([name, value]) => [name.slice(1), value]))
       try {
         // A statement that fails as busy stays active in `libsql`, so the lock is tried first.
@@ -311,6 +313,8 @@ function sqlite3OnLibsql() {
         const rows = statement.reader ? statement.all(named) : statement.run(named) && []
         setImmediate(() => callback.call({}, null, returnsRows ? rows : undefined))
       } catch (error) {
+        if (error.code === 'SQLITE_BUSY' && !this.database.inTransaction && Date.now() < untilMs)
+          return void setTimeout(() => this.all(sql, values, callback, returnsRows, untilMs), 2)
         setImmediate(() =>
           callback.call({}, Object.assign(error, { message: `${error.code}: ${error.message}` })),
         )
