@@ -1,5 +1,5 @@
-// node scripts/remove-stale.js [DIST SRC]: removes and lists the files of DIST that have no source in SRC. The compiler
-// never deletes its old output.
+// node scripts/remove-stale.js [DIST SRC]: removes the files of DIST that have no source in SRC. The compiler never
+// deletes its old output.
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 
@@ -11,10 +11,7 @@ const stale = readdirSync(dist, { recursive: true, withFileTypes: true })
   .filter(
     (path) => path !== THREAD_CODE && !existsSync(join(src, path.replace(/\.(d\.ts|js)(\.map)?$/, '.ts'))),
   )
-for (const path of stale) {
-  rmSync(join(dist, path))
-  console.error(`removed ${path}`)
-}
+for (const path of stale) rmSync(join(dist, path))
 
 // Vitest resolves `#thread-code` to this file in a linked clone. Only the packed package has code in it (`bundle.js`).
 if (existsSync(join(dist, 'installation'))) {

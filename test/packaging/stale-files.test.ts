@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 
-it('a build removes what was compiled from a source that is gone, whatever kind of file it is', () => {
+it('a build silently removes what was compiled from a source that is gone, whatever kind of file it is', () => {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-stale-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const [dist, src] = [join(folder, 'dist'), join(folder, 'src')]
@@ -18,7 +18,8 @@ it('a build removes what was compiled from a source that is gone, whatever kind 
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, '')
   }
-  expect(spawnSync(process.execPath, ['scripts/remove-stale.js', dist, src]).status).toBe(0)
+  const result = spawnSync(process.execPath, ['scripts/remove-stale.js', dist, src], { encoding: 'utf8' })
+  expect(result).toMatchObject({ status: 0, stdout: '', stderr: '' })
   expect(readdirSync(dist).sort()).toEqual(['.node.tsbuildinfo', 'a'])
   expect(readdirSync(join(dist, 'a')).sort()).toEqual(made.map((ending) => `kept${ending}`))
 })
