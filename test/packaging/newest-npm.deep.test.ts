@@ -9,11 +9,12 @@ import { PageCommands } from './page-commands.ts'
 const TOOLS = [`node-${process.platform}-${process.arch}@26.15.1`, 'npm@12.2.3']
 
 // npm 12 does not run on the Node of the gate. By default it refuses git URLs and blocks install scripts.
-describe("the README's installs with npm 12 on Node 26", { timeout: 600_000 }, () => {
+describe('the documented installs with npm 12 on Node 26', { timeout: 600_000 }, () => {
   const home = mkdtempSync(join(tmpdir(), 'fenbu-npm-'))
   const [clone, tools] = [join(home, 'fenbu'), join(home, 'tools')]
   const PATH = [join(tools, 'node_modules/.bin'), env.PATH].join(delimiter)
-  const commands = new PageCommands(['README.md'], clone, { PATH, npm_config_prefer_offline: 'true' })
+  const pages = ['README.md', 'docs/guide/install.md']
+  const commands = new PageCommands(pages, clone, { PATH, npm_config_prefer_offline: 'true' })
 
   beforeAll(() => {
     cloneWorkingTree(clone)

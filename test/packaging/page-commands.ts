@@ -67,6 +67,7 @@ export class PageCommands {
       signal,
       transcript,
       stdout: () => output.stdout,
+      stderr: () => output.stderr,
       /** Waits until the standard output matches. */
       async printed(expected: RegExp): Promise<RegExpExecArray> {
         while (!closed && !expected.test(output.stdout))

@@ -1,5 +1,5 @@
-// Follows the README and the getting-started guide as a new user does. The Chinese pages have the same commands
-// (translation.test.ts). The tests run in order: later ones use the tarball and the projects of earlier ones.
+// Follows the README, the getting-started guide and the install page as a new user does. The Chinese pages have the same
+// commands (translation.test.ts). The tests run in order: later ones use the tarball and the projects of earlier ones.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,11 +10,12 @@ import { cloneWorkingTree, expectDemoSucceeded, installedFiles, run } from './em
 import { PageCommands } from './page-commands.ts'
 
 const GUIDE = 'docs/guide/getting-started.md'
+const INSTALL = 'docs/guide/install.md'
 
 const home = mkdtempSync(join(tmpdir(), 'fenbu-readme-'))
 const clone = join(home, 'fenbu')
-const projects = { tarball: join(home, 'project'), 'git URL': join(home, 'shop') }
-const commands = new PageCommands(['README.md', GUIDE], clone, {
+const projects = { tarball: join(home, 'shop'), 'git URL': join(home, 'project') }
+const commands = new PageCommands(['README.md', GUIDE, INSTALL], clone, {
   XDG_CACHE_HOME: join(home, 'cache'),
   npm_config_prefer_offline: 'true',
 })
@@ -26,9 +27,10 @@ beforeAll(() => cloneWorkingTree(clone))
 afterAll(() => rmSync(home, { recursive: true, force: true }))
 
 describe('in a clone that was never built', () => {
-  it('npm start runs the shop until Ctrl-C', async () => {
+  it('npm start says that it is compiling, and runs the shop until Ctrl-C', async () => {
     const shop = commands.start(/^npm ci && npm start$/, clone)
     const [, url] = await shop.printed(/curl .*(http:\/\/127\.0\.0\.1:\d+)\/orders/)
+    expect(shop.stderr()).toMatch(/^compiling/im)
     expect(await (await fetch(url!)).text()).toContain('<html')
     const response = await fetch(`${url}/orders`, {
       method: 'POST',
@@ -54,25 +56,29 @@ describe('in a clone that was never built', () => {
     })
   })
 
-  it('npm pack builds the tarball', async () => {
+  it('npm pack builds the tarball, and lists neither the files that it packs nor those that it removes', async () => {
     run('git', ['clean', '-dffxq'], clone)
     expect(existsSync(join(clone, 'dist'))).toBe(false)
-    await commands.run(/npm pack/, clone)
+    const pack = commands.start(/npm pack/, clone)
+    expect(await pack.ended, pack.transcript()).toBe(0)
+    expect(pack.transcript()).not.toMatch(/\.cjs$/m)
   })
 })
 
 describe('in an empty project', () => {
   it('the tarball installs under strict-allow-scripts, with its script denied', async () => {
-    const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
-    const allowScripts = { [`file:${clone}/fenbu-${version}.tgz`]: false }
-    mkdirSync(projects.tarball)
-    writeFileSync(join(projects.tarball, 'package.json'), JSON.stringify({ allowScripts }))
+    await commands.run(/^mkdir shop/, home)
+    await commands.run(/^npm init/, projects.tarball)
+    const manifest = join(projects.tarball, 'package.json')
+    const denial = codeBlocks(INSTALL).find(({ language }) => language === 'json')!
+    const { allowScripts } = JSON.parse(denial.code.replace('/path/to/fenbu', clone))
+    writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, 'utf8')), allowScripts }))
     await commands.run(/^npm i \S+\.tgz$/, projects.tarball, { npm_config_strict_allow_scripts: 'true' })
   })
 
   it('the git URL installs the same files', async () => {
-    await commands.run(/^mkdir shop/, home)
-    await commands.run(/^npm init/, projects['git URL'])
+    mkdirSync(projects['git URL'])
+    writeFileSync(join(projects['git URL'], 'package.json'), '{}')
     await commands.run(/allow-git/, projects['git URL'])
     await commands.run(/^npm i git\+/, projects['git URL'])
     expect(installedFiles(projects['git URL'])).toEqual(installedFiles(projects.tarball))
@@ -98,7 +104,7 @@ describe('in an empty project', () => {
   })
 
   it('the getting-started guide leads to two services in separate processes', async () => {
-    const project = projects['git URL']
+    const project = projects.tarball
     for (const { code } of codeBlocks(GUIDE).filter(({ language }) => language === 'typescript'))
       writeFileSync(join(project, /^\/\/ (\S+)/.exec(code)![1]!), code)
     await commands.run(/^npx tsc .* stock\.mts/, project)
@@ -139,7 +145,7 @@ describe('in an empty project', () => {
   })
 })
 
-it('every command of the two pages has run, except npm test, which the gate runs itself', () => {
+it('every command of the three pages has run, except npm test, which the gate runs itself', () => {
   expect(commands.notRun).toEqual(['npm ci && npm test'])
   expect(readFileSync('.ci/run', 'utf8')).toMatch(/^\s*step 'npm test' npm test$/m)
 })
