@@ -59,7 +59,7 @@ describe('the page of the shop in Chromium', () => {
       await click('Log in')
       await page.getByText('Logged in as <b>Ada</b>').waitFor()
       await page.reload()
-      await page.locator('#cart').getByText('HHKB键盘 × 2').waitFor()
+      await page.locator('#cart').getByText('HHKB keyboard (HHKB键盘) × 2').waitFor()
       expect(await page.getByText(/^\d+ visitors?$/).textContent()).toBe(visitors)
       await click('Check out')
       await page.locator('#shopper-status').getByText('1 confirmed').waitFor()

@@ -1,3 +1,10 @@
+/** The English names of the items. The API and the databases know an item only by its Chinese name. */
+const ENGLISH_ITEM_NAMES = new Map([
+  ['HHKB键盘', 'HHKB keyboard'],
+  ['静电容键帽', 'Topre keycaps'],
+  ['人体工学鼠标', 'Ergonomic mouse'],
+])
+
 /** The labels of the page, by language. Labels with parameters are functions. */
 export const WORDS = {
   en: {
@@ -15,6 +22,7 @@ export const WORDS = {
     customers: 'Start traffic',
     customersStop: 'Stop traffic',
     ware: 'Item',
+    itemName: (item) => (ENGLISH_ITEM_NAMES.has(item) ? `${ENGLISH_ITEM_NAMES.get(item)} (${item})` : item),
     name: 'Name',
     logIn: 'Log in',
     logOut: 'Log out',
@@ -148,6 +156,7 @@ export const WORDS = {
     customers: '开始模拟流量',
     customersStop: '停止模拟流量',
     ware: '商品',
+    itemName: (item) => item,
     name: '用户名',
     logIn: '登录',
     logOut: '退出登录',

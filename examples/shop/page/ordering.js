@@ -26,7 +26,10 @@ export function showCatalogue({ catalogue }) {
     ({ item }) => item,
     ({ item }) => {
       const node = element('option', { value: item })
-      return { node, update: ({ priceFen }) => setText(node, `${item}  ${price.format(priceFen / 100)}`) }
+      return {
+        node,
+        update: ({ priceFen }) => setText(node, `${words().itemName(item)}  ${price.format(priceFen / 100)}`),
+      }
     },
   )
   translateCustomers()

@@ -32,7 +32,8 @@ function makeOrder() {
       if (now === shown) return
       shown = now
       setText(time, clock(order.startedMs))
-      setText(item, order.quantity === 1 ? order.item : `${order.item} × ${order.quantity}`)
+      const name = words().itemName(order.item)
+      setText(item, order.quantity === 1 ? name : `${name} × ${order.quantity}`)
       setAttribute(node, 'data-result', kindOf(order))
       setText(badge, words()[order.result === 'pending' ? 'inFlight' : order.result] ?? order.result)
       setText(total, order.totalMs === undefined ? '' : words().ms(rounded(order.totalMs)))

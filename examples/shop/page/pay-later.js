@@ -63,7 +63,8 @@ function makeOrder(order) {
     node,
     update({ item, status, payByMs }) {
       const seconds = Math.max(0, Math.ceil((payByMs - Date.now()) / 1000))
-      setText(text, `${item} · ${status === 'unpaid' ? words().unpaidFor(seconds) : words()[status]}`)
+      const progress = status === 'unpaid' ? words().unpaidFor(seconds) : words()[status]
+      setText(text, `${words().itemName(item)} · ${progress}`)
       setText(button, words().pay)
       button.hidden = status !== 'unpaid'
     },

@@ -53,7 +53,7 @@ export function showShopper() {
       return {
         node: element('li', {}, node),
         update({ quantity }) {
-          setText(node, `${item} × ${quantity}`)
+          setText(node, `${words().itemName(item)} × ${quantity}`)
           setAttribute(node, 'title', words().removeFromCart)
         },
       }
