@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import type { Rule, RuleDocument, RuleSource, RulesInForce } from '../../src/governance/index.ts'
+import { namedWait } from '../named-wait.ts'
 
 /** A store of rules, for the contract that all sources share. */
 export interface RulePlace {
@@ -104,7 +105,7 @@ export function timeoutIn(rules: RulesInForce | undefined): number | undefined {
 
 /** Resolves as soon as a source is as expected. */
 export function changed(source: RuleSource, expected: () => boolean): Promise<void> {
-  return new Promise((resolve) => {
+  const change = new Promise<void>((resolve) => {
     const look = (): void => {
       if (!expected()) return
       unsubscribe()
@@ -113,4 +114,5 @@ export function changed(source: RuleSource, expected: () => boolean): Promise<vo
     const unsubscribe = source.subscribe(look)
     look()
   })
+  return namedWait(String(expected), change)
 }

@@ -11,6 +11,7 @@ import {
   Listener,
   type ListenerOptions,
 } from '../../src/host/index.ts'
+import { namedWait } from '../named-wait.ts'
 import { echo, echoProtocol } from './echo.ts'
 
 /** A listener on a free port that the end of the test closes. */
@@ -42,12 +43,12 @@ export class Recorder implements ConnectionHandler {
 
   /** Resolves with the reason once the connection closed. */
   async end(): Promise<FenbuError> {
-    await this.until(() => this.reasons.length > 0)
+    await this.until(() => this.reasons.length > 0, 'the end of the connection')
     return this.reasons[0]!
   }
 
-  async until(condition: () => boolean): Promise<void> {
-    while (!condition()) await new Promise<void>((resolve) => this.#changed.push(resolve))
+  async until(condition: () => boolean, event = String(condition)): Promise<void> {
+    while (!condition()) await namedWait(event, new Promise<void>((resolve) => this.#changed.push(resolve)))
   }
 
   #notify(): void {
@@ -108,7 +109,11 @@ export class RawPeer {
   }
 
   async until(bytes: number): Promise<Buffer> {
-    while (this.receivedBytes < bytes) await once(this.socket, 'data')
+    while (this.receivedBytes < bytes)
+      await namedWait(
+        `${bytes} bytes, of which ${this.receivedBytes} have arrived`,
+        once(this.socket, 'data'),
+      )
     return this.received
   }
 }

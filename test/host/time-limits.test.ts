@@ -3,6 +3,8 @@ import { once } from 'node:events'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Address } from '../../src/host/index.ts'
 import { block } from '../block.ts'
+import { freePort } from '../free-port.ts'
+import { namedWait } from '../named-wait.ts'
 import { frameOf } from './echo.ts'
 import { openPair, rawPeer, untilEnded, WAITING } from './support.ts'
 
@@ -93,7 +95,7 @@ describe('a time limit', () => {
   })
 
   it('leaves no timer behind that keeps the process alive', async () => {
-    const child = spawnFixture('leaves-nothing.mjs')
+    const child = spawnFixture('leaves-nothing.mjs', String(await freePort()))
     const [code] = await once(child, 'exit')
     expect(code).toBe(0)
   })
@@ -136,7 +138,7 @@ describe('a process that did not run', () => {
     await peer.until(23)
     // Timeouts apply again once the process runs: this peer never completes its frame.
     stalling.send(frameOf('never completed').subarray(0, 6))
-    await stalling.closed
+    await namedWait('the timeout of the partial frame', stalling.closed)
   })
 })
 

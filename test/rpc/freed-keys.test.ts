@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import { currentCall, defineError } from '../../src/rpc/index.ts'
+import { namedWait } from '../named-wait.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
 const Busy = defineError('BANK_BUSY', { outcome: 'not-executed' })
@@ -92,6 +93,6 @@ describe('a stream with an idempotency key', () => {
       })()
     })
     for await (const _ of pay()) break
-    await aborted.opened
+    await namedWait('the abort of the signal', aborted.opened)
   })
 })

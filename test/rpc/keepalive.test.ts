@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { currentCall } from '../../src/rpc/index.ts'
 import { FaultProxy } from '../../src/testing/fault-proxy.ts'
+import { namedWait } from '../named-wait.ts'
 import { fakeServer } from './fake-server.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { callBytes, frameBytes, HELLO, RawClient } from './raw-client.ts'
@@ -156,14 +157,15 @@ describe('the bounds of a server', () => {
     const server = await serve(undefined, { handshakeTimeoutMs: 30 })
     const peer = await RawClient.connect(server.address)
     peer.peer.send(bytes)
-    await peer.peer.closed
+    await namedWait('the handshake timeout', peer.peer.closed)
   })
 
   it('close a peer that begins a frame and does not end it, and one that is idle', async () => {
     const server = await serve(undefined, { partialFrameTimeoutMs: 30, idleTimeoutMs: 60 })
     const [stalled, idle] = [await RawClient.greeted(server.address), await RawClient.greeted(server.address)]
     stalled.peer.send(callBytes(1).subarray(0, 8))
-    await Promise.all([stalled.peer.closed, idle.peer.closed])
+    await namedWait('the timeout of the partial frame', stalled.peer.closed)
+    await namedWait('the idle timeout', idle.peer.closed)
   })
 
   it.each([

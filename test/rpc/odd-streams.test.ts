@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { currentCall, type RpcClient, type RpcServer } from '../../src/rpc/index.ts'
+import { namedWait } from '../named-wait.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
 async function calling(methods: Record<string, (...args: never[]) => unknown>) {
@@ -128,7 +129,7 @@ describe('a stream of a handler', () => {
       },
     })
     for await (const item of client.invoke('odd', 'odd')) if (item === 1) break
-    await ended.opened
+    await namedWait('the finally block', ended.opened)
     await stillFine(server, client)
   })
 })

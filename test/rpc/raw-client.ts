@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import {
   type AnyFrame,
@@ -10,6 +11,7 @@ import {
   PREFACE,
 } from '../../src/rpc/core/index.ts'
 import { type RawPeer, rawPeer } from '../host/support.ts'
+import { namedWait } from '../named-wait.ts'
 import { atEnd } from './fixture.ts'
 
 export const HELLO: Hello = {
@@ -93,8 +95,8 @@ export class RawClient {
       if (found) return found as Extract<AnyFrame, { name: Name }>
       if (this.peer.socket.destroyed)
         throw new Error(`closed before ${name}; got ${this.frames.map((frame) => frame.name)}`)
-      const before = this.peer.receivedBytes
-      await Promise.race([this.peer.closed, this.peer.until(before + 1).catch(() => {})])
+      const data = once(this.peer.socket, 'data').catch(() => {})
+      await namedWait(`the frame ${name}`, Promise.race([this.peer.closed, data]))
     }
   }
 }

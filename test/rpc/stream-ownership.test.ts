@@ -6,6 +6,7 @@ import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { currentCall, defineService, type RpcClient } from '../../src/rpc/index.ts'
+import { namedWait } from '../named-wait.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { VirtualPair } from './virtual-pair.ts'
 
@@ -89,7 +90,7 @@ describe.each(Object.entries(IDLE))('%s', (_kind, idle) => {
     const { client } = await providing({ put: read, peek })
     const { stream, closed } = idle()
     await Promise.allSettled([(async () => await call(client, stream))()])
-    await closed
+    await namedWait('the end of the upload', closed)
   })
 
   it.each([{}, { idempotencyKey: 'k' }])(
@@ -119,7 +120,7 @@ describe.each(Object.entries(IDLE))('%s', (_kind, idle) => {
     const feed = defineService('feed', { methods: { get: { stream: z.unknown() } } })
     await server.provide(feed, { get: () => stream })
     for await (const _ of client.service(feed).get()) break
-    await closed
+    await namedWait('the end of the stream', closed)
   })
 
   it.each([{}, { idempotencyKey: 'k' }])(
