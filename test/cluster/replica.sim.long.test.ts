@@ -153,7 +153,7 @@ describe('a replica', () => {
     },
   )
 
-  test('can be closed while the disk is full', async () => {
+  test('can be closed while the disk is full, and acknowledges only what it has stored', async () => {
     const run = new ReplicaRun(1)
     const { replica } = await run.open()
     run.leaveFree(0)
@@ -162,7 +162,16 @@ describe('a replica', () => {
     )
     await run.idle(300)
     await run.until(replica.close())
-    await run.until(Promise.all(ends))
+    const results = await run.until(Promise.all(ends))
+    const stored = results.indexOf('CLUSTER_UNKNOWN')
+    expect(stored, 'some entries still fit, but not all').toBeGreaterThan(0)
+    expect(results).toEqual(results.map((_, at) => (at < stored ? at + 1 : 'CLUSTER_UNKNOWN')))
+
+    run.disk.place('ballast', new Uint8Array(0))
+    run.powerCut()
+    const again = await run.open()
+    await run.until(again.replica.readBarrier())
+    expect(again.machine.texts).toHaveLength(stored)
   })
 
   test('enforces maxUnwrittenBytes on proposals that are made while an entry is applied', async () => {

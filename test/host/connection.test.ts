@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { FenbuError } from '../../src/base/index.ts'
+import { resolveConnectionOptions } from '../../src/host/connection/options.ts'
 import { type Connection, type ConnectionHandler, dial, hostError } from '../../src/host/index.ts'
 import { echoProtocol, frameOf } from './echo.ts'
 import { openClient, openListener, openPair, Recorder, rawPeer, WAITING } from './support.ts'
@@ -350,8 +351,11 @@ describe('connection options', () => {
     )
   })
 
-  it('take maxUnsentBytes as the bound of reading where that is less', async () => {
-    await openListener({ connection: { maxUnsentBytes: 10 } })
+  it.each([
+    [10, 10],
+    [2 ** 21, 2 ** 20],
+  ])('with maxUnsentBytes %i have a default pauseReadingBytes of %i', (maxUnsentBytes, pauseReadingBytes) => {
+    expect(resolveConnectionOptions({ maxUnsentBytes })).toMatchObject({ maxUnsentBytes, pauseReadingBytes })
   })
 })
 

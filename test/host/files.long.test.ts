@@ -225,8 +225,15 @@ describe('a real folder', () => {
   }
 
   test('is locked despite the lock file of a process with the same id and another start time', async () => {
-    writeClaim('lock.7', { ...(await ownClaim()), start: '1' })
-    if (process.platform === 'linux') await (await files.lock('.')).release()
+    const claim = await ownClaim()
+    writeClaim('lock.7', claim)
+    await expect(files.lock('.')).rejects.toMatchObject({ code: 'FILE_LOCKED' })
+
+    // Only Linux reports start times. Elsewhere the takeover follows the grace period.
+    writeClaim('lock.7', { ...claim, start: '1' })
+    const lock = await files.lock('.')
+    expect(basename(claimPath())).toBe('lock.8')
+    await lock.release()
   })
 
   test('is taken over from an owner on another machine after a grace period without heartbeats', async () => {
