@@ -1,4 +1,5 @@
-// CI has no SQL Server. Quoted titles name the pages of Microsoft's Transact-SQL reference that the expectations follow.
+// No SQL Server has run the statements of the first test: it detects a changed translation, also with another Kysely, but
+// not a wrong one. Quoted titles name the pages of Microsoft's Transact-SQL reference that the expectations follow.
 import { Kysely, sql } from 'kysely'
 import { expect, it } from 'vitest'
 import { MssqlSession } from '../../src/dal/engines/mssql.ts'
@@ -66,10 +67,6 @@ it.each([
       .returning('n'),
     'merge into "t" with (holdlock) using (values (@1, @2)) as "excluded" ("id", "n") on "t"."id" = "excluded"."id" when matched and ("t"."n" < "excluded"."n") then update set "n" = "excluded"."n" when not matched then insert ("id", "n") values ("excluded"."id", "excluded"."n") output inserted."n";',
   ],
-  [
-    insert.onConflict((conflict) => conflict.column('id').doNothing()),
-    'merge into "t" with (holdlock) using (values (@1, @2)) as "excluded" ("id", "n") on "t"."id" = "excluded"."id" when not matched then insert ("id", "n") values ("excluded"."id", "excluded"."n");',
-  ],
   // "nchar and nvarchar"
   [
     db.schema
@@ -91,22 +88,41 @@ it.each([
       .addColumn('data', 'jsonb'),
     'create table "t" ("id" integer identity primary key, "paid" bit, "at" datetime2(3), "name" nvarchar(9), "data" nvarchar(max))',
   ],
-])('compiles %# for SQL Server', (query, text) => {
+])('keeps the translation of query %# for SQL Server', (query, text) => {
   expect(query.compile().sql).toBe(text)
 })
 
-it('refuses an upsert that MERGE cannot express', () => {
-  expect(() => insert.onConflict((conflict) => conflict.doNothing()).compile()).toThrow(
-    expect.objectContaining({ code: 'DAL_UNSUPPORTED' }),
-  )
+it.each([
+  ['a page', ids.orderBy('id').limit(5).offset(10), /offset @(\d) rows fetch next @(\d)/, [10, 5]],
+  ['a limit without an offset', ids.where('n', '=', 7).limit(5), /"n" = @(\d)/, [7]],
+  ['an update with a null', db.updateTable('t').set({ photo: null, n: 7 }), /"n" = @(\d)/, [7]],
+  [
+    'an upsert',
+    insert.onConflict((conflict) => conflict.column('id').doUpdateSet({ n: 3 }).where('t.n', '<', 4)),
+    /values \(@(\d), @(\d)\).*"n" < @(\d).*set "n" = @(\d)/,
+    [1, 2, 4, 3],
+  ],
+])('binds each value of %s to its placeholder, and no other value', (_, query, placeholders, values) => {
+  const compiled = query.compile()
+  const numbers = placeholders.exec(compiled.sql).slice(1)
+  expect(numbers.map((number) => compiled.parameters[number - 1])).toEqual(values)
+  expect(compiled.parameters).toHaveLength(values.length)
 })
 
 it.each([
-  ids.distinct().orderBy('id', (order) => order.nullsLast()),
-  ids.union(ids).orderBy('id', (order) => order.desc().nullsFirst()),
-  ids.union(ids).limit(0),
-])('refuses query %#, which "SELECT - ORDER BY Clause" does not allow', (query) => {
-  expect(() => query.compile()).toThrow(expect.objectContaining({ code: 'DAL_UNSUPPORTED' }))
+  ['onConflict without target columns', insert.onConflict((conflict) => conflict.doNothing())],
+  ['nulls last with distinct', ids.distinct().orderBy('id', (order) => order.nullsLast())],
+  [
+    'nulls first with distinct or a set operation',
+    ids.union(ids).orderBy('id', (order) => order.desc().nullsFirst()),
+  ],
+  ['limit(0) on a set operation', ids.union(ids).limit(0)],
+  ['a row lock on a subquery', db.selectFrom(ids.as('s')).selectAll().forUpdate()],
+  ['an expression in returning()', insert.returning(sql`n + 1`.as('m'))],
+])('refuses %s, which Transact-SQL cannot express', (what, query) => {
+  expect(() => query.compile()).toThrow(
+    expect.objectContaining({ code: 'DAL_UNSUPPORTED', message: expect.stringContaining(what) }),
+  )
 })
 
 /** A session on a stub of Kysely's driver. `calls` records savepoints, rollbacks to them and parameters. */
