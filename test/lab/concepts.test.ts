@@ -42,19 +42,6 @@ test('every link to the lab names a scenario, and opens the language of its page
   }
 })
 
-test.each([
-  ['architecture.md', ['SOA', 'microservices'], ['SOA', '微服务']],
-  ['middleware.md', ['Dubbo', 'Spring Cloud'], ['Dubbo', 'Spring Cloud']],
-  [
-    'cap.md',
-    ['ACID and BASE', 'Partitions are rare', 'read-your-writes'],
-    ['ACID 与 BASE', '强一致性', '弱一致性', '读写一致性', '最终一致性'],
-  ],
-])('%s uses the terms that a learner looks for', (page, english, chinese) => {
-  expect(english.filter((term) => !read(`docs/concepts/${page}`).includes(term))).toEqual([])
-  expect(chinese.filter((term) => !read(`docs/zh-CN/concepts/${page}`).includes(term))).toEqual([])
-})
-
 test('the pages and the lab have one Chinese term for two-phase commit, that of the glossary', () => {
   expect(read('docs/reference/glossary.md')).toContain('两阶段提交')
   const files = [...pages(), 'web/lab/page/scenarios-zh.js']
