@@ -63,7 +63,9 @@ describe('the logger of an application', () => {
   it('gets nothing after the application has closed, or failed to connect', async () => {
     const { logger, records } = recorder()
     await (await connect('static:', { logger })).close()
-    await expect(connect('static:', { logger, registry: { nothing: 1 } })).rejects.toThrow()
+    await expect(connect('static:', { logger, registry: { nothing: 1 } })).rejects.toMatchObject({
+      code: 'OPTION_UNKNOWN',
+    })
     log('warning', {})
     expect(records).toEqual([])
   })

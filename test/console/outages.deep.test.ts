@@ -174,7 +174,7 @@ it.each([1, 2])('loses nothing when it is killed at commit %i of a recovery', as
   const dying = await startConsole(flags, {
     NODE_OPTIONS: `--import ${new URL('die-at-commit.js', import.meta.url)}?${nth}`,
   })
-  await expect(resolve(dying)).rejects.toThrow()
+  await expect(resolve(dying)).rejects.toThrow(/^(?:terminated|fetch failed)$/)
   expect(await dying.exited).toEqual([null, 'SIGKILL'])
   expect(await balances()).not.toEqual([90, 110])
   const page = await startConsole(flags)

@@ -91,7 +91,7 @@ export function rebalancing(engine) {
       const { after, contents } = await twoFullSources(made)
       await expect(
         rebalance(after, { onProgress: ({ phase }) => expect(phase).toBe('copy') }),
-      ).rejects.toThrow()
+      ).rejects.toThrow("to be 'copy'")
       await made.plain(after.sources.ds2).updateTable('orders_1').set({ note: 'changed' }).execute()
       expect(await failure(() => rebalance(after))).toMatchObject({
         code: 'DAL_REBALANCE_FAILED',

@@ -20,7 +20,7 @@ it.each([
   const client = (await clientsOfUrl(`${origin}:${server.address().port}`, tls))()
   client.on('error', () => {})
   // The client does not trust the certificate, which the server sends after it has read the name.
-  await expect(client.ping()).rejects.toThrow()
+  await expect(client.ping()).rejects.toThrow('max retries per request')
   client.disconnect()
   expect(names.slice(0, 1)).toEqual(expected)
 })

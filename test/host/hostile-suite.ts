@@ -230,7 +230,10 @@ export function hostilePeers(facts: HostileFacts): void {
       attack({}, async ({ listener }) => {
         const socket = connectTls({ ...listener.address, rejectUnauthorized: false })
         onTestFinished(() => void socket.destroy())
-        await expect(once(socket, 'secureConnect')).rejects.toThrow()
+        // Some servers reply in their own protocol before they close.
+        await expect(once(socket, 'secureConnect')).rejects.toMatchObject({
+          code: expect.toBeOneOf(['ECONNRESET', 'ERR_SSL_WRONG_VERSION_NUMBER']),
+        })
         await untilEnded(listener, codes.huge)
       }))
 

@@ -67,7 +67,9 @@ it('a member that was removed while it was down refuses AP writes, also after a 
   await expect
     .poll(() => counters[0].get({ timeoutMs: 500 }).then(String, String), PATIENT)
     .toMatch(/not a member/)
-  await expect(counters[0].increment(1, { timeoutMs: 100 })).rejects.toThrow()
+  await expect(counters[0].increment(1, { timeoutMs: 100 })).rejects.toMatchObject({
+    code: expect.toBeOneOf(['KV_UNAVAILABLE', 'KV_TIMEOUT']),
+  })
 
   await Promise.all([start(1, true), start(2, true)])
   const add = () => admin({ ask: 'add', address: addresses[0] }).then(() => 'done', String)

@@ -121,7 +121,9 @@ it('in a partition the minority refuses CP and serves AP, also after kill -9, an
     .poll(() => majority.balances.put('alice', 50).catch(() => undefined))
     .toMatchObject({ done: true })
   const briefly = { timeoutMs: 300 }
-  await expect(minority.balances.put('bob', 1, briefly)).rejects.toThrow()
+  await expect(minority.balances.put('bob', 1, briefly)).rejects.toMatchObject({
+    code: expect.toBeOneOf(['KV_UNAVAILABLE', 'KV_UNKNOWN', 'KV_TIMEOUT']),
+  })
   for (const read of ['linearizable', { maxStalenessMs: 1 }])
     await expect(minority.balances.get('alice', { ...briefly, read })).rejects.toMatchObject({
       code: 'KV_UNAVAILABLE',

@@ -71,9 +71,11 @@ describe('the trace of a call', () => {
     await server.provide('s', { fail: () => Promise.reject(new Error('x')) })
     const traces: CallTrace[] = []
     const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
-    await expect(client.invoke('s', 'fail')).rejects.toThrow()
-    await expect(client.invoke('nobody', 'a')).rejects.toThrow()
-    await expect(client.invoke('s', 'fail', [], { signal: AbortSignal.abort() })).rejects.toThrow()
+    await expect(client.invoke('s', 'fail')).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
+    await expect(client.invoke('nobody', 'a')).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
+    await expect(client.invoke('s', 'fail', [], { signal: AbortSignal.abort() })).rejects.toMatchObject({
+      name: 'AbortError',
+    })
     expect(traces).toMatchObject([
       { result: 'RPC_INTERNAL', outcome: 'unknown', attempts: [{ result: 'RPC_INTERNAL' }] },
       { result: 'RPC_NO_INSTANCE', outcome: 'not-executed', attempts: [] },

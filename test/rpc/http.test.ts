@@ -165,7 +165,7 @@ describe('a call over HTTP', () => {
     await running.opened
     expect(server.inFlight).toBe(1)
     leave.abort()
-    await expect(asked).rejects.toThrow()
+    await expect(asked).rejects.toMatchObject({ name: 'AbortError' })
     expect(await aborted.opened).toMatchObject({ code: 'RPC_CONNECTION_LOST' })
     await expect.poll(() => server.inFlight).toBe(0)
   })
@@ -414,7 +414,7 @@ describe('beside calls', () => {
     over.open()
     expect(await inFlight).toMatchObject({ status: 200, body: 'done' })
     await drained
-    await expect(ask(`${url}/health`)).rejects.toThrow()
+    await expect(ask(`${url}/health`)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } })
   })
 
   it('HTTP and the binary protocol reach the same services', async () => {

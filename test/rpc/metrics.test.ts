@@ -111,7 +111,10 @@ it('a client reports call results, retries and avoided instances', async () => {
   const options = { loadBalance: 'round-robin', breaker: { minCalls: 2, openMs: 60_000 } } as const
   const s = client.service<{ a(): Promise<string>; fail(): Promise<string> }>('s', options)
   for (let i = 0; i < 2; i++) expect(await s.a()).toBe('found')
-  for (let i = 0; i < 4; i++) await expect(s.fail()).rejects.toThrow()
+  const codes = []
+  for (let i = 0; i < 4; i++) codes.push(await s.fail().catch(({ code }) => code))
+  // Once its breaker is open, only the instance without the service is left.
+  expect(codes).toEqual(['RPC_INTERNAL', 'RPC_INTERNAL', 'RPC_NO_SUCH_SERVICE', 'RPC_NO_SUCH_SERVICE'])
   const families = parsePrometheus(prometheusText(client.metrics))
   const calls = (method: string, code: string): number | undefined =>
     families

@@ -168,8 +168,9 @@ describe('with an OpenTelemetry SDK', () => {
         })
       },
     })
-    for (const method of ['declared', 'secret', 'odd'])
-      await expect(client.invoke('s', method)).rejects.toThrow()
+    const codes = { declared: 'SHOP_CLOSED', secret: 'RPC_INTERNAL', odd: 'RPC_INTERNAL' }
+    for (const [method, code] of Object.entries(codes))
+      await expect(client.invoke('s', method)).rejects.toMatchObject({ code })
     await ended(server)
     expect(one('SERVER s/declared')).toMatchObject({
       attributes: { 'rpc.response.status_code': 'SHOP_CLOSED', 'error.type': 'SHOP_CLOSED' },
@@ -328,7 +329,8 @@ describe('with an OpenTelemetry SDK', () => {
 
   it('names that no provider has do not become method names', async () => {
     const { client } = await pair({ a: () => 1 })
-    for (const name of ['b', 'c']) await expect(client.invoke('s', name)).rejects.toThrow()
+    for (const name of ['b', 'c'])
+      await expect(client.invoke('s', name)).rejects.toMatchObject({ code: 'RPC_NO_SUCH_METHOD' })
     expect(spans('CLIENT fenbu').map(({ attributes }) => attributes)).toEqual([
       expect.objectContaining({ 'rpc.method': '_OTHER', 'rpc.method_original': 's/b' }),
       expect.objectContaining({ 'rpc.method': '_OTHER', 'rpc.method_original': 's/c' }),
@@ -361,7 +363,7 @@ describe('with an OpenTelemetry SDK', () => {
       fail: () => Promise.reject(new FenbuError('SHOP_CLOSED', 'unknown', 'x')),
     })
     for (let i = 0; i < 3; i++) await client.invoke('s', 'ok')
-    await expect(client.invoke('s', 'fail')).rejects.toThrow()
+    await expect(client.invoke('s', 'fail')).rejects.toMatchObject({ code: 'SHOP_CLOSED' })
     await ended(server)
     const calling = await pointsOf('rpc.client.call.duration')
     const common = { 'rpc.system.name': 'fenbu', 'server.address': 's' }
@@ -418,7 +420,9 @@ describe('with an OpenTelemetry SDK', () => {
         return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
       },
     })
-    await expect(client.invoke('s', 'wait', [], { signal: leave.signal })).rejects.toThrow()
+    await expect(client.invoke('s', 'wait', [], { signal: leave.signal })).rejects.toMatchObject({
+      name: 'AbortError',
+    })
     await expect.poll(() => spans('SERVER s/wait').length).toBe(1)
     expect(one('CLIENT s/wait').attributes['error.type']).toBe('aborted')
     expect(one('SERVER s/wait').attributes['error.type']).toBe('RPC_CANCELLED')

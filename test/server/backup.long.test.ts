@@ -353,7 +353,7 @@ test('the metric of the last backup counts only a stored one, and survives a res
   const onProgress = ({ phase }) => phase === 'verifying' && controller.abort()
   await expect(
     createBackup(at('backup'), { servers, onProgress, signal: controller.signal }),
-  ).rejects.toThrow()
+  ).rejects.toMatchObject({ name: 'AbortError' })
   const session = await openAdminSession(server.address, backupProtocol, { timeoutMs: 60_000 })
   const invented = ask(session, server.address, REQUEST.STORED, '2030-01-01T00:00:00.000Z')
   await expect(invented.finally(session.close)).rejects.toThrow('has sent no backup')

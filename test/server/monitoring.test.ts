@@ -93,9 +93,11 @@ describe('a standalone server', () => {
   it('logs refused logins without their passwords', async () => {
     const records = logged()
     const server = await started({ coordination: { requireAuth: [`shop:${'A'.repeat(27)}=`] } })
-    await expect(Client.open(server.port, { user: 'guest', password: 'hunter2' })).rejects.toThrow()
+    await expect(Client.open(server.port, { user: 'guest', password: 'hunter2' })).rejects.toThrow(
+      'ACCESS_REFUSED',
+    )
     const url = `fenbu://shop:hunter2@127.0.0.1:${server.port}`
-    await expect(treeOf(url).get('/')).rejects.toThrow()
+    await expect(treeOf(url).get('/')).rejects.toMatchObject({ code: 'COORDINATION_AUTH_FAILED' })
     const refused = records.filter(({ event }) => event === 'login.refused')
     expect(new Set(refused.map(({ protocol }) => protocol))).toEqual(new Set(['amqp', 'zookeeper']))
     expect(JSON.stringify(records)).not.toContain('hunter2')
@@ -171,7 +173,10 @@ describe('a cluster', () => {
     const server = await started({ port, tls, cluster: { members: [address] } })
     const options = { credentials: { tls: { ca: renewed.ca } }, timeoutMs: 60_000 }
     const report = () => askServer(address, { ask: 'report' }, options)
-    await expect(report()).rejects.toThrow()
+    await expect(report()).rejects.toMatchObject({
+      code: 'HOST_CONNECT_FAILED',
+      message: expect.stringContaining('certificate'),
+    })
     await server.reloadTls(renewed)
     for (const unusable of [{ cert: '' }, { key: pem('client.key') }])
       await expect(server.reloadTls(unusable)).rejects.toMatchObject({ code: 'HOST_TLS_INVALID' })

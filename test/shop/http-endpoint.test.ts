@@ -17,7 +17,7 @@ test('an invalid response header fails only its own request', async () => {
     headers: { 'x-served-by': decodeURIComponent(pathname.slice(1)) },
   }))
   const url = `http://127.0.0.1:${await endpoint.listen(0)}`
-  await expect(fetch(`${url}/键盘`)).rejects.toThrow()
+  await expect(fetch(`${url}/键盘`)).rejects.toMatchObject({ cause: { code: 'UND_ERR_SOCKET' } })
   expect(logged).toHaveBeenCalledOnce()
   expect((await fetch(`${url}/order-1`)).headers.get('x-served-by')).toBe('order-1')
   await endpoint.drain()

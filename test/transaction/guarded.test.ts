@@ -44,7 +44,9 @@ it.each(['action', 'cancel'] as const)(
       cancel: () => change('cancel', 5).catch(() => change('cancel', 5)),
     })
     const run = transactions.run((tx) => tx.call(take, {}).then(() => Promise.reject(new Error('sold out'))))
-    await expect(run).rejects.toThrow()
+    await expect(run).rejects.toThrow(
+      torn === 'action' ? 'ended by a commit or rollback within it' : 'sold out',
+    )
     await expect
       .poll(() => transactions.problems)
       .toEqual([expect.stringContaining("delete its row 'unfinished'")])

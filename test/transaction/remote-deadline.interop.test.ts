@@ -25,7 +25,7 @@ describe.each(['postgres', 'mysql'])('a remote branch on %s destroys a silent co
     const { client, part, hooks, books, stall, end } = await open()
     const destroyed = stall(TARGET)
     hooks.within = (tx) => execute(tx, client, TARGET).then(then)
-    await expect(part.take(10)).rejects.toThrow()
+    await expect(part.take(10)).rejects.toMatchObject({ code: expect.toBeOneOf(['RPC_INTERNAL', 'TX_OVER']) })
     await destroyed
     await end('rolled back')
     expect(await books()).toEqual([100, 100, 0])

@@ -48,7 +48,7 @@ describe('a remote branch in the SQLite file of another service', () => {
     const { buyer, clientWith, hooks, books } = await open()
     const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
     hooks.beforeAnswer = () => Promise.reject(REGRET)
-    await expect(buyer.run((tx) => careless.in(tx).take(10))).rejects.toThrow()
+    await expect(buyer.run((tx) => careless.in(tx).take(10))).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
     await expect.poll(books).toEqual(UNTOUCHED)
   })
 
@@ -183,7 +183,7 @@ describe('a remote branch in the SQLite file of another service', () => {
       await endRemoteBranch(targets, (await listInDoubt(targets))[0]!.gid, decision)
       if (decision === 'commit') throw REGRET
     })
-    await expect(run).rejects.toThrow()
+    await expect(run).rejects.toMatchObject(decision === 'commit' ? REGRET : { code: 'TX_PART_FORGOTTEN' })
     expect(buyer.problems).toEqual([expect.stringMatching(`TX_PART_FORGOTTEN.*${problem}`)])
   })
 })
