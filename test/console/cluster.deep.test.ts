@@ -1,24 +1,17 @@
-// The Cluster page beside `fenbu cluster check-stop`, and on servers of an earlier release.
+// The Cluster page beside `fenbu cluster check-stop`, and on servers of the latest release.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ClusterNode } from '../../src/cluster/peers/index.ts'
 import { ClusterMonitor } from '../../src/inspect/cluster/index.ts'
+import { startServer } from '../../src/server/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
-import { freePort } from '../free-port.ts'
 import { startBrokerCluster } from '../mq/cluster-broker.ts'
-import { buildRelease } from '../release/released-build.js'
+import { buildRelease, LATEST_RELEASE } from '../release/released-build.js'
 import { startReleasedCluster } from '../release/released-cluster.ts'
 import { spawnServer } from '../release/server-process.js'
 import { startConsole } from './client.ts'
-
-const RELEASE = 'cb9c403'
-/** That release serves the management API only on a port of its own. */
-const NEEDS_MANAGEMENT = {
-  source: 'management',
-  failure: { message: expect.stringContaining('start it with --management PORT') },
-}
 
 it('agrees with check-stop while a member lags or is down', async () => {
   const cluster = await startBrokerCluster()
@@ -61,21 +54,31 @@ it('agrees with check-stop while a member lags or is down', async () => {
   await expectSafe([false, false, true])
 })
 
-it(`shows a standalone server of ${RELEASE}, and its end`, async () => {
-  const data = await mkdtemp(join(tmpdir(), 'fenbu-console-'))
-  const port = await freePort()
-  const server = spawnServer(await buildRelease(RELEASE), [
-    '--port',
-    '0',
-    '--data',
-    data,
-    '--management',
-    `${port}`,
+it('asks for --management if the main port of a server does not serve that API', async () => {
+  // With a secret and no users of the broker, the API would admit `guest`.
+  await using server = await startServer({
+    temporary: true,
+    port: 0,
+    managementPort: 0,
+    adminSecret: 'x'.repeat(32),
+  })
+  const managementProblems = async (...flags) => {
+    const page = await startConsole(['--url', server.url, ...flags])
+    return (await page.problems()).filter(({ source }) => source === 'management')
+  }
+  expect(await managementProblems()).toMatchObject([
+    { failure: { message: expect.stringContaining('start it with --management PORT') } },
   ])
+  expect(
+    await managementProblems('--management', `http://guest:guest@127.0.0.1:${server.managementPort}`),
+  ).toEqual([])
+})
+
+it(`shows a standalone server of ${LATEST_RELEASE}, and its end`, async () => {
+  const data = await mkdtemp(join(tmpdir(), 'fenbu-console-'))
+  const server = spawnServer(await buildRelease(LATEST_RELEASE), ['--port', '0', '--data', data])
   onTestFinished(() => server.stop('SIGKILL').then(() => rm(data, { recursive: true })))
-  const flags = ['--url', await server.ready]
-  expect(await (await startConsole(flags)).problems()).toMatchObject([NEEDS_MANAGEMENT])
-  const page = await startConsole([...flags, '--management', `http://guest:guest@127.0.0.1:${port}`])
+  const page = await startConsole(['--url', await server.ready])
   expect(await page.view('cluster')).toMatchObject({
     kind: 'standalone',
     members: [{ isReachable: true, canStop: false }],
@@ -85,21 +88,18 @@ it(`shows a standalone server of ${RELEASE}, and its end`, async () => {
   await expect.poll(() => page.view('cluster')).toMatchObject({ source: 'cluster' })
 })
 
-it(`shows a cluster of ${RELEASE}, also during its upgrade`, async () => {
-  const { addresses, upgrade } = await startReleasedCluster(RELEASE)
+it(`shows a cluster of ${LATEST_RELEASE} with the disk of each member, also during its upgrade`, async () => {
+  const { addresses, upgrade } = await startReleasedCluster(LATEST_RELEASE)
   const page = await startConsole(['--url', `fenbu://${addresses.join()}`])
-  const expectMembers = async (withDisk) => {
-    const members = async () =>
-      (await page.view('cluster')).members
-        ?.map(({ address, canStop, disk }) => [address, canStop, !!disk])
-        .sort()
-    await expect
-      .poll(members)
-      .toEqual(addresses.map((address) => [address, true, address === withDisk]).sort())
+  const members = async () =>
+    (await page.view('cluster')).members
+      ?.map(({ address, canStop, disk }) => [address, canStop, !!disk])
+      .sort()
+  const expectHealthy = async () => {
+    await expect.poll(members).toEqual(addresses.map((address) => [address, true, true]).sort())
+    await expect.poll(page.problems).toEqual([])
   }
-  await expectMembers(undefined)
-  await expect.poll(page.problems).toMatchObject([NEEDS_MANAGEMENT])
-  await upgrade(1)
-  await expectMembers(addresses[1])
-  await expect.poll(page.problems).toEqual([])
+  await expectHealthy()
+  await upgrade([1])
+  await expectHealthy()
 })

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { connect, type FencingToken } from '../../src/lock/index.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 import { sharedEtcd, sharedPostgres, sharedRedis, sharedZooKeeper } from '../interop/shared-engines.ts'
-import { buildVersions, importFrom, RELEASES } from '../release/released-build.js'
+import { buildVersions, importFrom, LATEST_RELEASE, OLDER_RELEASES } from '../release/released-build.js'
 import { failure } from './contract.ts'
 import { redisClientOf } from './redis-client.mjs'
 
@@ -41,10 +41,10 @@ const ENGINES = [
   ['PostgreSQL with the tables of this version', onUrl(sharedPostgres), 'current'],
 ] as const
 
-it.each(RELEASES.flatMap((release) => ENGINES.map((engine) => [release, ...engine] as const)))(
-  'a %s and a current process exclude each other on %s',
-  async (release, _, start, first) => {
-    const released = await importFrom(builds[release], 'fenbu/lock')
+it.each(ENGINES)(
+  `a ${LATEST_RELEASE} and a current process exclude each other on %s`,
+  async (_, start, first) => {
+    const released = await importFrom(builds[LATEST_RELEASE], 'fenbu/lock')
     const [releasedTarget, currentTarget] = await start()
     const both = [released.connect(releasedTarget), connect(currentTarget)]
     for (const locks of both) onTestFinished(() => locks.close())
@@ -61,5 +61,31 @@ it.each(RELEASES.flatMap((release) => ENGINES.map((engine) => [release, ...engin
       }
       before = lease.token
     }
+  },
+)
+
+// Redis gives no fencing tokens.
+const WITH_STORED_TOKENS = ENGINES.filter(
+  ([name, , first]) => first === 'released' && !name.startsWith('Redis'),
+)
+
+it.each(
+  OLDER_RELEASES.flatMap((release) => WITH_STORED_TOKENS.map((engine) => [release, ...engine] as const)),
+)(
+  'a current process continues the fencing tokens of a stopped %s process on %s',
+  async (release, _, start) => {
+    const [releasedTarget, currentTarget] = await start()
+    const name = crypto.randomUUID()
+    const tokenOf = async (locks) => {
+      onTestFinished(() => locks.close())
+      const lease = await locks.lock(name)
+      await lease.close()
+      await locks.close()
+      return lease.token
+    }
+    const before = await tokenOf((await importFrom(builds[release], 'fenbu/lock')).connect(releasedTarget))
+    const after = await tokenOf(connect(currentTarget))
+    expect(after.domain).toBe(before.domain)
+    expect(after.value).toBeGreaterThan(before.value)
   },
 )

@@ -9,13 +9,20 @@ import { askServer } from '../../src/cluster/peers/index.ts'
 import { freePort } from '../free-port.ts'
 import { Client } from '../mq/client.ts'
 import { newBrokerCluster } from '../mq/cluster-broker.ts'
-import { buildRelease, CURRENT, commandOf, importFrom, releasesSince } from './released-build.js'
+import {
+  buildRelease,
+  CURRENT,
+  commandOf,
+  importFrom,
+  LATEST_RELEASE,
+  releasesSince,
+} from './released-build.js'
 import { startReleasedCluster } from './released-cluster.ts'
 import { spawnServer } from './server-process.js'
 
 const WITHOUT_BROKER = await buildRelease('0733f47')
 
-it('a cluster of 0733f47 in which an initial member was replaced gains the broker by a rolling upgrade', async () => {
+it('a cluster of 0733f47 in which an initial member was replaced gains the broker when it is upgraded with a stop', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-upgrade-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const ports = [await freePort(), await freePort(), await freePort(), await freePort(), await freePort()]
@@ -36,16 +43,13 @@ it('a cluster of 0733f47 in which an initial member was replaced gains the broke
   const members = [0, 1, 3]
   const joined = start(WITHOUT_BROKER, 3, members)
   await expect.poll(() => report(3)).toBeDefined()
-  await cluster(CURRENT, 'add', addresses[3])
+  await cluster(WITHOUT_BROKER, 'add', addresses[3])
   await joined
   await cluster(WITHOUT_BROKER, 'remove', (await report(2)).nodeId)
   await servers[2].stop()
 
-  for (const at of members) {
-    if (at === 3) await expect(Client.open(ports[0])).rejects.toThrow(`waiting for ${addresses[3]}`)
-    expect(await servers[at].stop()).toBe(0)
-    await start(CURRENT, at, members)
-  }
+  for (const at of members) expect(await servers[at].stop()).toBe(0)
+  await Promise.all(members.map((at) => start(CURRENT, at, members)))
 
   const url = `fenbu://${members.map((at) => addresses[at]).join()}`
   const mq = (await importFrom(WITHOUT_BROKER, 'fenbu/mq')).connect(url)
@@ -69,7 +73,7 @@ it('a cluster of 0733f47 in which an initial member was replaced gains the broke
   )
 })
 
-it('a member that is limited to coordination holds the broker back like one of 0733f47', async () => {
+it('a member that is limited to coordination holds the broker back', async () => {
   const cluster = await newBrokerCluster()
   onTestFinished(() => cluster.stop())
   await Promise.all([
@@ -84,23 +88,23 @@ it('a member that is limited to coordination holds the broker back like one of 0
 })
 
 it.each(releasesSince('cb9c403'))(
-  'a cluster of %s keeps its messages through a rolling upgrade',
+  'a cluster of %s keeps its messages through its upgrade, and serves the clients of that release',
   async (release) => {
-    const { build, addresses, upgrade } = await startReleasedCluster(release)
+    const { build, addresses, upgrade, upgradeSteps } = await startReleasedCluster(release)
     const sent = []
     /** Each version's client sends through each member, so that both versions tunnel to the leader. */
-    async function sendEverywhere() {
-      for (const version of [build, CURRENT])
+    async function sendEverywhere(versions) {
+      for (const version of versions)
         for (const address of addresses) {
           await using mq = (await importFrom(version, 'fenbu/mq')).connect(`fenbu://${address}`)
           await mq.queue('orders').send(sent.length, { timeoutMs: 60_000 })
           sent.push(sent.length)
         }
     }
-    await sendEverywhere()
-    for (const at of addresses.keys()) {
-      await upgrade(at)
-      await sendEverywhere()
+    await sendEverywhere([build])
+    for (const members of upgradeSteps) {
+      await upgrade(members)
+      await sendEverywhere([build, CURRENT])
     }
 
     await using mq = (await importFrom(build, 'fenbu/mq')).connect(`fenbu://${addresses.join()}`)
@@ -112,7 +116,7 @@ it.each(releasesSince('cb9c403'))(
 )
 
 it.each(releasesSince('cb9c403'))(
-  'a member that an interrupted add of %s left as a learner of the broker votes once another is upgraded',
+  'a member that an interrupted add of %s left as a learner of the broker votes after the upgrade',
   async (release) => {
     const build = await buildRelease(release)
     const directory = mkdtempSync(join(tmpdir(), 'fenbu-upgrade-'))
@@ -149,17 +153,28 @@ it.each(releasesSince('cb9c403'))(
       far.on('close', () => near.destroy())
     }).listen(proxyPort, '127.0.0.1')
     onTestFinished(() => void proxy.close())
-    const second = start(build, addedPort, '--address', added, '--cluster', `${founder},${added}`)
+    const startAdded = (version) =>
+      start(version, addedPort, '--address', added, '--cluster', `${founder},${added}`)
+    const second = startAdded(build)
     const ask = (address, request) => askServer(address, request, { timeoutMs: 60_000 })
     await expect.poll(() => ask(added, { ask: 'report' })).toBeDefined()
     second.ready.catch(() => undefined)
-    await expect(ask(founder, { ask: 'add', address: added })).rejects.toThrow()
+    await expect(ask(founder, { ask: 'add', address: added })).rejects.toMatchObject({
+      code: 'HOST_CONNECTION_LOST',
+    })
     expect(killed).toBeDefined()
     await killed
 
     const voters = async () =>
       (await ask(founder, { ask: 'report' })).groups.map(({ voters }) => voters.length)
-    await start(CURRENT, founderPort, '--cluster', founder).ready
+    // A member of the latest release keeps running. An older cluster is upgraded with a stop.
+    const isRolling = release === LATEST_RELEASE
+    if (!isRolling) await second.stop()
+    const restarted = [
+      start(CURRENT, founderPort, '--cluster', founder),
+      isRolling ? second : startAdded(CURRENT),
+    ]
+    await Promise.all(restarted.map(({ ready }) => ready))
     await expect.poll(voters).toEqual([2, 2, 2, 2])
   },
 )

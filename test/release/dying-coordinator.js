@@ -1,10 +1,12 @@
 // node dying-coordinator.js PACKAGE LOG ORDERS STOCK: fills every transaction table, and kills itself between the decision
-// to commit a transfer and the first commit of a branch. A saga is unfinished then, and all events are unsent.
+// to commit a transfer and the first commit of a branch. A saga is unfinished then, and all events are unsent: a relay
+// has leased them, and has recorded its failures.
+import { setTimeout as sleep } from 'node:timers/promises'
 import Sqlite from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { importFrom } from './released-build.js'
-import { add, defineStep, handleMessage, runKeyed } from './stored-state.js'
+import { add, defineStep, handleMessage, rowsOf, runKeyed } from './stored-state.js'
 
 const [directory, log, ...urls] = process.argv.slice(2)
 const { connect, openSqlite } = await importFrom(directory, 'fenbu/transaction')
@@ -22,6 +24,19 @@ function watch(target, method) {
     beforeStatement(statement.text ?? statement.sql ?? statement)
     return original.call(this, statement, ...rest)
   }
+}
+
+/** True once a relay has leased every event with options, and has failed to publish each that is the first of its key. */
+async function haveEventsFailed() {
+  const queries = [
+    `select 1 from fenbu_event where options not like '%"leased"%'`,
+    'select 1 from fenbu_outbox where message_id not in (select message_id from fenbu_outbox_failure)',
+    `select 1 from fenbu_event e where message_id not in (select message_id from fenbu_outbox_failure)
+      and not exists (select 1 from fenbu_event f where f.key_hash = e.key_hash and f.seq < e.seq)`,
+  ]
+  for (const database of [orders, stock])
+    for (const query of queries) if ((await rowsOf(database, query)).length > 0) return false
+  return true
 }
 
 function open(url) {
@@ -55,6 +70,7 @@ for (const database of [orders, stock]) {
   await transactions.run((tx) =>
     tx.publish(orderedTopic, database === orders ? 'created' : 'paid', { key: '订单-1' }),
   )
+  while (!(await haveEventsFailed())) await sleep(10)
   await transactions.close()
 }
 

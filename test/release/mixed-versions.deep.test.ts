@@ -1,22 +1,30 @@
-import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
-import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { fenbu } from '../cli/command-line.ts'
+import { node } from '../dal/commands.ts'
 import { freePort } from '../free-port.ts'
 import { sharedConsul, sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
-import { buildVersions, CURRENT, commandOf, importFrom, RELEASES, releasesSince } from './released-build.js'
+import {
+  buildVersions,
+  CURRENT,
+  commandOf,
+  importFrom,
+  LATEST_RELEASE,
+  OLDER_RELEASES,
+  RELEASES,
+  releasesSince,
+} from './released-build.js'
 import { spawnServer } from './server-process.js'
 
 const PACKAGES = await buildVersions()
-const bothDirections = (releases) =>
-  releases.flatMap((release) => [
-    [release, 'current'],
-    ['current', release],
-  ])
+/** Pairs of a client's version and the version that serves it. Only the latest release must serve a current client. */
+const servedClients = (releases) => [
+  ...releases.map((release) => [release, 'current']),
+  ['current', LATEST_RELEASE],
+]
+const command = (version, ...args) => node([commandOf(PACKAGES[version]), ...args])
 const SLOW_MS = 60_000
 const bytes = (text) => new TextEncoder().encode(text)
 
@@ -49,7 +57,7 @@ async function registryOf(version, url, options = {}) {
   return registry
 }
 
-describe.each(bothDirections(RELEASES))('a %s client and a %s provider and server', (caller, callee) => {
+describe.each(servedClients(RELEASES))('a %s client and a %s provider and server', (caller, callee) => {
   it('exchange values, metadata, typed errors, streams, callbacks and cancellations', async () => {
     const url = await server(callee).ready
     const [providerRpc, callerRpc] = await Promise.all(
@@ -106,18 +114,21 @@ describe.each(bothDirections(RELEASES))('a %s client and a %s provider and serve
     const cancel = new AbortController()
     const hanging = shop.with({ signal: cancel.signal }).hang()
     await expect.poll(() => signal).toBeDefined()
-    cancel.abort()
-    await expect(hanging).rejects.toThrow()
+    cancel.abort(new Error('the user has left'))
+    await expect(hanging).rejects.toThrow('the user has left')
     await expect.poll(() => signal.aborted).toBe(true)
   })
 
   it('exchange messages through a queue', async () => {
     const url = await server(callee).ready
-    await (await application(caller, url)).queue('orders').send({ sku: '键盘' })
-    const queue = (await application(callee, url)).queue('orders')
-    expect(await new Promise((resolve, reject) => queue.consume(resolve).catch(reject))).toEqual({
-      sku: '键盘',
-    })
+    const sender = await application(caller, url)
+    for (const consumer of [callee, caller]) {
+      await sender.queue(`orders-${consumer}`).send({ sku: '键盘' })
+      const queue = (await application(consumer, url)).queue(`orders-${consumer}`)
+      expect(await new Promise((resolve, reject) => queue.consume(resolve).catch(reject))).toEqual({
+        sku: '键盘',
+      })
+    }
   })
 })
 
@@ -157,7 +168,7 @@ it.each(RELEASES)(
   },
 )
 
-describe.each(bothDirections(releasesSince('cb9c403')))(
+describe.each(servedClients(releasesSince('cb9c403')))(
   'a %s consumer and a %s provider',
   (consumer, provider) => {
     it.each([
@@ -177,56 +188,65 @@ describe.each(bothDirections(releasesSince('cb9c403')))(
   },
 )
 
-describe.each(RELEASES)('a lock that %s and the current version contend for', (release) => {
+describe('a lock', () => {
+  const both = [LATEST_RELEASE, 'current']
+  const currentServer = ['a current server', () => server('current').ready]
   it.each([
-    ['a released server', () => server(release).ready],
-    ['a current server', () => server('current').ready],
-    ['Redis', async () => (await sharedRedis()).url],
-    ['PostgreSQL', async () => (await sharedPostgres()).url],
-    ['etcd', async () => (await sharedEtcd()).url],
-  ])('has one holder at a time and growing tokens on %s', async (engine, start) => {
-    const url = await start()
-    const clients = await Promise.all(
-      [release, 'current'].map((version) => connect(version, 'fenbu/lock', url)),
-    )
-    const lock = (locks, timeoutMs = SLOW_MS) => locks.lock('mixed-versions', { timeoutMs })
-    // Each opens its session first, so that the short timeout below does not include loading a driver.
-    for (const locks of clients) await (await lock(locks)).close()
-    for (const [holder, other] of [clients, clients.toReversed()]) {
-      const lease = await lock(holder)
-      await expect(lock(other, 200)).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
-      await lease.close()
-    }
-
-    const tokens = []
-    let holders = 0
-    const contend = async (locks) => {
-      for (let round = 0; round < 20; round++) {
-        const lease = await lock(locks)
-        expect(++holders).toBe(1)
-        tokens.push(lease.token)
-        await tick()
-        holders--
+    [both, 'a released server', () => server(LATEST_RELEASE).ready],
+    [both, ...currentServer],
+    [both, 'Redis', async () => (await sharedRedis()).url],
+    [both, 'PostgreSQL', async () => (await sharedPostgres()).url],
+    [both, 'etcd', async () => (await sharedEtcd()).url],
+    ...OLDER_RELEASES.map((release) => [[release, release], ...currentServer]),
+  ])(
+    'has one holder at a time and growing tokens for clients of %j on %s',
+    async (versions, engine, start) => {
+      const url = await start()
+      const clients = await Promise.all(versions.map((version) => connect(version, 'fenbu/lock', url)))
+      const lock = (locks, timeoutMs = SLOW_MS) => locks.lock('mixed-versions', { timeoutMs })
+      // Each opens its session first, so that the short timeout below does not include loading a driver.
+      for (const locks of clients) await (await lock(locks)).close()
+      for (const [holder, other] of [clients, clients.toReversed()]) {
+        const lease = await lock(holder)
+        await expect(lock(other, 200)).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
         await lease.close()
       }
-    }
-    await Promise.all([...clients, ...clients].map(contend))
-    // Redis gives no fencing tokens.
-    if (engine === 'Redis') return
-    expect(new Set(tokens.map(({ domain }) => domain)).size).toBe(1)
-    expect(tokens.filter(({ value }, at) => at > 0 && value <= tokens[at - 1].value)).toEqual([])
-  })
+
+      const tokens = []
+      let holders = 0
+      const contend = async (locks) => {
+        for (let round = 0; round < 20; round++) {
+          const lease = await lock(locks)
+          expect(++holders).toBe(1)
+          tokens.push(lease.token)
+          await tick()
+          holders--
+          await lease.close()
+        }
+      }
+      await Promise.all([...clients, ...clients].map(contend))
+      // Redis gives no fencing tokens.
+      if (engine === 'Redis') return
+      expect(new Set(tokens.map(({ domain }) => domain)).size).toBe(1)
+      expect(tokens.filter(({ value }, at) => at > 0 && value <= tokens[at - 1].value)).toEqual([])
+    },
+  )
 })
 
+/** The versions of a rolling upgrade. Both releases before ee3025e4 run beside it, and each later one only beside its successor. */
+const rollingPath = (release) => [
+  release,
+  ...releasesSince('ee3025e4').filter((later) => RELEASES.indexOf(later) > RELEASES.indexOf(release)),
+  'current',
+]
+
 it.each([
-  ...RELEASES.map((release) => ['raft', release]),
-  ...releasesSince('cb9c403').flatMap((release) => [
-    ['zab', release],
-    ['paxos', release],
-  ]),
+  ...RELEASES.map((release) => ['raft', rollingPath(release)]),
+  ['zab', rollingPath(LATEST_RELEASE)],
+  ['paxos', rollingPath(LATEST_RELEASE)],
 ])(
-  'upgrades a %s cluster of %s one server at a time, and loses no acknowledged write, session or lock',
-  async (consensus, release) => {
+  'upgrades a %s cluster along %j one server at a time, and loses no acknowledged write, session or lock',
+  async (consensus, [release, ...targets]) => {
     const directory = temporaryDirectory()
     const ports = [await freePort(), await freePort(), await freePort()]
     const addresses = ports.map((port) => `127.0.0.1:${port}`)
@@ -245,9 +265,9 @@ it.each([
     const locks = await connect(release, 'fenbu/lock', `zookeeper://${members}`, { ttlMs: 40_000 })
     const lease = await locks.lock('held', { timeoutMs: SLOW_MS })
 
-    const acknowledged = { [release]: [], current: [] }
+    const acknowledged = { [release]: [], [targets[0]]: [] }
     let isWriting = true
-    const writers = [release, 'current'].map(async (version) => {
+    const writers = Object.keys(acknowledged).map(async (version) => {
       const map = await connect(version, 'fenbu/kv', `fenbu://${members}`)
       const nodes = await connect(version, 'fenbu/coordination', `zookeeper://${members}`, {
         sessionTimeoutMs: 40_000,
@@ -271,17 +291,19 @@ it.each([
       await expect.poll(() => lists.every(({ length }, at) => length >= before[at] + 20)).toBe(true)
     }
 
-    const checkStop = async (at) =>
-      (await fenbu('cluster', 'check-stop', addresses[at], '--server', addresses[at])).exitCode
-
-    for (const [at, port] of ports.entries()) {
-      await moreWrites()
-      await expect.poll(() => checkStop(at), { timeout: SLOW_MS }).toBe(0)
-      expect(await servers[at].stop()).toBe(0)
-      expect(await checkStop((at + 1) % 3)).toBe(1)
-      // For the second server, the quorum now consists of one server of each version.
-      await moreWrites()
-      await start('current', port).ready
+    for (const target of targets) {
+      const checkStop = async (at) =>
+        (await command(target, 'cluster', 'check-stop', addresses[at], '--server', addresses[at])).code
+      for (const [at, port] of ports.entries()) {
+        await moreWrites()
+        await expect.poll(() => checkStop(at), { timeout: SLOW_MS }).toBe(0)
+        expect(await servers[at].stop()).toBe(0)
+        expect(await checkStop((at + 1) % 3)).toBe(1)
+        // For the second server, the quorum now consists of one server of each version.
+        await moreWrites()
+        servers[at] = start(target, port)
+        await servers[at].ready
+      }
     }
     await moreWrites()
     isWriting = false
@@ -334,22 +356,31 @@ it.each(['zab', 'paxos'])(
   },
 )
 
-it('restores a backup of cb9c403 into a directory on which that release starts', async () => {
+/** Restores a backup with the current command, and returns the URL of a server of `release` on the result. */
+async function restoreFor(release, backup) {
   const directory = temporaryDirectory()
   const data = join(directory, 'data')
-  // The restore of cb9c403 turns this file into a directory on which it does not start.
-  const backup = 'test/server/fixtures/counter-first.backup'
   const ledger = ['--ledger', join(directory, 'ledger'), '--new-ledger']
-  await promisify(execFile)(process.execPath, [
-    commandOf(CURRENT),
-    'restore',
-    backup,
-    '--data',
-    data,
-    ...ledger,
-  ])
+  expect(await command('current', 'restore', backup, '--data', data, ...ledger)).toMatchObject({ code: 0 })
+  return await server(release, ['--port', '0', '--data', data]).ready
+}
 
-  const url = await server('cb9c403', ['--port', '0', '--data', data]).ready
+it.each(releasesSince('cb9c403'))(
+  'backs up a server of %s, and restores it for that release',
+  async (release) => {
+    const url = await server(release).ready
+    await (await connect(release, 'fenbu/coordination', url)).create('/orders', bytes('订单'))
+    const backup = join(temporaryDirectory(), 'backup')
+    expect(await command('current', 'backup', backup, '--url', url)).toMatchObject({ code: 0 })
+
+    const tree = await connect(release, 'fenbu/coordination', await restoreFor(release, backup))
+    expect(new TextDecoder().decode((await tree.get('/orders')).data)).toBe('订单')
+  },
+)
+
+it('restores a backup of cb9c403 into a directory on which that release starts', async () => {
+  // The restore of cb9c403 turns this file into a directory on which it does not start.
+  const url = await restoreFor('cb9c403', 'test/server/fixtures/counter-first.backup')
   const ids = await connect('cb9c403', 'fenbu/id', url)
   expect(await ids.strict('order').take()).toBeGreaterThan(1_000_000_100n)
 })

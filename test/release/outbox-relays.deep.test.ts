@@ -1,72 +1,72 @@
 import pg from 'pg'
-import { expect, it, onTestFinished } from 'vitest'
-import { connect } from '../../src/transaction/index.ts'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import * as current from '../../src/transaction/index.ts'
 import { closing, openDatabase } from '../orm/databases.ts'
-import { buildRelease, importFrom, RELEASES } from './released-build.js'
+import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 
-it.each(RELEASES)(
-  'a relay of %s obeys the backoff of this version, and then publishes the event',
-  async (release) => {
-    const released = await importFrom(await buildRelease(release), 'fenbu/transaction')
+const VERSIONS = {
+  current,
+  [LATEST_RELEASE]: await importFrom(await buildRelease(LATEST_RELEASE), 'fenbu/transaction'),
+}
+const refuse = () => Promise.reject(new Error('refused'))
+
+/** Starts a process of a version, whose relay publishes to `topic`. */
+function start(version, url, topic) {
+  const shop = new pg.Pool({ connectionString: url })
+  onTestFinished(() => shop.end())
+  return closing(VERSIONS[version].connect({ log: url, databases: { shop }, topics: [topic] }))
+}
+
+describe.each([
+  [LATEST_RELEASE, 'current'],
+  ['current', LATEST_RELEASE],
+])('a %s relay after the failures of a %s relay', (second, first) => {
+  it('obeys the backoff, continues the count of attempts, and then publishes the event', async () => {
     const { url, query } = await openDatabase('postgres')
-    const start = (connectVersion, publish) => {
-      const [shop, topic] = [new pg.Pool({ connectionString: url }), { name: 'placed', publish }]
-      onTestFinished(() => shop.end())
-      return closing(connectVersion({ log: url, databases: { shop }, topics: [topic] })).then(
-        (transactions) => ({
-          transactions,
-          publish: (event) => transactions.run((tx) => tx.publish(topic, event)),
-        }),
-      )
-    }
-    // The release creates the tables.
-    await (await start(released.connect, async () => {})).transactions.close()
-    const current = await start(connect, () => Promise.reject(new Error('refused')))
-    await current.publish('failed')
-    await expect.poll(() => query('select 1 from fenbu_outbox_failure')).toHaveLength(1)
+    const failuresAbove = (attempts) =>
+      query(`select 1 from fenbu_outbox_failure where attempts > ${attempts}`)
+    const down = { name: 'placed', publish: refuse }
+    const failing = await start(first, url, down)
+    await failing.run((tx) => tx.publish(down, 'failed'))
+    await expect.poll(() => failuresAbove(0)).toHaveLength(1)
+    // The next backoff is the longest.
     await query('update fenbu_outbox_failure set attempts = 20')
-    await expect
-      .poll(() => query('select 1 from fenbu_outbox_failure where attempts > 20'), { timeout: 30_000 })
-      .toHaveLength(1)
-    await current.transactions.close()
+    await expect.poll(() => failuresAbove(20)).toHaveLength(1)
+    await failing.close()
 
     const sent = []
-    const old = await start(released.connect, async (event) => void sent.push(event))
-    await old.publish('fresh')
-    await expect.poll(() => query('select 1 from fenbu_outbox'), { timeout: 30_000 }).toHaveLength(1)
+    const topic = { name: 'placed', publish: async (event) => void sent.push(event) }
+    await (await start(second, url, topic)).run((tx) => tx.publish(topic, 'fresh'))
+    await expect.poll(() => query('select 1 from fenbu_outbox')).toHaveLength(1)
     expect(sent).toEqual(['fresh'])
+
+    const { publish } = topic
+    topic.publish = refuse
+    await query('update fenbu_outbox_failure set attempts = 30')
     await query('update fenbu_outbox set due_ms = 0')
-    await expect.poll(() => sent, { timeout: 30_000 }).toEqual(['fresh', 'failed'])
+    await expect.poll(() => failuresAbove(30)).toHaveLength(1)
 
-    const next = await start(connect, async () => {})
-    const failures = () => {
-      next.transactions.metrics()
-      return query('select 1 from fenbu_outbox_failure')
-    }
-    await expect.poll(failures, { timeout: 30_000 }).toEqual([])
-  },
-)
-
-it('a relay of cb9c403 publishes the keyed events that this version has leased, in order', async () => {
-  const released = await importFrom(await buildRelease('cb9c403'), 'fenbu/transaction')
-  const { url, query } = await openDatabase('postgres')
-  const start = async (connectVersion, publish) => {
-    const [shop, topic] = [new pg.Pool({ connectionString: url }), { name: 'steps', ordered: true, publish }]
-    onTestFinished(() => shop.end())
-    const transactions = await closing(connectVersion({ log: url, databases: { shop }, topics: [topic] }))
-    return { transactions, topic }
-  }
-  const { transactions, topic } = await start(connect, () => Promise.reject(new Error('refused')))
-  await transactions.run(async (tx) => {
-    for (const event of [1, 2]) await tx.publish(topic, event, { key: 'k' })
+    // The relay stores its backoff after the failure, and may overwrite an earlier update.
+    topic.publish = publish
+    await expect.poll(() => query('update fenbu_outbox set due_ms = 0').then(() => sent)).toContain('failed')
   })
-  await expect
-    .poll(() => query('select options from fenbu_event'), { timeout: 30_000 })
-    .toEqual(Array(2).fill({ options: '{"leased":true,"key":"k"}' }))
-  await transactions.close()
 
-  const sent = []
-  await query('update fenbu_event set due_ms = 0')
-  await start(released.connect, async (event, { key }) => void sent.push(`${key} ${event}`))
-  await expect.poll(() => sent, { timeout: 30_000 }).toEqual(['k 1', 'k 2'])
+  it('publishes the leased events of a key in order, as possible duplicates', async () => {
+    const { url, query } = await openDatabase('postgres')
+    const down = { name: 'steps', ordered: true, publish: refuse }
+    const failing = await start(first, url, down)
+    await failing.run(async (tx) => {
+      for (const event of [1, 2]) await tx.publish(down, event, { key: 'k' })
+    })
+    await expect
+      .poll(() => query('select options from fenbu_event'))
+      .toEqual(Array(2).fill({ options: '{"leased":true,"key":"k"}' }))
+    await failing.close()
+
+    const sent = []
+    const publish = async (event, { key, mayBeDuplicate }) => void sent.push([key, event, mayBeDuplicate])
+    await query('update fenbu_event set due_ms = 0')
+    await start(second, url, { ...down, publish })
+    await expect.poll(() => sent).toEqual([1, 2].map((event) => ['k', event, true]))
+  })
 })

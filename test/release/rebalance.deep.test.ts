@@ -1,24 +1,21 @@
-// A rebalance beside a process of release cb9c403, and after a move that this release could not finish.
+// A rebalance beside a process of the latest release, and after a move that any release has left unfinished.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
 import { node } from '../dal/commands.ts'
 import { databases } from '../dal/databases.ts'
 import { runSql } from '../dal/rebalance.ts'
 import { interrupt, tablesIn } from '../dal/rebalance-safety.ts'
-import { buildRelease, commandOf } from './released-build.js'
+import { buildVersions, commandOf, LATEST_RELEASE, releasesSince } from './released-build.js'
 
-let release = ''
-beforeAll(async () => {
-  release = await buildRelease('cb9c403')
-}, 600_000)
+const PACKAGES = await buildVersions(releasesSince('cb9c403'))
 
-/** Starts the release with code that has `db`, `sql`, `print` and `signal`, which waits for a line from the test. */
-function application(options, code) {
+/** Starts a version with code that has `db`, `sql`, `print` and `signal`, which waits for a line from the test. */
+function application(version, options, code) {
   const program = `import { once } from 'node:events'
     import { Kysely, sql } from 'kysely'
     import { sharded } from 'fenbu/dal'
@@ -29,7 +26,7 @@ function application(options, code) {
     await db.destroy()
     process.stdin.destroy()`
   const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
-    cwd: release,
+    cwd: PACKAGES[version],
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
@@ -43,8 +40,9 @@ function application(options, code) {
 const CREATE = `await db.schema.createTable('accounts').addColumn('id', 'integer', (column) => column.primaryKey()).execute()`
 const READ = `print((await db.selectFrom('accounts').select('id').orderBy('id').execute()).map(({ id }) => id))`
 const IDS = Array.from({ length: 30 }, (_, id) => id)
+const INSERT = `await db.insertInto('accounts').values(${JSON.stringify(IDS.map((id) => ({ id })))}).execute()`
 
-describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c403 on %s', (engine) => {
+describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance on %s', (engine) => {
   const made = databases(engine, { ownMySql: true })
   const layouts = async () => {
     const sources = await made.sources(3)
@@ -53,15 +51,16 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
     const before = { sources: two, tables, crossSourceWrites: 'best-effort' }
     return { before, after: { ...before, sources } }
   }
-  const releasedRebalance = (options) => {
+  const releasedRebalance = (release, options, killAt?) => {
     const config = join(made.directory, 'shards.json')
     writeFileSync(config, JSON.stringify(options))
-    return node([commandOf(release), 'dal', 'rebalance', '--config', config])
+    return node([commandOf(PACKAGES[release]), 'dal', 'rebalance', '--config', config], killAt)
   }
 
-  it('keeps each write that a running process saw committed, also in a transaction that outlasts the first second', async () => {
+  it(`keeps each write that a process of ${LATEST_RELEASE} saw committed, also in a transaction that outlasts the first second`, async () => {
     const { before, after } = await layouts()
     const app = application(
+      LATEST_RELEASE,
       before,
       `${CREATE}
       const ids = ${JSON.stringify(IDS)}
@@ -87,12 +86,13 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
     await rebalance({ ...after, lockTimeoutMs: 1_000 }, { onWait: () => (isSignalled ||= app.signal()) })
     const ids = await app.read()
     expect(await app.ended).toEqual([0, null])
-    expect(await application(after, READ).read()).toEqual(ids)
+    expect(await application(LATEST_RELEASE, after, READ).read()).toEqual(ids)
   })
 
-  it('refuses the writes of a connection that a process has held since before the move', async () => {
+  it(`refuses the writes of a connection that ${LATEST_RELEASE} has held since before the move, and is resumed by that release`, async () => {
     const { before, after } = await layouts()
     const app = application(
+      LATEST_RELEASE,
       before,
       `${CREATE}
       await db.connection().execute(async (held) => {
@@ -105,18 +105,32 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
     await app.read()
     await interrupt(after, 'verify')
     app.signal()
-    expect(await app.read()).toMatch(/this table is being rebalanced/)
-    expect((await releasedRebalance(after)).stderr).toContain('an interrupted rebalance leads to')
-    await rebalance(after)
-    expect(await application(after, READ).read()).toEqual([])
+    expect(await app.read()).toMatch(/is being rebalanced/)
+    expect(await releasedRebalance(LATEST_RELEASE, after)).toMatchObject({ code: 0 })
+    expect(await application(LATEST_RELEASE, after, READ).read()).toEqual([])
   })
 
-  it.each(['aborts', 'finishes'])('%s a move that the release left stuck', async (action) => {
+  it.each(
+    releasesSince('ee3025e4').flatMap((release) => ['aborts', 'finishes'].map((action) => [action, release])),
+  )('%s a move during which %s was killed', async (action, release) => {
+    const { before, after } = await layouts()
+    await application(release, before, `${CREATE}\n${INSERT}`).ended
+    expect(await releasedRebalance(release, after, /verify +\[/)).toMatchObject({ signal: 'SIGKILL' })
+
+    await (action === 'aborts' ? abortRebalance(after) : rebalance(after))
+    const options = action === 'aborts' ? before : after
+    // The insert shows that the fence is gone.
+    const insert = `await db.insertInto('accounts').values({ id: ${IDS.length} }).execute()`
+    expect(await application('current', options, `${insert}\n${READ}`).read()).toEqual([...IDS, IDS.length])
+  })
+
+  it.each(['aborts', 'finishes'])('%s a move that cb9c403 left stuck', async (action) => {
     const { before, after } = await layouts()
     await application(
+      'cb9c403',
       before,
       `${CREATE}
-      await db.insertInto('accounts').values(${JSON.stringify(IDS.map((id) => ({ id })))}).execute()
+      ${INSERT}
       await db.schema.createTable('kinds').addColumn('id', 'integer', (column) => column.primaryKey()).addColumn('parent', 'integer')
         .addForeignKeyConstraint('kinds_parent', ['parent'], 'kinds', ['id']).execute()
       await db.insertInto('kinds').values(Array.from({ length: 300 }, (_, id) => ({ id }))).execute()`,
@@ -129,13 +143,13 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
         'update kinds set parent = 299 - id where id < 299',
         'update kinds set parent = 0 where id = 299',
       )
-    expect(await releasedRebalance(after)).toMatchObject({
+    expect(await releasedRebalance('cb9c403', after)).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/foreign key/i),
     })
 
     await (action === 'aborts' ? abortRebalance(after) : rebalance(after))
-    expect(await application(action === 'aborts' ? before : after, READ).read()).toEqual(IDS)
+    expect(await application('current', action === 'aborts' ? before : after, READ).read()).toEqual(IDS)
     expect(await tablesIn(made.plain(after.sources.ds2))).toEqual(
       action === 'aborts' ? [] : ['accounts_0', 'kinds'],
     )
@@ -144,7 +158,7 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
   // SQLite accepts a foreign key to a column that does not exist.
   if (engine === 'sqlite') return
 
-  it('aborts, then finishes, a move in which the release could not create a table in an old source', async () => {
+  it('aborts, then finishes, a move in which cb9c403 could not create a table in an old source', async () => {
     const sources = await made.sources()
     const until = (to) => ({
       sources,
@@ -156,6 +170,7 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
     })
     const [before, after] = [until('2026-03-01'), until('2026-05-01')]
     await application(
+      'cb9c403',
       before,
       `await db.schema.createTable('kinds').addColumn('code', 'integer', (column) => column.primaryKey()).execute()
       await db.schema.createTable('events').addColumn('at', 'date').addColumn('kind', 'integer')
@@ -164,14 +179,15 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance and cb9c4
     ).ended
     const insert = (options, day) =>
       application(
+        'current',
         options,
         `await db.insertInto('events').values({ at: new Date('${day}') }).execute()
         print((await db.selectFrom('events').selectAll().execute()).length)`,
       ).read()
-    expect((await releasedRebalance(after)).code).toBe(1)
+    expect((await releasedRebalance('cb9c403', after)).code).toBe(1)
     await abortRebalance(after)
     expect(await insert(before, '2026-01-05')).toBe(1)
-    expect((await releasedRebalance(after)).code).toBe(1)
+    expect((await releasedRebalance('cb9c403', after)).code).toBe(1)
     await rebalance(after)
     expect(await insert(after, '2026-04-05')).toBe(2)
   })

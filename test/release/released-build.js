@@ -7,9 +7,13 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 
 /** The commit of each release, oldest first. Each has a directory in `surface` and one in `fixtures`. */
-export const RELEASES = ['0733f47', 'cb9c403']
+export const RELEASES = ['0733f47', 'cb9c403', 'ee3025e4']
 
+/** The only release that must run beside the current code. */
 export const LATEST_RELEASE = RELEASES.at(-1)
+
+/** The current code serves the clients of these releases and opens their data, but need not run beside their processes. */
+export const OLDER_RELEASES = RELEASES.slice(0, -1)
 
 /** The given release and all later ones. */
 export function releasesSince(commit) {

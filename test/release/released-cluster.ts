@@ -3,10 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { freePort } from '../free-port.ts'
-import { buildRelease, CURRENT } from './released-build.js'
+import { buildRelease, CURRENT, LATEST_RELEASE } from './released-build.js'
 import { spawnServer } from './server-process.js'
 
-/** Starts three members of a release for one test. `upgrade` restarts one of them with the current version. */
+/**
+ * Starts three members of a release for one test. `upgrade` stops the given members, and then starts them with the current
+ * version. `upgradeSteps` are its arguments: one member at a time from the latest release, and all at once from an older one.
+ */
 export async function startReleasedCluster(release: string) {
   const build = await buildRelease(release)
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-upgrade-'))
@@ -21,9 +24,10 @@ export async function startReleasedCluster(release: string) {
   }
   const servers = ports.map((_, at) => start(build, at))
   await Promise.all(servers.map(({ ready }) => ready))
-  async function upgrade(at: number) {
-    expect(await servers[at].stop()).toBe(0)
-    await start(CURRENT, at).ready
+  async function upgrade(members: readonly number[]) {
+    for (const at of members) expect(await servers[at].stop()).toBe(0)
+    await Promise.all(members.map((at) => start(CURRENT, at).ready))
   }
-  return { build, addresses, upgrade }
+  const upgradeSteps = release === LATEST_RELEASE ? [[0], [1], [2]] : [[0, 1, 2]]
+  return { build, addresses, upgrade, upgradeSteps }
 }

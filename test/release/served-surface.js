@@ -1,7 +1,8 @@
 // The HTTP routes and metrics of a built package. A server does not list its routes, so each candidate is requested.
-import { readFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { importFrom } from './released-build.js'
 
@@ -24,6 +25,8 @@ const ROUTES = {
     'GET /api/bindings/%2F',
     'GET /api/users/without-permissions',
   ],
+  // A server on loopback also serves the management API on its main port.
+  main: ['GET /api/overview'],
   monitoring: ['GET /healthz', 'GET /readyz', 'GET /metrics', 'HEAD /healthz', 'HEAD /readyz'],
 }
 
@@ -32,18 +35,26 @@ const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8')
 /** Returns one line for each route and metric. Call it before anything else loads the package. */
 export async function servedSurface(directory) {
   const histograms = recordHistograms(directory)
-  const { startServer } = await importFrom(directory, 'fenbu/server')
+  const { createBackup, startServer } = await importFrom(directory, 'fenbu/server')
   const { connect } = await importFrom(directory, 'fenbu')
+  const { openSqlite } = await importFrom(directory, 'fenbu/transaction')
+  const scratch = mkdtempSync(join(tmpdir(), 'fenbu-surface-'))
   const server = await startServer({ temporary: true, port: 0, managementPort: 0, monitoringPort: 0 })
-  // The application has the metrics of a feature once it has used that feature.
-  const app = await connect(server.url, { provide: { http: {} } })
+
+  // The server and the application have the metrics of a feature once they have used that feature.
+  await createBackup(join(scratch, 'backup'), { servers: [`127.0.0.1:${server.port}`] })
+  const orders = await openSqlite(`sqlite:${scratch}/orders.db`)
+  const transactions = { log: `sqlite:${scratch}/log.db`, databases: { orders }, topics: ['placed'] }
+  const app = await connect(server.url, { provide: { http: {} }, transactions })
   await app.provide('order', { buy: () => 'bought' })
   await app.service('order').buy()
   await app.queue('orders').send('one')
   await app.ids('order')
+
   const hosts = {
     provider: app.status.provider.http,
     management: `127.0.0.1:${server.managementPort}`,
+    main: `127.0.0.1:${server.port}`,
     monitoring: `127.0.0.1:${server.monitoringPort}`,
   }
   const lines = [
@@ -52,8 +63,11 @@ export async function servedSurface(directory) {
     ...metricsIn(app.metrics()),
     ...(await metricsOf(server)),
   ]
+
   await app.close()
+  await orders.close()
   await server.close()
+  rmSync(scratch, { recursive: true })
   return [...lines, ...(await conditionalMetrics(startServer)), ...histograms]
 }
 
@@ -74,7 +88,7 @@ async function answeredRoutes(hosts) {
   const lines = []
   for (const [listener, routes] of Object.entries(ROUTES))
     for (const route of routes) {
-      const { status } = await request(hosts[listener], route, listener === 'management')
+      const { status } = await request(hosts[listener], route, route.includes(' /api/'))
       if (status === 200) lines.push(`route ${listener} ${route}`)
     }
   return lines

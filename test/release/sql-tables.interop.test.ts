@@ -28,5 +28,5 @@ it.each(RELEASES)('finishes the transactions that %s has left in PostgreSQL and 
     onTestFinished(() => pool.end())
     await renewRows(pool)
   }
-  await expectTablesOpenWhole(release, postgres.url, ...pools)
+  await expectTablesOpenWhole(release, { log: postgres.url, urls: [postgres.url, mariadb.url] }, ...pools)
 })

@@ -6,18 +6,19 @@ import { expectTablesOpenWhole, renewRows } from './transaction-tables.ts'
 
 it.each(RELEASES)('finishes the transactions that %s has left in SQLite files', async (release) => {
   const { directory } = await unpack(release, 'sqlite', onTestFinished)
+  const urlOf = (name) => `sqlite:${directory}/${name}.db`
   // A log that is in doubt refuses to run as a copy. This makes the unpacked file the original.
-  const log = await openSqlite(`sqlite:${directory}/log.db`)
+  const log = await openSqlite(urlOf('log'))
   await log.query('update fenbu_log set path = $1', [log.path]).finally(() => log.close())
   const open = async (name) => {
-    const database = await openSqlite(`sqlite:${directory}/${name}.db`)
+    const database = await openSqlite(urlOf(name))
     onTestFinished(() => database.close())
     await renewRows(database)
     return database
   }
   await expectTablesOpenWhole(
     release,
-    `sqlite:${directory}/log.db`,
+    { log: urlOf('log'), urls: ['orders', 'stock'].map(urlOf) },
     await open('orders'),
     await open('stock'),
   )

@@ -7,6 +7,12 @@ export const CLUSTER_MEMBERS = CLUSTER_PORTS.map((port) => `127.0.0.1:${port}`).
 /** The registry of the cache fixture: its URL is part of the file's name and content. */
 export const REGISTRY_PORT = 15_434
 
+/** The users in the users file, with the flags of `fenbu user add`. */
+export const USERS = {
+  shop: { password: 'se:cret 密码', flags: ['--vhost', '/', '--vhost', 'east'] },
+  ops: { password: 'operator', flags: ['--admin'] },
+}
+
 /** The query for the identity under which the log knows a PostgreSQL database. */
 export const POSTGRES_IDENTITY = `select concat(system_identifier, '/', oid) as id from pg_control_system(), pg_database where datname = current_database()`
 

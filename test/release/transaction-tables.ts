@@ -1,10 +1,11 @@
 import { expect, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
+import { fenbu } from '../cli/command-line.ts'
 import { releasesSince } from './released-build.js'
 import { defineStep, handleMessage, rowsOf, runKeyed } from './stored-state.js'
 
 /** Checks that the current code finishes and honours all that `dying-coordinator.js` has left. */
-export async function expectTablesOpenWhole(release, log, orders, stock) {
+export async function expectTablesOpenWhole(release, { log, urls }, orders, stock) {
   const databases = { released_orders: orders, released_stock: stock }
   const balances = async (database) =>
     Object.fromEntries(
@@ -18,12 +19,18 @@ export async function expectTablesOpenWhole(release, log, orders, stock) {
   const hasEventOptions = releasesSince('cb9c403').includes(release)
   if (hasEventOptions) for (const database of [orders, stock]) await postponeDelayedEvent(database)
 
-  const [events, delayed, keyed] = [[], [], []]
+  const hasFailures = releasesSince('ee3025e4').includes(release)
+  if (hasFailures) await expectRecordedFailures(urls)
+
+  const [events, delayed, keyed, duplicateFlags] = [[], [], [], []]
   const topic = { name: 'sold', publish: async (event, { at }) => void (at ? delayed : events).push(event) }
   const orderedTopic = {
     name: 'steps',
     ordered: true,
-    publish: async (event, { key }) => void keyed.push([key, event]),
+    async publish(event, { key, mayBeDuplicate }) {
+      keyed.push([key, event])
+      duplicateFlags.push(mayBeDuplicate)
+    },
   }
   for (const database of [orders, stock]) {
     const transactions = await connect({
@@ -52,6 +59,19 @@ export async function expectTablesOpenWhole(release, log, orders, stock) {
       ['订单-1', 'created'],
       ['订单-1', 'paid'],
     ])
+  // The options of these events show that the release had leased them, so the broker may have a copy.
+  if (hasFailures) expect(duplicateFlags).toEqual([true, true])
+}
+
+/** The events that the release could not publish are listed with its attempts and its error. */
+async function expectRecordedFailures(urls) {
+  const targets = urls.flatMap((url, at) => ['--url', `database${at}=${url}`])
+  const events = JSON.parse((await fenbu('outbox', 'list', '--failed', '--json', ...targets)).stdout)
+  expect(events.map(({ topic }) => topic).sort()).toEqual(['sold', 'sold', 'sold', 'sold', 'steps'])
+  for (const { attempts, lastError } of events) {
+    expect(attempts).toBeGreaterThan(0)
+    expect(lastError).toContain('the broker is down')
+  }
 }
 
 /** Keys and barrier rows expire, and the fixtures grow older: this dates them now. */

@@ -1,18 +1,21 @@
 // node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL: lets the latest release write
 // fixtures/COMMIT. The URLs name empty databases on the loopback, and PostgreSQL must allow prepared transactions. Needs tar,
-// pg_dump and mariadb-dump.
+// pg_dump, mariadb-dump and `npm ci --prefix test/interop`.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { syncBuiltinESMExports } from 'node:module'
+import os, { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import Sqlite from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { writeEtcd, writeRedis } from './engine-fixtures.js'
 import { writeBackup, writeFeatures } from './feature-fixtures.js'
 import { FEATURE_SERVERS } from './feature-state.js'
-import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
+import { openShards, SHARD_KEYS } from './plain-layout.js'
+import { buildRelease, commandOf, importFrom, LATEST_RELEASE } from './released-build.js'
 import { frequentSnapshots, spawnServer } from './server-process.js'
 import {
   CLUSTER_MEMBERS,
@@ -21,10 +24,16 @@ import {
   REGISTRY_PORT,
   readTree,
   rowsOf,
+  USERS,
 } from './stored-state.js'
 
 const [postgresUrl, mariadbUrl, redisUrl, etcdUrl] = process.argv.slice(2)
 assert(etcdUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL')
+
+// The znode of a lock holds the host name, and a server's log keeps it behind a checksum.
+os.hostname = () => 'localhost'
+syncBuiltinESMExports()
+
 const release = await buildRelease(LATEST_RELEASE)
 const { connect } = await importFrom(release, 'fenbu')
 const { acl } = await importFrom(release, 'fenbu/coordination')
@@ -40,6 +49,9 @@ for (const name of Object.keys(FEATURE_SERVERS))
   await archive(`features-${name}`, (directory) => writeFeatures(release, name, directory))
 await archive('backup', (directory) => writeBackup(release, directory))
 await archive('registry-cache', writeRegistryCache)
+await archive('users', writeUsers)
+await archive('plain-layout', writePlainLayout)
+await archive('tombstones', writeTombstones)
 await archive('sqlite', writeSqlite)
 await writeDumps()
 writeFileSync(join(target, 'redis.json'), JSON.stringify(await writeRedis(release, redisUrl)))
@@ -168,6 +180,40 @@ async function writeRegistryCache(cacheFolder) {
   } finally {
     await server.stop()
   }
+}
+
+function writeUsers(directory) {
+  for (const [name, { password, flags }] of Object.entries(USERS)) {
+    const args = ['user', 'add', name, '--users', join(directory, 'users.json'), ...flags]
+    execFileSync(process.execPath, [commandOf(release), ...args], { input: password })
+  }
+}
+
+async function writePlainLayout(directory) {
+  for (const source of ['ds0', 'ds1']) {
+    const file = new Sqlite(join(directory, `${source}.db`))
+    file.exec(`create table item (id integer primary key); create table tenant (id text primary key);
+      create table kind (id integer primary key); create table audit (id integer primary key)`)
+    file.close()
+  }
+  const db = await openShards(await importFrom(release, 'fenbu/dal/shards'), directory)
+  for (const [table, keys] of Object.entries(SHARD_KEYS))
+    for (const key of keys) await (await db.of(key)).$client.execute(`insert into ${table} values (?)`, [key])
+  await db.close()
+}
+
+/** The tombstones of a session and of a library's own record. They are written in the year 2100, so that they do not expire. */
+async function writeTombstones(directory) {
+  const clock = mock.method(Date, 'now', () => Date.UTC(2100, 0))
+  const sessions = await (await importFrom(release, 'fenbu/session')).connect(
+    `sqlite:${directory}/sessions.db`,
+  )
+  for (const [id, data] of Object.entries({ session: { userId: 7 }, marker: { isLoggedOut: true } })) {
+    await sessions.store().set(id, data)
+    await sessions.store().destroy(id)
+  }
+  await sessions.close()
+  clock.mock.restore()
 }
 
 function writeSqlite(directory) {

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
-import { buildVersions, importFrom, RELEASES } from '../release/released-build.js'
+import { buildVersions, importFrom, LATEST_RELEASE, RELEASES } from '../release/released-build.js'
 import { type BankServer, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
 import { openMixedBank } from './mixed-bank.ts'
@@ -19,12 +19,13 @@ afterAll(() => Promise.all([server?.stop(), mariadb?.stop()]))
 const COMMITTED = { dies: '^xa commit (?!.*one phase)', when: 'before' }
 const UNDECIDED = { dies: '^xa prepare', when: 'after', holds: 'insert into fenbu_decision' }
 
+/** Pairs of the version that recovers and the one that has crashed. Only the latest release must recover current work. */
+const RECOVERIES = [...RELEASES.map((release) => ['current', release]), [LATEST_RELEASE, 'current']]
+
 it.each(
-  RELEASES.flatMap((release) => [
-    ['current', 'commits', release, COMMITTED, [90, 110]],
-    ['current', 'rolls back', release, UNDECIDED, [100, 100]],
-    [release, 'commits', 'current', COMMITTED, [90, 110]],
-    [release, 'rolls back', 'current', UNDECIDED, [100, 100]],
+  RECOVERIES.flatMap(([survivor, crashed]) => [
+    [survivor, 'commits', crashed, COMMITTED, [90, 110]],
+    [survivor, 'rolls back', crashed, UNDECIDED, [100, 100]],
   ]),
 )(
   'a %s process %s the MariaDB branch that a %s process has left, after a restart of the server',
@@ -45,12 +46,7 @@ it.each(
   120_000,
 )
 
-it.each(
-  RELEASES.flatMap((release) => [
-    ['current', release],
-    [release, 'current'],
-  ]),
-)(
+it.each(RECOVERIES)(
   'a %s process commits the SQLite branches that a %s process has left',
   async (survivor, crashed) => {
     const { folder, log, balances, prepared } = await openFileBank()
@@ -76,8 +72,25 @@ const KILLS = [
   ['after', CONFIRMED, 1],
 ] as const
 
+it.each(RECOVERIES.flatMap((versions) => KILLS.map((kill) => [...versions, ...kill] as const)))(
+  'a %s process settles the saga of a %s process that was killed %s its commit',
+  async (survivor, crashed, when, done, purchases) => {
+    const shop = await openPivotShop()
+    await shop.crash(when, builds[crashed])
+    await shop.expireLeases()
+    await shop.logFile.query('update fenbu_saga set due_ms = 0 where decision is not null')
+    const version = await importFrom(builds[survivor], 'fenbu/transaction')
+    const orders = await version.openSqlite(shop.url)
+    onTestFinished(() => orders.close())
+    await shop.start({ databases: { orders } }, version)
+    await expect.poll(shop.sagas).toEqual([])
+    expect([shop.done, await shop.purchases()]).toEqual([done, purchases])
+  },
+  120_000,
+)
+
 it.each(KILLS)(
-  'a 0733f47 process settles a saga whose process was killed %s its pivot, once a current one has resolved that',
+  'after going back, 0733f47 settles a saga whose process was killed %s its pivot, once this version has resolved that',
   async (when, done, purchases) => {
     const shop = await openPivotShop()
     await shop.crash(when)
@@ -90,20 +103,6 @@ it.each(KILLS)(
     await expect.poll(shop.sagas).toMatchObject([waiting])
     expect(shop.done).toEqual(['reserve', 'charge'])
     await (await shop.connect()).resolvePivots()
-    await expect.poll(shop.sagas).toEqual([])
-    expect([shop.done, await shop.purchases()]).toEqual([done, purchases])
-  },
-  120_000,
-)
-
-it.each(RELEASES.flatMap((release) => KILLS.map((kill) => [release, ...kill] as const)))(
-  'a current process settles the saga of a %s process that was killed %s its commit',
-  async (release, when, done, purchases) => {
-    const shop = await openPivotShop()
-    await shop.crash(when, builds[release])
-    await shop.expireLeases()
-    await shop.logFile.query('update fenbu_saga set due_ms = 0 where decision is not null')
-    await shop.start()
     await expect.poll(shop.sagas).toEqual([])
     expect([shop.done, await shop.purchases()]).toEqual([done, purchases])
   },
