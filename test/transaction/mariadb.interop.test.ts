@@ -8,6 +8,8 @@ import {
   type Transactions,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
+import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
+import { isPending } from '../../src/transaction/resource/mysql/ownership.ts'
 import { isMySql, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
@@ -163,6 +165,25 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
   itDetectsHeuristicRollbacks(async () => {
     const { urls, left, right } = await openMixedBank(server, mariadb.url)
     return { log: urls.left, databases: { left, right } }
+  })
+
+  it('is not taken for pending when its commit marker is compacted while recovery reads it', async () => {
+    const { right } = await openAccounts()
+    const branch = { transaction: `${'0'.repeat(32)}/1/1`, database: 'right' }
+    const { owner, low, high } = commitMarkerOf(branch)
+    await right.query('insert into fenbu_receipt values (?, ?, ?)', [owner, low, high])
+    const connection = await right.getConnection()
+    onTestFinished(() => connection.release())
+    let compacted = 0
+    const query = async (text, values) => {
+      const [rows] = await connection.query(text.replace('$1', '(?)'), values)
+      if (!text.startsWith('select')) return rows
+      compacted += (await right.query('delete from fenbu_receipt where owner = ?', [owner]))[0].affectedRows
+      return rows.map(({ marker }) => ({ marker: String(marker) }))
+    }
+
+    expect(await isPending({ query }, branch)).toBe(false)
+    expect(compacted).toBe(1)
   })
 
   it('is not reported as a success if an operator has rolled back its prepared branch', async () => {

@@ -22,8 +22,9 @@ export function ownBranches<Each extends BranchId>(
 
 /** Whether the branch belongs to this schema and has neither committed nor rolled back. */
 export async function isPending(session: Session, branchId: BranchId): Promise<boolean> {
-  if ((await ownBranches(session, [branchId])).length === 0) return false
-  return (await withMarker(session, [branchId], 'read committed')).length === 0
+  // In the other order, a committed marker that is compacted between the two reads would look uncommitted.
+  if ((await withMarker(session, [branchId], 'read committed')).length > 0) return false
+  return (await ownBranches(session, [branchId])).length > 0
 }
 
 async function withMarker<Each extends BranchId>(
