@@ -2,6 +2,7 @@
 import { configureGlobal } from 'fast-check'
 import { afterAll, beforeEach, expect, vi } from 'vitest'
 import { firstSeed } from './effort.ts'
+import { releaseDatabases } from './interop/shared-engines.ts'
 
 configureGlobal({ seed: firstSeed })
 
@@ -17,6 +18,9 @@ beforeEach(({ skip, onTestFailed }) => {
     failingSeconds += process.uptime() - startSeconds
   })
 })
+
+// Vitest runs these hooks in reverse order, so this one follows the file's own, and the one below that restores `fetch`.
+afterAll(releaseDatabases)
 
 // Most test files share a process with the files before them, so each must leave the process as it found it.
 const before = processState()

@@ -20,8 +20,8 @@ jobs:
     container:
       # Debian 12 as root, which .ci/install-engines needs.
       image: node:20-bookworm
-      # --init reaps the processes that tests kill. The cluster tests create network namespaces.
-      options: --init --privileged --shm-size 1g
+      # --init reaps the processes that tests kill. The cluster tests create network namespaces. Engines keep their data in /dev/shm.
+      options: --init --privileged --shm-size 4g
     steps:
       - uses: actions/checkout@v5
         with:

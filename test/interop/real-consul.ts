@@ -1,8 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePort } from '../free-port.ts'
 import { condaPrefix } from './conda.ts'
+import { engineFolder } from './engine-folder.ts'
 import { startEngine } from './engine-process.ts'
 
 export interface RealConsulOptions {
@@ -23,7 +23,7 @@ async function freeGossipPort(): Promise<number> {
 /** A real Consul agent on free ports of the loopback, by default a single server. It contacts no other host. */
 export async function startRealConsul({ token, tls, join: server }: RealConsulOptions = {}) {
   const program = join(condaPrefix('consul'), 'bin/consul')
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-consul-'))
+  const folder = await engineFolder('consul')
   const [port, gossipPort, rpcPort] = [await freePort(), await freeGossipPort(), await freePort()]
   const settings = [
     `data_dir = "${folder}/data"`,

@@ -1,8 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { etcdKeysBelow, openEtcd, type TlsOptions } from '../../src/engines/index.ts'
 import { freePort } from '../free-port.ts'
+import { engineFolder } from './engine-folder.ts'
 import { startEngine } from './engine-process.ts'
 
 const PROGRAM = '/usr/bin/etcd'
@@ -27,7 +27,7 @@ export async function startRealEtcd(tls?: {
   readonly cert: string
   readonly key: string
 }): Promise<RealEtcd> {
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-etcd-'))
+  const folder = await engineFolder('etcd')
   const [port, peerPort] = [await freePort(), await freePort()]
   const [client, peer] = [`http${tls ? 's' : ''}://127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`]
   const options = {
@@ -62,7 +62,7 @@ export async function startRealEtcd(tls?: {
 
 /** A cluster of three members. */
 export async function startRealEtcdCluster() {
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-etcd-'))
+  const folder = await engineFolder('etcd')
   const address = async () => `127.0.0.1:${await freePort()}`
   const members = await Promise.all(
     ['a', 'b', 'c'].map(async (name) => ({ name, host: await address(), peer: `http://${await address()}` })),

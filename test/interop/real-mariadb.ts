@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir, userInfo } from 'node:os'
+import { rm } from 'node:fs/promises'
+import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
 import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
+import { engineFolder } from './engine-folder.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
 
 /** True if the tests of MariaDB run on MySQL instead. */
@@ -28,7 +29,7 @@ export async function startRealMariaDb(
   const mysqld = build === 'conda' ? join(condaPrefix('mysql-server'), 'bin/mysqld') : undefined
   const program = mysqld ?? '/usr/sbin/mariadbd'
   if (!existsSync(program)) throw new Error('this needs the Debian package mariadb-server')
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-mariadb-'))
+  const folder = await engineFolder('mariadb')
   const port = await freePort()
   const where = ['--no-defaults', `--datadir=${join(folder, 'data')}`, `--user=${userInfo().username}`]
   // A server that starts removes the temporary tables that it finds, also those of another one.

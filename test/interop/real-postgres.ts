@@ -1,10 +1,10 @@
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import { chown, mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { chown, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
+import { engineFolder } from './engine-folder.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
 
 const VERSIONS = '/usr/lib/postgresql'
@@ -40,7 +40,7 @@ async function startFrom(
   programArgs: readonly string[],
   settings: readonly string[],
 ): Promise<RealPostgres> {
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-postgres-'))
+  const folder = await engineFolder('postgres')
   const port = await freePort()
   const user = process.getuid?.() === 0 ? systemUser() : undefined
   if (user) await chown(folder, user.uid, user.gid)

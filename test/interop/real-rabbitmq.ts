@@ -1,12 +1,12 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
 import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
+import { engineFolder } from './engine-folder.ts'
 
 const PROGRAM = '/usr/lib/rabbitmq/bin/rabbitmq-server'
 const START_TIMEOUT_MS = 180_000
@@ -58,7 +58,7 @@ export async function startRealRabbitMq(
   const scripts = prefix ? join(prefix, 'lib/rabbitmq/sbin') : dirname(PROGRAM)
   const erlang = join(prefix ?? '/usr', 'bin')
   const server = join(scripts, 'rabbitmq-server')
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-rabbitmq-'))
+  const folder = await engineFolder('rabbitmq')
   const port = cluster?.ports.at(-1) ?? (await freePort())
   const [mapperPort, distributionPort] = [cluster?.mapperPort ?? (await freePort()), await freePort()]
   const managementPort = await freePort()

@@ -1,9 +1,9 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { vi } from 'vitest'
 import { freePort } from '../free-port.ts'
+import { engineFolder } from './engine-folder.ts'
 import { startEngine } from './engine-process.ts'
 import { startRealRedis } from './real-redis.ts'
 
@@ -27,7 +27,7 @@ export async function startRealSentinel() {
   const primary = await startRealRedis(SYNC_AT_ONCE, 'debian')
   const replica = await startRealRedis([...SYNC_AT_ONCE, '--replicaof', host, String(primary.port)], 'debian')
   await untilReply(replica.port, ['info', 'replication'], /master_link_status:up/)
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-sentinel-'))
+  const folder = await engineFolder('sentinel')
   const [port, file] = [await freePort(), join(folder, 'sentinel.conf')]
   await writeFile(
     file,

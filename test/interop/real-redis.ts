@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePort } from '../free-port.ts'
 import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
+import { engineFolder } from './engine-folder.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
 
 const PROGRAM = '/usr/bin/redis-server'
@@ -29,7 +29,7 @@ export async function startRealRedis(
   build: EngineBuild = defaultBuild,
 ): Promise<RealRedis> {
   const program = build === 'conda' ? join(condaPrefix('valkey-server'), 'bin/valkey-server') : PROGRAM
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-redis-'))
+  const folder = await engineFolder('redis')
   const port = await freePort()
   const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--save', '', ...settings]
   const start = (): Promise<EngineProcess> =>

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { connect as connectTcp } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../free-port.ts'
+import { engineFolder } from './engine-folder.ts'
 
 const JARS = '/usr/share/java'
 const CLASSPATH = ['zookeeper', 'zookeeper-jute', 'slf4j-api', 'slf4j-nop', 'snappy-java', 'metrics-core']
@@ -31,7 +31,7 @@ export interface RealZooKeeper {
 
 /** A real ZooKeeper on a free port of the loopback and a temporary folder. */
 export async function startRealZooKeeper(options: { readonly tickMs?: number } = {}): Promise<RealZooKeeper> {
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-zookeeper-'))
+  const folder = await engineFolder('zookeeper')
   const port = await freePort()
   const configFile = join(folder, 'zoo.cfg')
   await mkdir(join(folder, 'data'))

@@ -8,23 +8,14 @@ export interface SharedEngine {
   stop(): Promise<void>
 }
 
-/** A new, empty database on a PostgreSQL server that allows prepared transactions. */
+/** A new, empty database on a PostgreSQL server that allows prepared transactions. It is dropped after the test file. */
 export async function sharedPostgres(): Promise<SharedEngine> {
-  const { url, serial } = await request('postgres')
-  const { default: pg } = await import('pg')
-  const admin = new pg.Client(url)
-  await admin.connect()
-  await admin.query(`create database test_${serial}`).finally(() => admin.end())
-  return { url: url.replace(/postgres$/, `test_${serial}`), stop }
+  return { url: (await request('postgres')).url, stop }
 }
 
-/** A new, empty database on MariaDB or MySQL. `XA RECOVER` also lists the branches of other tests. */
+/** The same on MariaDB or MySQL. `XA RECOVER` also lists the branches of other tests. */
 export async function sharedMariaDb(build: EngineBuild = defaultBuild): Promise<SharedEngine> {
-  const { url, serial } = await request('mariadb', build)
-  const mysql = await import('mysql2/promise')
-  const admin = await mysql.createConnection(url)
-  await admin.query(`create database test_${serial} character set utf8mb4`).finally(() => admin.end())
-  return { url: url.replace(/mysql$/, `test_${serial}`), stop }
+  return { url: (await request('mariadb', build)).url, stop }
 }
 
 /** An unused database number on Redis or Valkey. Pub/sub channels are shared with other tests. */
@@ -60,13 +51,22 @@ export async function sharedConsul(): Promise<SharedEngine> {
   return { url: (await request('consul')).url, stop }
 }
 
+/** Has the databases that this process has asked for dropped. `test/setup.ts` calls it after each test file. */
+export async function releaseDatabases(): Promise<void> {
+  await fetch(poolUrl(), { method: 'DELETE' })
+}
+
 async function request(
   name: EngineName,
   build: EngineBuild = 'debian',
 ): Promise<{ url: string; port: number; managementPort: number; serial: number }> {
-  const response = await fetch(`${process.env['FENBU_ENGINE_POOL']}/${name}/${build}`)
+  const response = await fetch(`${poolUrl()}/${name}/${build}`)
   if (!response.ok) throw new Error(`${name} did not start: ${await response.text()}`)
   return response.json()
+}
+
+function poolUrl(): string {
+  return `${process.env['FENBU_ENGINE_POOL']}/${process.pid}`
 }
 
 async function stop(): Promise<void> {}
