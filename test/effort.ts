@@ -4,6 +4,14 @@
  */
 export const effort: number = Number(process.env['FENBU_SEEDS'] ?? 0.25)
 
+/**
+ * Returns the variants of a case in the deep run, and none in the gate. It is for repeats: the gate must run the same case in
+ * another variant, or it loses a guarantee's last test.
+ */
+export function repeatsInDeepRun<Variant>(...variants: Variant[]): Variant[] {
+  return effort < 1 ? [] : variants
+}
+
 /** Duration of a test on real servers, in ms: `usualMs` scaled by the effort, or the `FENBU_MINUTES` of `npm run soak`. */
 export function lastingMs(usualMs: number): number {
   const minutes = process.env['FENBU_MINUTES']

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import { connect } from '../../src/kv/index.ts'
-import { effort } from '../effort.ts'
+import { effort, repeatsInDeepRun } from '../effort.ts'
 import { ClusterProcesses } from './processes/cluster-processes.ts'
 import { expectFailover, type RegisterClient } from './processes/failover.ts'
 import { loopbackHosts } from './processes/hosts.ts'
@@ -17,9 +17,12 @@ const register: RegisterClient = {
   },
 }
 
-const CASES = [
+const EACH_SIGNAL = [
   ['SIGKILL', 'survivor'],
   ['SIGSTOP', 'victim'],
+] as const
+/** How a client finds another server does not depend on the consensus protocol. */
+const OTHER_SIDES = [
   ['SIGKILL', 'victim'],
   ['SIGSTOP', 'survivor'],
 ] as const
@@ -31,7 +34,8 @@ describe.each(['raft', 'zab', 'paxos'])('on %s', (consensus) => {
   })
   afterAll(() => cluster.close())
 
-  test.each(CASES)('writes resume after the leader gets %s, for a client of the %s', async (signal, side) => {
+  const cases = [...EACH_SIGNAL, ...(consensus === 'raft' ? OTHER_SIDES : repeatsInDeepRun(...OTHER_SIDES))]
+  test.each(cases)('writes resume after the leader gets %s, for a client of the %s', async (signal, side) => {
     for (let round = 0; round < 4 * effort; round++) await expectFailover(cluster, register, signal, side)
   })
 })

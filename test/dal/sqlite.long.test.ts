@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import Database from 'libsql'
 import { describe, expect, it } from 'vitest'
 import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
+import { effort } from '../effort.ts'
 import { databases } from './databases.ts'
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
@@ -26,7 +27,7 @@ shardKeys('sqlite')
 transactionsAcrossShards('sqlite')
 transactionSettings('sqlite')
 rebalancing('sqlite')
-differential('sqlite', 1_000)
+differential('sqlite', effort < 1 ? 500 : 1_000)
 
 describe('a loop of queries on SQLite', () => {
   const made = databases('sqlite')

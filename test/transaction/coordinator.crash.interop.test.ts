@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
-import { effort } from '../effort.ts'
+import { effort, repeatsInDeepRun } from '../effort.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
 import { frozen } from './frozen.ts'
@@ -96,10 +96,16 @@ const LAST_AGENT_POINTS: readonly CrashPoint[] = [
 
 type AnyBank = Bank<DatabaseHandle>
 
-const BANKS = [
-  ['two PostgreSQL databases', (): Promise<AnyBank> => server.open()],
-  ['PostgreSQL and MariaDB', (): Promise<AnyBank> => openMixedBank(server, mariadb.url)],
+const POSTGRES_BANK = ['two PostgreSQL databases', (): Promise<AnyBank> => server.open()] as const
+const MIXED_BANK = [
+  'PostgreSQL and MariaDB',
+  (): Promise<AnyBank> => openMixedBank(server, mariadb.url),
 ] as const
+
+/** For cases that use both databases. The mixed bank has both dialects. */
+const BANKS = [MIXED_BANK, ...repeatsInDeepRun(POSTGRES_BANK)]
+/** For cases that use only the second database. */
+const SECOND_DIALECTS = [MIXED_BANK, POSTGRES_BANK]
 
 describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => {
   const titled = [...POINTS, ...LAST_AGENT_POINTS].map(
@@ -223,14 +229,17 @@ describe.each(BANKS)('a coordinator of %s that lives', (_, open) => {
   })
 })
 
-describe.each(BANKS)('a process that works in the second of %s and is killed with -9', (_, open) => {
-  itFinishesForAKilledWorker(async () => {
-    const { urls, right } = await open()
-    return [urls.right, right]
-  })
-})
+describe.each(SECOND_DIALECTS)(
+  'a process that works in the second of %s and is killed with -9',
+  (_, open) => {
+    itFinishesForAKilledWorker(async () => {
+      const { urls, right } = await open()
+      return [urls.right, right]
+    })
+  },
+)
 
-describe.each(BANKS)('a remote branch in the second of %s', (_, open) => {
+describe.each(SECOND_DIALECTS)('a remote branch in the second of %s', (_, open) => {
   itTakesPartForCallers(async () => (await open()).right)
   itTakesSeveralCalls(async () => (await open()).right)
   describe('survives kill -9 of', () => {
