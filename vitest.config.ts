@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { globSync } from './scripts/glob.js'
 import { bundledTests } from './test/bundle.ts'
+import { LongestFirst } from './test/longest-first.ts'
 import { mutantOf, mutantPlugin } from './test/mutants/plugin.ts'
 
 /** Export conditions under which `import 'fenbu'` loads the source. */
@@ -93,6 +94,7 @@ export default defineConfig({
         test: { name: 'namespaces', include: [NETWORK_NAMESPACES], sequence: { groupOrder: 1 } },
       },
     ],
+    sequence: { sequencer: LongestFirst },
     exclude: ['**/node_modules/**'],
     globalSetup: ['test/interop/engine-pool.ts'],
     setupFiles: ['test/setup.ts'],

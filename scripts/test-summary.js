@@ -1,15 +1,20 @@
 // Ends `.ci/run`: prints the slowest test files, every failure, and `N passed, N failed`.
-// The arguments are the names of the steps that failed.
-import { readFileSync } from 'node:fs'
+// It also writes the time of each file, in the format of `test/durations.json`. The arguments are the names of the steps that failed.
+import { readFileSync, writeFileSync } from 'node:fs'
 import { globSync } from './glob.js'
 
 const SLOWEST_FILES = 10
+const DURATIONS = '.fenbu/durations.json'
 
 const summaries = globSync('.fenbu/tests', (path) => path.endsWith('.json')).map((path) =>
   JSON.parse(readFileSync(path, 'utf8')),
 )
 const durations = summaries.flatMap(({ durationsMs }) => Object.entries(durationsMs))
-console.log('== Slowest test files')
+const seconds = durations.map(([file, ms]) => [file, Math.round(ms / 100) / 10])
+seconds.sort(([a], [b]) => (a < b ? -1 : 1))
+writeFileSync(DURATIONS, `${JSON.stringify(Object.fromEntries(seconds), undefined, 2)}\n`)
+
+console.log(`== Slowest test files (all are in ${DURATIONS})`)
 for (const [file, ms] of durations.sort((a, b) => b[1] - a[1]).slice(0, SLOWEST_FILES))
   console.log(`${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`)
 

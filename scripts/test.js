@@ -1,4 +1,5 @@
 // `npm test` and `npm run test:integration`: runs the test files of one level.
+import { availableParallelism } from 'node:os'
 import { runTests, testFiles } from './test-levels.js'
 
 const [level, ...args] = process.argv.slice(2)
@@ -20,6 +21,8 @@ if (files.length === 0) {
   )
   process.exit(2)
 }
+// Integration tests spend much of their time waiting for leases, elections and engines, so one more file than cores runs at once.
+if (level === 'integration') process.env.VITEST_MAX_WORKERS ??= String(availableParallelism() + 1)
 const passed = runTests(level, files, { options })
 if (level === 'unit')
   console.log('Tests that need an engine or take long: npm run test:integration, npm run test:deep')
