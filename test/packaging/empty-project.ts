@@ -25,11 +25,15 @@ export function run(command: string, args: readonly string[], cwd?: string): str
   return stdout
 }
 
+/** The tarball that `.ci/run` has packed with the README's command. Undefined outside the gate. */
+export const gateTarball: string | undefined = process.env['FENBU_TARBALL']
+
 /**
- * Packs the package in `folder`, and returns the tarball's path. The steps of `prepack` run on a copy, because other tests
- * are using dist; readme.long.test.ts runs `npm pack` itself.
+ * Returns the path of the gate's tarball, or else packs one in `folder`. The steps of `prepack` then run on a copy, because
+ * other tests are using dist.
  */
 export function packCopy(folder: string): string {
+  if (gateTarball) return gateTarball
   const copy = join(folder, 'fenbu')
   const { files } = JSON.parse(readFileSync('package.json', 'utf8'))
   const shipped = files.map((path) => path.split('/*')[0])

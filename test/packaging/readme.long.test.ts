@@ -1,16 +1,19 @@
 // Follows the README, the getting-started guide and the install page as a new user does. The Chinese pages have the same
 // commands (translation.test.ts). The tests run in order: later ones use the tarball and the projects of earlier ones.
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { clientOf } from '../console/client.ts'
 import { codeBlocks } from '../docs/markdown.ts'
-import { cloneWorkingTree, expectDemoSucceeded, installedFiles, run } from './empty-project.ts'
+import { repeatsInDeepRun } from '../effort.ts'
+import { cloneWorkingTree, expectDemoSucceeded, gateTarball, installedFiles, run } from './empty-project.ts'
 import { PageCommands } from './page-commands.ts'
 
 const GUIDE = 'docs/guide/getting-started.md'
 const INSTALL = 'docs/guide/install.md'
+const PACK = 'npm ci && npm pack --quiet'
 
 const home = mkdtempSync(join(tmpdir(), 'fenbu-readme-'))
 const clone = join(home, 'fenbu')
@@ -21,6 +24,12 @@ const commands = new PageCommands(['README.md', GUIDE, INSTALL], clone, {
 })
 
 const lastLine = (stdout: string) => JSON.parse(stdout.trimEnd().split('\n').at(-1)!)
+
+const digests = (project: string) =>
+  installedFiles(project).map((path) => {
+    const content = readFileSync(join(project, 'node_modules/fenbu', path))
+    return `${path} ${createHash('sha256').update(content).digest('hex')}`
+  })
 
 beforeAll(() => cloneWorkingTree(clone))
 
@@ -56,6 +65,13 @@ describe('in a clone that was never built', () => {
     })
   })
 
+  // The gate begins with this command in its own clone, and its tarball is installed below.
+  if (gateTarball) {
+    const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+    beforeAll(() => cpSync(gateTarball, join(clone, `fenbu-${version}.tgz`)))
+    return
+  }
+
   it('npm pack builds the tarball, and lists neither the files that it packs nor those that it removes', async () => {
     run('git', ['clean', '-dffxq'], clone)
     expect(existsSync(join(clone, 'dist'))).toBe(false)
@@ -81,10 +97,17 @@ describe('in an empty project', () => {
     writeFileSync(join(projects['git URL'], 'package.json'), '{}')
     await commands.run(/allow-git/, projects['git URL'])
     await commands.run(/^npm i git\+/, projects['git URL'])
-    expect(installedFiles(projects['git URL'])).toEqual(installedFiles(projects.tarball))
+    expect(digests(projects['git URL'])).toEqual(digests(projects.tarball))
   })
 
-  describe.each(Object.entries(projects))('after the install from the %s', (_, project) => {
+  it.each(Object.keys(projects))('the lockfile records no install script of fenbu from the %s', (source) => {
+    const { packages } = JSON.parse(readFileSync(join(projects[source], 'package-lock.json'), 'utf8'))
+    expect(packages['node_modules/fenbu']).not.toHaveProperty('hasInstallScript')
+  })
+
+  describe.each(['tarball', ...repeatsInDeepRun('git URL')])('after the install from the %s', (source) => {
+    const project = projects[source]
+
     it("the README's example runs", async () => {
       const example = codeBlocks('README.md').find(({ language }) => language === 'ts')!
       writeFileSync(join(project, 'example.mts'), example.code)
@@ -95,11 +118,6 @@ describe('in an empty project', () => {
     it('the demo runs', async () => {
       await commands.run(/^npm i libsql/, project)
       expectDemoSucceeded(await commands.run(/^npx fenbu demo/, project))
-    })
-
-    it('the lockfile records no install script of fenbu', () => {
-      const { packages } = JSON.parse(readFileSync(join(project, 'package-lock.json'), 'utf8'))
-      expect(packages['node_modules/fenbu']).not.toHaveProperty('hasInstallScript')
     })
   })
 
@@ -145,7 +163,9 @@ describe('in an empty project', () => {
   })
 })
 
-it('every command of the three pages has run, except npm test, which the gate runs itself', () => {
-  expect(commands.notRun).toEqual(['npm ci && npm test'])
-  expect(readFileSync('.ci/run', 'utf8')).toMatch(/^\s*step 'npm test' npm test$/m)
+it('every command of the three pages has run, except those that the gate runs itself', () => {
+  expect(commands.notRun).toEqual(['npm ci && npm test', ...(gateTarball ? [PACK] : [])])
+  const gate = readFileSync('.ci/run', 'utf8')
+  expect(gate).toContain(PACK)
+  expect(gate).toMatch(/^\s*step 'npm test' npm test$/m)
 })

@@ -14,7 +14,7 @@ import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { codeBlocks, linkedFiles } from '../docs/markdown.ts'
 import { runPrograms } from '../docs/run-programs.ts'
-import { effort } from '../effort.ts'
+import { repeatsInDeepRun } from '../effort.ts'
 import { openLab } from '../lab/lab-server.ts'
 import { attempt, installedFiles, installInEmptyProject, packCopy, run } from './empty-project.ts'
 import { toolChains } from './tool-chains.ts'
@@ -41,11 +41,13 @@ declare class TextDecoder { decode(bytes: Uint8Array): string }
 
 describe('the package, installed into an empty project', () => {
   let folder: string
+  let tarball: string
   let project: string
 
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'fenbu-pack-'))
-    project = installInEmptyProject(folder, packCopy(folder))
+    tarball = packCopy(folder)
+    project = installInEmptyProject(folder, tarball)
     programs.forEach(({ code }, at) => {
       writeFileSync(join(project, `readme-${at}.ts`), code)
     })
@@ -56,6 +58,15 @@ describe('the package, installed into an empty project', () => {
   })
 
   afterAll(() => rmSync(folder, { recursive: true, force: true }))
+
+  it('passes publint', () => {
+    expect(run(join(BIN, 'publint'), ['run', tarball])).toContain('Linting')
+  })
+
+  it('has types that resolve for every entry point', () => {
+    const rules = ['--profile', 'esm-only', '--ignore-rules', 'false-esm']
+    expect(run(join(BIN, 'attw'), [tarball, ...rules])).toContain('fenbu/transaction')
+  })
 
   it('has no install script, and brings only what it declares', () => {
     // npm does not run `prepare` for a tarball: it would have failed, since scripts/ is not shipped.
@@ -127,8 +138,7 @@ describe('the package, installed into an empty project', () => {
       ],
     ],
   ]
-  // The one that has least, and with all tests each.
-  const compiledIn = effort < 1 ? surroundings.slice(0, 1) : surroundings
+  const compiledIn = [surroundings[0], ...repeatsInDeepRun(...surroundings.slice(1))]
   it.each(compiledIn)('compiles with %s, its declarations checked too', (title, options) => {
     const bare = title === 'lib es2022 alone'
     if (bare) writeFileSync(join(project, 'globals.d.ts'), GLOBALS)
