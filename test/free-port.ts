@@ -22,6 +22,11 @@ export async function freePort(): Promise<number> {
   }
 }
 
+/** Returns a loopback `host:port` that refuses connections, because no other test gets that port. */
+export async function refusedAddress(): Promise<string> {
+  return `127.0.0.1:${await freePort()}`
+}
+
 async function isFree(port: number): Promise<boolean> {
   const server = createServer().listen(port, '127.0.0.1')
   if (!(await listens(server))) return false

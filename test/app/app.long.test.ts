@@ -7,6 +7,7 @@ import { fenced, type Lease } from '../../src/lock/index.ts'
 import type { CallTrace } from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { block } from '../block.ts'
+import { refusedAddress } from '../free-port.ts'
 import { gate } from '../rpc/fixture.ts'
 import { Peer } from './peer.ts'
 
@@ -84,7 +85,7 @@ describe('an application', () => {
   it('names the engine of the locks when it does not answer', async () => {
     const { url } = await testServer()
     const connecting = connect(
-      { coordination: url, lock: 'redis://user:secret@127.0.0.1:1' },
+      { coordination: url, lock: `redis://user:secret@${await refusedAddress()}` },
       { timeoutMs: 5_000 },
     )
     await expect(connecting).rejects.toMatchObject({
@@ -374,7 +375,7 @@ describe('an application', () => {
 
   it('closes the engines that it had opened when another engine does not answer', async () => {
     const folder = await temporaryFolder()
-    const targets = { coordination: `embedded:${folder}`, registry: 'zookeeper://127.0.0.1:1' }
+    const targets = { coordination: `embedded:${folder}`, registry: `zookeeper://${await refusedAddress()}` }
     await expect(connect(targets, { ...FAST, timeoutMs: 200 })).rejects.toMatchObject({
       code: 'APP_ENGINE_UNREACHABLE',
     })

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../../src/index.ts'
 import type { Lease } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { refusedAddress } from '../free-port.ts'
 
 describe('the messages of an application', () => {
   it('go through the server behind its one URL', async () => {
@@ -72,9 +73,10 @@ describe('the messages of an application', () => {
     expect(() => app.queue('deliveries')).toThrow(missing)
     expect(() => app.topic('order.created')).toThrow(missing)
     expect(app.status.mq).toBe(undefined)
-    await expect(connect({ mq: 'amqp://127.0.0.1:1' }, { timeoutMs: 100 })).rejects.toMatchObject({
+    const mq = `amqp://${await refusedAddress()}`
+    await expect(connect({ mq }, { timeoutMs: 100 })).rejects.toMatchObject({
       code: 'APP_ENGINE_UNREACHABLE',
-      message: expect.stringContaining('connect: mq amqp://127.0.0.1:1 '),
+      message: expect.stringContaining(`connect: mq ${mq} `),
     })
   })
 })

@@ -10,6 +10,7 @@ import { displayWidth, formatTable } from '../../src/cli/table.ts'
 import { type App, connect } from '../../src/index.ts'
 import { createRpcServer, currentCall } from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { Client } from '../mq/client.ts'
 import { gate } from '../rpc/fixture.ts'
 import { type Ended, EXIT, fenbu } from './command-line.ts'
@@ -69,15 +70,10 @@ describe('fenbu', () => {
   })
 
   it('says that a registry does not answer, why, and what to do', async () => {
-    const { exitCode, stderr } = await fenbu(
-      'services',
-      '--registry',
-      'fenbu://127.0.0.1:1',
-      '--timeout-ms',
-      '100',
-    )
+    const url = `fenbu://${await refusedAddress()}`
+    const { exitCode, stderr } = await fenbu('services', '--registry', url, '--timeout-ms', '100')
     expect(exitCode).toBe(EXIT.FAILED)
-    expect(stderr).toContain('fenbu: fenbu://127.0.0.1:1 did not answer within 100 ms')
+    expect(stderr).toContain(`fenbu: ${url} did not answer within 100 ms`)
     expect(stderr).toContain('ECONNREFUSED')
     expect(stderr).toMatch(/ {2}code {5}REGISTRY_UNREACHABLE\n {2}fix {6}Check /)
   })

@@ -3,11 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
 import { EXIT, fenbu } from './command-line.ts'
-
-/** Nothing listens there. */
-const GONE = 'redis://me:secret@127.0.0.1:1/'
 
 describe('fenbu doctor', () => {
   let server: TestServer
@@ -31,11 +29,13 @@ describe('fenbu doctor', () => {
     const folder = mkdtempSync(join(tmpdir(), 'fenbu-doctor-'))
     onTestFinished(() => rmSync(folder, { recursive: true }))
     const file = join(folder, 'shop.json')
-    writeFileSync(file, JSON.stringify({ name: 'shop', engines: { lock: GONE, all: [server.url] } }))
+    const gone = await refusedAddress()
+    const lock = `redis://me:secret@${gone}/`
+    writeFileSync(file, JSON.stringify({ name: 'shop', engines: { lock, all: [server.url] } }))
     const { exitCode, stdout, stderr } = await fenbu('doctor', '--config', file, '--json')
     expect(JSON.parse(stdout)).toEqual([
       {
-        url: expect.stringMatching(/^redis:.*127\.0\.0\.1:1/),
+        url: expect.stringMatching(`^redis:.*${gone}`),
         findings: [{ severity: 'unfit', what: expect.any(String), todo: expect.stringContaining('Check') }],
       },
       { url: expect.stringMatching(/^fenbu:/), version: expect.any(String), findings: [] },
@@ -46,7 +46,7 @@ describe('fenbu doctor', () => {
   })
 
   it('accepts a mariadb: URL', async () => {
-    const { stdout } = await fenbu('doctor', 'mariadb://127.0.0.1:1/shop')
+    const { stdout } = await fenbu('doctor', `mariadb://${await refusedAddress()}/shop`)
     expect(stdout).toContain('ECONNREFUSED')
   })
 

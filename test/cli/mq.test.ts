@@ -6,6 +6,7 @@ import { Channel } from '../../src/mq/client/channel.ts'
 import { partitionOf } from '../../src/mq/client/partitions.ts'
 import { connect } from '../../src/mq/index.ts'
 import { startServer } from '../../src/server/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { scriptedBroker } from '../mq/scripted-broker.ts'
 import { VirtualBroker } from '../mq/virtual-broker.ts'
 import { EXIT, fenbu } from './command-line.ts'
@@ -315,7 +316,12 @@ describe('fenbu mq', () => {
   })
 
   it('says what to do where there is no management API', async () => {
-    const { exitCode, stderr } = await fenbu('mq', 'queues', '--management', 'http://127.0.0.1:1')
+    const { exitCode, stderr } = await fenbu(
+      'mq',
+      'queues',
+      '--management',
+      `http://${await refusedAddress()}`,
+    )
     expect(exitCode).toBe(EXIT.FAILED)
     expect(stderr).toContain('rabbitmq-plugins enable rabbitmq_management')
     expect(await fenbu('mq', 'queues', '--management', 'rabbit')).toMatchObject({ exitCode: EXIT.USAGE })

@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
 import { startServer } from '../../src/server/index.ts'
 import { openSqlite } from '../../src/transaction/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
 import { GID, openTrade } from '../transaction/services-contract.ts'
 import { EXIT, fenbu } from './command-line.ts'
@@ -25,7 +26,8 @@ describe('fenbu tx', () => {
   })
 
   it('takes mariadb: for mysql:', async () => {
-    const { stderr } = await fenbu(...list, '--database', 'stock=mariadb://me:secret@127.0.0.1:1/stock')
+    const url = `mariadb://me:secret@${await refusedAddress()}/stock`
+    const { stderr } = await fenbu(...list, '--database', `stock=${url}`)
     expect(stderr).toContain('stock cannot be reached')
     expect(stderr).not.toContain('secret')
   })

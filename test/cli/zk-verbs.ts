@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { type Ended, EXIT, fenbu } from './command-line.ts'
 
 /** Tests `fenbu zk` against any server of the ZooKeeper protocol. */
@@ -105,9 +106,8 @@ export function describeZkVerbs(
       vi.stubEnv('FENBU_CREDENTIALS', 'alice:s3cret')
       onTestFinished(() => void vi.unstubAllEnvs())
       expect(await zk('get', '/mine')).toEqual(done('x'))
-      const unreachable = await fenbu(
-        ...['zk', 'ls', '--coordination', 'zookeeper://bob:s3cret@127.0.0.1:1', '--timeout-ms', '50'],
-      )
+      const gone = `zookeeper://bob:s3cret@${await refusedAddress()}`
+      const unreachable = await fenbu('zk', 'ls', '--coordination', gone, '--timeout-ms', '50')
       expect(unreachable.exitCode).toBe(EXIT.FAILED)
       expect(unreachable.stderr).not.toContain('s3cret')
     })

@@ -5,13 +5,14 @@ import { askServer, ClusterNode } from '../../src/cluster/peers/index.ts'
 import type { LogIndex, LogStatus, Member, NodeId } from '../../src/consensus/index.ts'
 import { formatAddress, Listener, nodeDialWorld, nodeRandom, nodeTimers } from '../../src/host/index.ts'
 import { fenbu } from '../cli/command-line.ts'
+import { refusedAddress } from '../free-port.ts'
 import { CLUSTER_ID } from './peer-node.ts'
 
 type Group = Parameters<ClusterNode['addGroup']>[1]
 
 const TIMEOUT_MS = 120_000
 const IDLE_MS = 1_500
-const DEAD: Member = { id: 'dead' as NodeId, address: '127.0.0.1:1' }
+const DEAD: Member = { id: 'dead' as NodeId, address: await refusedAddress() }
 
 /** A server that retries without backoff. */
 async function started(id: string, ...groups: readonly Group[]): Promise<Member> {

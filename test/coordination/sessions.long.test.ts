@@ -3,6 +3,7 @@ import { acl, connect, type WatchEvent } from '../../src/coordination/client/ind
 import { ERROR_CODE, EVENT_TYPE, operations as op, RESERVED_XID } from '../../src/coordination/core/index.ts'
 import { Listener, type Service } from '../../src/host/index.ts'
 import { block } from '../block.ts'
+import { refusedAddress } from '../free-port.ts'
 import { type EmbeddedEngine, type EmbeddedOptions, startEmbedded } from './embedded-engine.ts'
 import { ManualTime } from './manual-time.ts'
 import { EMPTY, eventOf, RawClient } from './raw-client.ts'
@@ -279,17 +280,19 @@ describe('the client', () => {
 
   it('goes to the next host when one is down', async () => {
     const port = await start()
-    const client = connect(`zookeeper://127.0.0.1:1,127.0.0.1:${port},127.0.0.1:2`)
+    const hosts = [await refusedAddress(), `127.0.0.1:${port}`, await refusedAddress()]
+    const client = connect(`zookeeper://${hosts.join(',')}`)
     await client.ready()
     expect(await client.serverVersion()).toMatch(/^fenbu \d\S* \(ZooKeeper 3\.8\.0\)$/)
     await client.close()
   })
 
   it('says which servers it could not reach', async () => {
-    const client = connect('zookeeper://127.0.0.1:1/app', { callTimeoutMs: 100 })
+    const address = await refusedAddress()
+    const client = connect(`zookeeper://${address}/app`, { callTimeoutMs: 100 })
     const error = await client.get('/a').catch((reason: unknown) => reason)
     expect(error).toMatchObject({ code: 'COORDINATION_REQUEST_TIMEOUT', outcome: 'not-executed' })
-    expect(String(error)).toContain('127.0.0.1:1')
+    expect(String(error)).toContain(address)
     expect((error as Error).cause).toMatchObject({ code: 'HOST_CONNECT_FAILED' })
     await client.close()
   })
@@ -314,7 +317,7 @@ describe('the client', () => {
   })
 
   it('ends whatever waits for a server when it is closed', async () => {
-    const client = connect('fenbu://127.0.0.1:1', { callTimeoutMs: 60_000 })
+    const client = connect(`fenbu://${await refusedAddress()}`, { callTimeoutMs: 60_000 })
     const waits = [
       client.ready(),
       client.get('/'),

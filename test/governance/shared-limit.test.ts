@@ -4,6 +4,7 @@ import { govern, openLimitStore, RuleBook } from '../../src/governance/index.ts'
 import { PermitSource } from '../../src/governance/shared-limits/limit-store.ts'
 import { SharedLimiter } from '../../src/governance/shared-limits/shared-limiter.ts'
 import { connect } from '../../src/index.ts'
+import { refusedAddress } from '../free-port.ts'
 
 const limitOf = (perSecond, whenStoreDown = 'reject', more = {}) => ({
   type: 'token-bucket',
@@ -134,10 +135,11 @@ describe('a shared limit', () => {
 
 describe('an application', () => {
   it('fails at connect if the limit store that it names does not answer', async () => {
-    const connecting = connect({ registry: 'static:', limits: 'fenbu://127.0.0.1:1' }, { timeoutMs: 50 })
+    const limits = `fenbu://${await refusedAddress()}`
+    const connecting = connect({ registry: 'static:', limits }, { timeoutMs: 50 })
     await expect(connecting).rejects.toMatchObject({
       code: 'APP_ENGINE_UNREACHABLE',
-      message: expect.stringContaining('limits fenbu://127.0.0.1:1'),
+      message: expect.stringContaining(`limits ${limits}`),
     })
   })
 

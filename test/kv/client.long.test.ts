@@ -5,6 +5,7 @@ import { connect, type KvClient } from '../../src/kv/index.ts'
 import { mapProtocol } from '../../src/kv/protocol.ts'
 import { mapService } from '../../src/kv/server/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { openMap } from './one-node-map.ts'
 
 const red = new TextEncoder().encode('red')
@@ -83,7 +84,7 @@ test('the client waits for a slow server that answers its probes', async ({ expe
       ? undefined
       : { type: 'value', id: frame.id, applied: 1, version: 0, value: new Uint8Array() }
   })
-  const map = connect(`fenbu://${slow},127.0.0.1:1`, { timeoutMs: 50_000 })
+  const map = connect(`fenbu://${slow},${await refusedAddress()}`, { timeoutMs: 50_000 })
   onTestFinished(() => map.close())
   expect(await map.put('colour', red)).toEqual({ done: true, version: 7 })
 })

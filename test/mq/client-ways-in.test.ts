@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type MqClientOptions } from '../../src/mq/index.ts'
 import type { UserDefinition } from '../../src/mq/server/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { type EmbeddedOptions, startEmbeddedBroker } from './embedded-broker.ts'
 
 const pem = (name: string): string =>
@@ -94,7 +95,8 @@ describe('a message client connects', () => {
   })
 
   it('to whichever of its hosts answers', async () => {
-    await send(`amqp://127.0.0.1:1,127.0.0.1:${await portOf()},127.0.0.1:2`)
+    const hosts = [await refusedAddress(), `127.0.0.1:${await portOf()}`, await refusedAddress()]
+    await send(`amqp://${hosts.join(',')}`)
   })
 
   it('only after checking that a handler was given', async () => {

@@ -1,10 +1,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/client/index.ts'
 import { openRegistry, type Registry } from '../../src/registry/index.ts'
+import { refusedAddress } from '../free-port.ts'
 
 /** The server is unreachable and calls time out after an hour, so the tests pass only if closing ends them at once. */
 async function neverReached(): Promise<Registry> {
-  const url = 'zookeeper://127.0.0.1:1'
+  const url = `zookeeper://${await refusedAddress()}`
   const coordination = connect(url, { callTimeoutMs: 3_600_000 })
   onTestFinished(() => coordination.close())
   return openRegistry(url, { coordination })
@@ -30,7 +31,7 @@ describe('a registry that was never reached', () => {
   })
 
   it('fails a pending request with REGISTRY_CLOSED', async () => {
-    const registry = await openRegistry('zookeeper://127.0.0.1:1')
+    const registry = await openRegistry(`zookeeper://${await refusedAddress()}`)
     const listed = registry.services({ timeoutMs: 3_600_000 })
     await Promise.all([registry.close(), expect(listed).rejects.toMatchObject({ code: 'REGISTRY_CLOSED' })])
   })

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { freePort } from '../free-port.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
 
 describe('a broadcast', () => {
@@ -29,7 +30,7 @@ describe('a broadcast', () => {
     }
     await (await serve(registry, { onHandlerFailure: () => {} })).provide('cache', { drop: failing })
     await (await serve(registry)).provide('cache', { drop: () => ++runs })
-    const gone = registry.list('cache', { host: '127.0.0.1', port: 1 })
+    const gone = registry.list('cache', { host: '127.0.0.1', port: await freePort() })
     const client = callFrom(registry)
     const answers = await client.broadcast('cache', 'drop', [], { idempotent: true })
     const by = new Map(answers.map((answer) => [answer.instanceId, answer]))

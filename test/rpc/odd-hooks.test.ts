@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { currentCall, type RpcServerOptions } from '../../src/rpc/index.ts'
+import { freePort } from '../free-port.ts'
 import { callFrom, type Gate, gate, MemoryRegistry, serve } from './fixture.ts'
 
 /** Throws at whatever is done to it. */
@@ -81,7 +82,7 @@ describe('an onCallTrace listener that throws', () => {
       const away = client.service<{ look(): Promise<string> }>('away', {
         fallback: { type: 'value', value: 'instead' },
       })
-      registry.list('away', { host: '127.0.0.1', port: 1 })
+      registry.list('away', { host: '127.0.0.1', port: await freePort() })
       const held = client.invoke('odd', 'hold')
       await entered.opened
       expect(await client.invoke('odd', 'fine')).toBe('fine')
