@@ -48,7 +48,7 @@ export function dialect(source: SourceOption | undefined, options: DialectOption
 
 /**
  * A dialect that spreads tables over several databases. A statement returns what one database would return, or is refused
- * with a `DAL_*` code. The one exception: a read of several sources has no common snapshot.
+ * with a `DAL_*` code. The one exception: a read of several sources has no common snapshot. Sharding is experimental.
  *
  * ```ts
  * const db = new Kysely<Shop>({

@@ -33,7 +33,7 @@ export interface TransactionsOptions {
   /**
    * Name of the PostgreSQL database that holds the log, to enable the last agent optimisation: its branch is not
    * prepared but commits with the decision, which saves two forced writes. Its role must be able to write to the log.
-   * Default: none.
+   * This option is experimental. Default: none.
    */
   readonly lastAgent?: string | undefined
   /** Topics of `fenbu/mq` that `tx.publish` accepts. This process also publishes their events for dead processes. */

@@ -21,6 +21,7 @@ import {
 /**
  * Opens a client of Prisma, Drizzle or TypeORM for each source, and routes keys to them. Each source is an ordinary database of
  * that ORM, migrated by its own tool. The first start records the layout, and a process with another one is refused.
+ * Sharding is experimental.
  *
  * ```ts
  * const db = await shards({
