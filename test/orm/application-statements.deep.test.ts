@@ -3,7 +3,7 @@
 import mysql from 'mysql2/promise'
 import { describe, expect, it } from 'vitest'
 import { openInbox, openOutbox } from '../../src/transaction/index.ts'
-import { closing, openShop, recordingTopic } from './databases.ts'
+import { closing, expectFailure, openShop, recordingTopic } from './databases.ts'
 
 const DELIVERY = { messageId: 'm' }
 
@@ -14,7 +14,7 @@ async function loseDeadlock(url: string, victim: () => Promise<unknown>) {
   // InnoDB rolls back the smaller transaction.
   await rival.query(`insert into item values ${Array.from({ length: 100 }, (_, at) => `(${at + 2})`)}`)
   const waiting = rival.query('insert into item values (1)')
-  await expect(victim()).rejects.toThrow()
+  await expectFailure(victim(), /Deadlock found/)
   await waiting
   await rival.query('rollback')
   await rival.end()

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { openClient } from './clients.mjs'
@@ -56,6 +56,19 @@ export async function closing<Opened extends { close(): Promise<void> }>(
   const opened = await opening
   onTestFinished(() => opened.close())
   return opened
+}
+
+/** The words of PostgreSQL, MySQL and Prisma. */
+export const DUPLICATE_KEY = /duplicate key|Duplicate entry|Unique constraint failed/
+
+/** Expects a rejection whose code or message matches, or that of a cause: ORMs wrap the errors of drivers and of fenbu. */
+export async function expectFailure(work: Promise<unknown>, reason: RegExp): Promise<void> {
+  const textOf = (error) => {
+    // The message of a failed assertion within the work may quote the expected reason.
+    if (error?.name === 'AssertionError') throw error
+    return error ? `${error.code} ${error.message}\n${textOf(error.original ?? error.cause)}` : ''
+  }
+  expect(await work.then(() => 'It succeeded.', textOf)).toMatch(reason)
 }
 
 /** A topic whose broker is the test. */

@@ -5,7 +5,7 @@ import { connect, listInDoubt, openInbox, openOutbox } from '../../src/transacti
 import { LocalDatabase } from '../../src/transaction/local/local-database.ts'
 import { firstSeed } from '../effort.ts'
 import { openClient } from './clients.mjs'
-import { closing, openDatabase, openShop, recordingTopic } from './databases.ts'
+import { closing, expectFailure, openDatabase, openShop, recordingTopic } from './databases.ts'
 import { startFaultyProxy, TARGET } from './faulty-proxy.ts'
 
 const COMMIT_TIMEOUT_MS = 200
@@ -126,7 +126,10 @@ export function itCommitsAtomicallyUnderFaults(name: string, dialect: string): v
       const begin = dialect === 'postgres' ? 'fenbu.begun' : '@@innodb_lock_wait_timeout'
       for (const [id, mark] of [begin, TARGET].entries()) {
         const struck = shop.proxy.arm('stall-reply', 0, mark)
-        await expect(transactions.run((tx) => order(tx, id))).rejects.toThrow()
+        await expectFailure(
+          transactions.run((tx) => order(tx, id)),
+          /^(?:TX_ABORTED|TX_OUTCOME_UNKNOWN) /,
+        )
         await (await struck).closed
         shop.proxy.resume()
       }

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
-import { closing, openShop, recordingTopic } from './databases.ts'
+import { closing, expectFailure, openShop, recordingTopic } from './databases.ts'
 
 const DELIVERY = { messageId: 'm' }
+const ROLLED_BACK = /rolled its transaction back|already complete|rollback has been called/
 const ROLL_BACK = {
   knex: (tx) => tx.rollback(),
   sequelize: (tx) => tx.rollback(),
@@ -28,10 +29,11 @@ describe.each([
         await next(tx)
       })({}, DELIVERY)
     await expect(deliver(() => Promise.reject(new Error('out of stock')))).rejects.toThrow('out of stock')
-    await expect(deliver(() => {})).rejects.toThrow(
-      /rolled its transaction back|already complete|rollback has been called/,
+    await expect(deliver(() => {})).rejects.toThrow(ROLLED_BACK)
+    await expectFailure(
+      deliver((tx) => insert(tx, 2)),
+      ROLLED_BACK,
     )
-    await expect(deliver((tx) => insert(tx, 2))).rejects.toThrow()
     await inbox.idempotent('c', (_, tx) => insert(tx, 3))({}, DELIVERY)
     expect(await ids()).toEqual([3])
   })
@@ -42,7 +44,7 @@ it('a handler that commits a failed transaction of PostgreSQL fails', async () =
   const inbox = await closing(openInbox(client))
   const handler = inbox.idempotent('c', async (_, tx) => {
     await insert(tx, 1)
-    await expect(insert(tx, 1)).rejects.toThrow()
+    await expectFailure(insert(tx, 1), /duplicate key/)
     await tx.commit()
   })
   await expect(handler({}, DELIVERY)).rejects.toThrow('already complete')

@@ -6,12 +6,32 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { runStep } from '../../src/transaction/saga/running-step.ts'
 import { defaultBuild } from '../interop/conda.ts'
-import { closing, failWhileWriting, openShop, recordingTopic } from './databases.ts'
+import {
+  closing,
+  DUPLICATE_KEY,
+  expectFailure,
+  failWhileWriting,
+  openShop,
+  recordingTopic,
+} from './databases.ts'
 import { failAtQueryTimeout } from './query-timeout.ts'
 
 const DECLINED = new Error('declined')
 /** Texts that some quoting, placeholder syntax or collation gets wrong. */
 const TEXTS = ['a', 'A', 'a ', '键😀', `'); --`, '\\', `\\'`, '"', '$1', '$$', '?', ':name', '$&']
+/** Prisma reports the error of the trigger as P2003. */
+const REFUSED_BY_TRIGGER = /SQLITE_CONSTRAINT_TRIGGER|P2003/
+/** The errors with which fenbu, the database or the ORM refuses a statement after the server has rolled back. */
+const TRANSACTION_LOST = new RegExp(
+  [
+    'TX_(?:ABORTED|CONFLICT|ENDED_WITHIN|NOT_IN_TRANSACTION|OVER)',
+    'current transaction is aborted', // PostgreSQL
+    'no transaction is active', // SQLite
+    'TRANSACTION_CLOSED', // libsql
+    'Transaction was aborted', // Kysely
+    'rollback has been called', // Sequelize
+  ].join('|'),
+)
 
 /** The contract of `openOutbox` and `openInbox`, for one ORM on one dialect. */
 export function itWorksInLocalTransactions(name: string, dialect: string): void {
@@ -231,7 +251,7 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
     const loseTransaction = await transactionLoser(shop, dialect)
     const goOn = async (tx) => {
       await loseTransaction(tx)
-      if (!sharesConnection) await expect(insert(tx, 3)).rejects.toThrow()
+      if (!sharesConnection) await expectFailure(insert(tx, 3), TRANSACTION_LOST)
     }
     const action = (work) => runStep({ gid: 'g', number: 1, operation: 'action' }, work)
     const attempts = [
@@ -246,10 +266,8 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
       () => transaction((tx) => loseTransaction(tx).then(() => outbox.publish(tx, topic, 1))),
     ]
     // The application's own ROLLBACK fails on SQLite then, after which TypeORM is unusable.
-    for (const attempt of name === 'typeorm' && sharesConnection ? attempts.slice(0, 3) : attempts) {
-      const error = await attempt().then(undefined, (thrown) => thrown)
-      expect([error, error?.name === 'AssertionError']).toEqual([expect.any(Error), false])
-    }
+    for (const attempt of name === 'typeorm' && sharesConnection ? attempts.slice(0, 3) : attempts)
+      await expectFailure(attempt(), TRANSACTION_LOST)
     if (dialect !== 'sqlite' || !sharesConnection) await outbox.flush()
     const rows = [
       await ids(),
@@ -329,14 +347,14 @@ async function transactionLoser({ url, insert, query }, dialect: string) {
   const ballast = Array.from({ length: 100 }, (_, at) => `(${at + 2})`)
   return async (tx) => {
     await insert(tx, 1)
-    if (dialect !== 'mysql')
-      return void (await expect(insert(tx, dialect === 'sqlite' ? 2 : 1)).rejects.toThrow())
+    if (dialect === 'sqlite') return expectFailure(insert(tx, 2), REFUSED_BY_TRIGGER)
+    if (dialect === 'postgres') return expectFailure(insert(tx, 1), DUPLICATE_KEY)
     // InnoDB ends a deadlock by rolling back the smaller transaction.
     const rival = await mysql.createConnection(url)
     await rival.query('begin')
     await rival.query(`insert into item values ${ballast}`)
     const waiting = rival.query('insert into item values (1)')
-    await expect(insert(tx, 2)).rejects.toThrow()
+    await expectFailure(insert(tx, 2), /deadlock/i)
     await waiting
     await rival.query('rollback')
     await rival.end()

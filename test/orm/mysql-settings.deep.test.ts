@@ -218,9 +218,9 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
     const { db, after, contents } = await twoFullSources({ ...made, sources }, 100)
     await expect(db.deleteFrom('regions').execute()).rejects.toThrow('safe update')
     // A copy that differs is discarded.
-    await expect(
-      rebalance(after, { onProgress: ({ phase }) => expect(phase).toBe('copy') }),
-    ).rejects.toThrow()
+    await expect(rebalance(after, { onProgress: ({ phase }) => expect(phase).toBe('copy') })).rejects.toThrow(
+      "to be 'copy'",
+    )
     await primary.query(`update test_${count}.orders_1 set note = 'changed'`)
     await expect(rebalance(after)).rejects.toThrow('checksum')
     await rebalance(after)

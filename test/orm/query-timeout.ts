@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, onTestFinished, vi } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
+import { expectFailure } from './databases.ts'
 
 const TIMEOUT_MS = 20
 
@@ -26,7 +27,7 @@ export async function failAtQueryTimeout({ url, insert }, attempt): Promise<void
     timeoutMs = TIMEOUT_MS
     await insert(tx, 2)
   })
-  await expect(failing).rejects.toThrow()
+  await expectFailure(failing, /Query read timeout/)
   await sleep(10 * TIMEOUT_MS)
   timeoutMs = 0
   await rival.end()

@@ -2,7 +2,15 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
-import { closing, failWhileWriting, openDatabase, openShop, recordingTopic } from './databases.ts'
+import {
+  closing,
+  DUPLICATE_KEY,
+  expectFailure,
+  failWhileWriting,
+  openDatabase,
+  openShop,
+  recordingTopic,
+} from './databases.ts'
 import { failAtQueryTimeout } from './query-timeout.ts'
 
 const DECLINED = new Error('declined')
@@ -82,7 +90,10 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
         left.insert(inner, 3).then(() => Promise.reject(DECLINED)),
       )
       await expect(failing).rejects.toBe(DECLINED)
-      await expect(left.nested(client, (inner) => left.insert(inner, 1))).rejects.toThrow()
+      await expectFailure(
+        left.nested(client, (inner) => left.insert(inner, 1)),
+        DUPLICATE_KEY,
+      )
       await left.raw(client, 'commit')
       await left.insert(client, 4)
       expect(await ids()).toEqual([[], []])
@@ -99,7 +110,7 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
     const { start, ids, insertInBoth, left } = await open()
     const transactions = await start()
     const [committed] = await transactions.run(async (tx) => [await tx.use(left.client)])
-    await expect(left.insert(committed, 1)).rejects.toThrow()
+    await expectFailure(left.insert(committed, 1), /TX_OVER/)
 
     let timedOut: unknown
     const hanging = (await start({ timeoutMs: 2_000 })).run(async (tx) => {
@@ -108,7 +119,7 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
       await new Promise(() => {})
     })
     await expect(hanging).rejects.toMatchObject({ code: 'TX_ABORTED' })
-    await expect(left.insert(timedOut, 3)).rejects.toThrow()
+    await expectFailure(left.insert(timedOut, 3), /TX_OVER/)
     await transactions.run((tx) => insertInBoth(tx, 2))
     expect(await ids()).toEqual([[2], [2]])
   })
