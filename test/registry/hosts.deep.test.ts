@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { etcdKey, openConsul, openEtcd } from '../../src/engines/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { FaultProxy } from '../../src/testing/fault-proxy.ts'
+import { refusedAddress } from '../free-port.ts'
 import { startRealEtcd } from '../interop/real-etcd.ts'
 import { sharedConsul, sharedEtcd } from '../interop/shared-engines.ts'
 
@@ -37,7 +38,7 @@ describe.each([
     const { url } = await shared()
     const [proxy, namespace] = [await proxyOf(url), `silent-${process.pid}`]
     const several = await open(
-      `${scheme}://127.0.0.1:1,127.0.0.1:${proxy.address.port},${new URL(url).host}/${namespace}`,
+      `${scheme}://${await refusedAddress()},127.0.0.1:${proxy.address.port},${new URL(url).host}/${namespace}`,
     )
     const direct = await open(`${url}/${namespace}`)
     const registration = await several.register(order(7001))

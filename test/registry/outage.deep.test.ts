@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
+import { refusedAddress } from '../free-port.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
 import { command, startRealRedisCluster, startRealSentinel } from '../interop/real-redis-topologies.ts'
 import { LEASED_ENGINES } from './leased-engines.ts'
@@ -22,7 +23,7 @@ describe('with several hosts', () => {
   it('follows a failover of Redis Sentinel', async () => {
     const servers = await startRealSentinel()
     onTestFinished(() => servers.stop())
-    const url = `redis://127.0.0.1:1,127.0.0.1:${servers.client.sentinels[0].port}?sentinel=shop&namespace=shop`
+    const url = `redis://${await refusedAddress()},127.0.0.1:${servers.client.sentinels[0].port}?sentinel=shop&namespace=shop`
     const load = await startLoad(url, onTestFinished)
     await (await servers.primaryOf()).kill()
     await until(() => load.consumer.status.registry.state !== 'connected')

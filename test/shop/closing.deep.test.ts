@@ -1,6 +1,7 @@
 import { type AddressInfo, createServer } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { HELP, readShopOptions } from '../../examples/shop/src/cli/options.ts'
+import { refusedAddress } from '../free-port.ts'
 import { audit, isAlive, printedPids, runShop, shopFolder } from './shop-process.ts'
 
 /** Enough orders that the interrupt always comes before the end. */
@@ -137,9 +138,10 @@ describe('closing the shop', { timeout: 180_000 }, () => {
   })
 
   test('an unreachable coordinator is reported with advice', async () => {
-    const { code, stdout } = await runShop(folder.path, '--engines', 'zookeeper://127.0.0.1:1').ended
+    const url = `zookeeper://${await refusedAddress()}`
+    const { code, stdout } = await runShop(folder.path, '--engines', url).ended
     expect(code).toBe(1)
-    expect(stdout).toMatch(/cannot connect to an engine: .*zookeeper:\/\/127\.0\.0\.1:1[\s\S]*--engines/)
+    expect(stdout).toMatch(new RegExp(`cannot connect to an engine: .*${url}.*--engines`, 's'))
     expect(stdout).toContain('ECONNREFUSED')
   })
 })
