@@ -1,11 +1,4 @@
-import {
-  abortable,
-  isFenbuError,
-  runWithTimeout,
-  shownError,
-  TIMER_MS_MAX,
-  type Timers,
-} from '../../base/index.ts'
+import { abortable, isFenbuError, runWithTimeout, shownError, TIMER_MS_MAX } from '../../base/index.ts'
 import { peerTimers } from '../../engines/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
@@ -102,14 +95,14 @@ export class Source {
    * Reads the layout or the catalog over a control connection. All statements for this source may be waiting for the result, so
    * a connection that does not answer in time is destroyed, and the check fails with `DAL_UNAVAILABLE`.
    */
-  check<Result>(read: (session: Session) => Promise<Result>, timers: Timers = peerTimers): Promise<Result> {
+  check<Result>(read: (session: Session) => Promise<Result>): Promise<Result> {
     const timeoutMs = this.#checkTimeoutMs
     const timedOut = (): Error =>
       dalError(
         'DAL_UNAVAILABLE',
         `${this.name} has not answered a check of its layout or schema within ${timeoutMs} ms; check that it is running, and retry`,
       )
-    return runWithTimeout(timers, { timeoutMs, timedOut }, (signal) => this.control.use(read, signal))
+    return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) => this.control.use(read, signal))
   }
 
   /** The database for `fenbu/transaction`, with connections of its own. */
