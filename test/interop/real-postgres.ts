@@ -49,6 +49,8 @@ async function startFrom(
     cwd: '/',
   })
   const args = ['-D', folder, '-p', String(port), '-h', '127.0.0.1', '-k', folder]
+  // A killed server leaves its shared memory segments behind. As files, they are removed with its directory.
+  args.push('-c', 'dynamic_shared_memory_type=mmap')
   args.push(...settings.flatMap((setting) => ['-c', setting]))
   const isReady = (output: string): boolean =>
     /database system is ready to accept (?:read.only )?connections/.test(output)
