@@ -1,4 +1,5 @@
-import { sharedZooKeeper } from '../interop/shared-engines.ts'
+import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
 import { describeTraps } from './traps.ts'
 
-describeTraps('ZooKeeper', sharedZooKeeper)
+// A private server, because the tests count zxids, which the writes and sessions of any other test would advance.
+describeTraps('ZooKeeper', () => startRealZooKeeper())
