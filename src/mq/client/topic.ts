@@ -33,6 +33,11 @@ export interface TopicOptions<Event = unknown> extends MessageOptions<Event> {
    * Default false.
    */
   readonly ordered?: boolean
+  /**
+   * False lets `publish` succeed while no subscription matches: the broker discards that event, and other events stay
+   * persistent. Default: the value of `reliable`.
+   */
+  readonly requireSubscriber?: boolean
   /** Defaults for the options of `subscribe`. Publishers need not agree on them. */
   readonly replicated?: boolean
   readonly partitions?: number
@@ -60,8 +65,8 @@ export interface Topic<Event> {
   readonly ordered?: boolean
   /**
    * Resolves when the broker has confirmed every subscriber's copy. Rejects as `Queue.send` does, and with
-   * `MQ_NO_ROUTE` if there is no subscription, unless `reliable` is false. A delayed event goes to the subscriptions that
-   * exist when it is due.
+   * `MQ_NO_ROUTE` if there is no subscription, unless `requireSubscriber` is false. A delayed event goes to the
+   * subscriptions that exist when it is due.
    */
   publish(event: Event, options?: SendOptions): Promise<void>
   /**
@@ -102,6 +107,7 @@ export class TopicHandle<Event> implements Topic<Event> {
       ...MESSAGE_OPTIONS,
       'exchange',
       'ordered',
+      'requireSubscriber',
       'replicated',
       'partitions',
     ])
@@ -118,7 +124,12 @@ export class TopicHandle<Event> implements Topic<Event> {
       name: this.#where,
       exchange,
       routingKey: name,
-      mandatory: resolved.isReliable,
+      mandatory: booleanOption(
+        this.#where,
+        'requireSubscriber',
+        options.requireSubscriber,
+        resolved.isReliable,
+      ),
       // Exchanges named `amq.*` are predeclared, and clients may not declare them.
       steps: exchange.startsWith('amq.') ? [] : [durableExchange(exchange, 'topic')],
     }

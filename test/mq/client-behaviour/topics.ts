@@ -49,6 +49,19 @@ export function describeTopics(name: string, scene: ClientScene): void {
       await mq.topic(topic, { reliable: false }).publish('x')
     })
 
+    it('with `requireSubscriber: false` accepts an event without subscribers, and keeps events persistent', async () => {
+      const topic = open().topic<string>(`order.${fresh()}`, { requireSubscriber: false })
+      await topic.publish('discarded')
+
+      const received: unknown[] = []
+      await topic.subscribe(
+        'audit',
+        (event, context) => void received.push([event, context.message.properties.deliveryMode]),
+      )
+      await topic.publish('kept')
+      await expect.poll(() => received).toEqual([['kept', 2]])
+    })
+
     it('deletes a subscription that has been unused for `expiresMs`', async () => {
       const topic = open().topic<string>(`order.${fresh()}`)
       const received: string[] = []
