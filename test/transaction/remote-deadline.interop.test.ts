@@ -19,13 +19,17 @@ describe.each(['postgres', 'mysql'])('a remote branch on %s destroys a silent co
   }
 
   it.each([
-    ['prepare', async () => {}],
-    ['rollback of its work', () => Promise.reject(REGRET)],
-  ])('at the %s', async (_, then) => {
+    [
+      'prepare',
+      async () => {},
+      { code: 'TX_ABORTED', message: expect.stringContaining('within 300 ms (twice commitTimeoutMs)') },
+    ],
+    ['rollback of its work', () => Promise.reject(REGRET), { code: 'RPC_INTERNAL' }],
+  ])('at the %s', async (_, then, error) => {
     const { client, part, hooks, books, stall, end } = await open()
     const destroyed = stall(TARGET)
     hooks.within = (tx) => execute(tx, client, TARGET).then(then)
-    await expect(part.take(10)).rejects.toMatchObject({ code: expect.toBeOneOf(['RPC_INTERNAL', 'TX_OVER']) })
+    await expect(part.take(10)).rejects.toMatchObject(error)
     await destroyed
     await end('rolled back')
     expect(await books()).toEqual([100, 100, 0])

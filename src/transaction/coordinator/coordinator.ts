@@ -356,7 +356,9 @@ export class TransactionCoordinator {
     if (open === undefined) return
     open.hasEnded = true
     const branches = [...open.branches.values()]
-    if (end.type !== 'committed') for (const branch of branches) void branch.detach()
+    for (const branch of branches)
+      if (end.type === 'committed') branch.deliverNotifications()
+      else void branch.detach()
     let left = branches.length
     if (left === 0) this.#open.delete(id)
     for (const { ended } of branches) void ended.then(() => --left === 0 && this.#open.delete(id))

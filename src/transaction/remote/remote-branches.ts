@@ -125,6 +125,7 @@ export class RemoteBranches {
     }
     if ((await this.#call(branch, 'prepare')) !== 'yes') {
       // If the branch was prepared despite the error, the caller rolls it back.
+      if (branch.hasTimedOut) throw this.#unanswered(transaction.gid, branch.problem)
       if (!isConflict(branch.problem)) await checkCanPrepare(this.#database)
       throw branch.problem
     }
@@ -133,6 +134,12 @@ export class RemoteBranches {
     const expiry = this.#world.timers.after(this.#options.lockTimeoutMs, () => void this.#detach(name))
     this.#held.set(name, { branch, expiry })
     return result
+  }
+
+  #unanswered(gid: TransactionId, cause: unknown): Error {
+    const limitMs = 2 * this.#options.commitTimeoutMs
+    const text = `${this.#database.name} did not prepare the branch of ${gid} within ${limitMs} ms (twice commitTimeoutMs), and its connection was closed`
+    return new TxAborted('TX_ABORTED', gid, text, cause)
   }
 
   /** Settles with `work`, or rejects on a timeout or when the caller gives up. */

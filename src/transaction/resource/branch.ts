@@ -1,5 +1,6 @@
 import type { TransactionId, Vote } from '../../atomic-commit/index.ts'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, shownError } from '../../base/index.ts'
+import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { callerOf } from '../remote/protocol.ts'
@@ -18,12 +19,13 @@ export interface Work {
 
 /**
  * - `active`: the changes are lost with the connection.
+ * - `notifying`: has voted read-only, and stays open until the outcome, because its commit would deliver a NOTIFY.
  * - `committing`: a one-phase commit was sent.
  * - `prepared`: the server may have prepared the branch, which then survives this process.
  * - `detached`: left to recovery.
  * - `heuristic`: decided to commit, but the database has neither the prepared branch nor its commit marker.
  */
-type State = 'active' | 'committing' | 'prepared' | 'detached' | 'heuristic' | 'ended'
+type State = 'active' | 'notifying' | 'committing' | 'prepared' | 'detached' | 'heuristic' | 'ended'
 
 /**
  * The work of one transaction in one database: an XA branch. Its methods run one at a time, and each may be repeated.
@@ -35,6 +37,8 @@ export class Branch {
   problem: unknown
   /** The database no longer had the prepared branch when the decision was last sent. */
   wasMissing = false
+  /** `enforceDeadline` has destroyed its connection. */
+  hasTimedOut = false
   /** The connection proxy that the application gets from `tx.use`. */
   handle: unknown
   readonly #database: ResourceManager
@@ -167,11 +171,7 @@ export class Branch {
         this.#state = 'prepared'
         if (await this.#dialect.prepareIfChanged?.(session, this.#id, marker)) return 'yes'
         this.#state = 'active'
-        if (!(await this.#dialect.inspect(session, this.#id)).hasChanged) {
-          await this.#dialect.commitOnePhase(session, this.#id)
-          this.#finish()
-          return 'read-only'
-        }
+        if (!(await this.#dialect.inspect(session, this.#id)).hasChanged) return await this.#voteReadOnly()
         this.#state = 'prepared'
         await this.#dialect.prepare(session, this.#id, marker)
         return 'yes'
@@ -195,9 +195,7 @@ export class Branch {
         await this.#session!.guard?.finish()
         this.#changes = await agent.inspect(this.#session!, this.#id, this.#knownChanges)
         if (this.#changes.hasChanged) return 'yes'
-        await this.#dialect.commitOnePhase(this.#session!, this.#id)
-        this.#finish()
-        return 'read-only'
+        return await this.#voteReadOnly()
       } catch (error) {
         this.problem = error
         await this.#rollBack()
@@ -258,6 +256,23 @@ export class Branch {
     return this.#serialized(() => this.#applyDecision('commit'))
   }
 
+  /** Called when the transaction has committed. Does nothing unless the branch is `notifying`. */
+  deliverNotifications(): void {
+    if (this.#state !== 'notifying') return
+
+    this.#state = 'committing'
+    void this.#serialized(async () => {
+      try {
+        await this.#dialect.commitOnePhase(this.#session!, this.#id)
+        this.#finish()
+      } catch (error) {
+        this.#finish(true)
+        const text = `${this.#id.transaction} has committed, but its NOTIFY in ${this.database} may be lost: ${shownError(error)}`
+        warn(text, { type: 'FenbuNotificationLost' })
+      }
+    })
+  }
+
   /** Rolls back an active or prepared branch. False if that failed and is left to recovery. */
   abort(): Promise<boolean> {
     return this.#serialized(async () => {
@@ -271,6 +286,7 @@ export class Branch {
   async detach(): Promise<void> {
     await this.#serialized(async () => {
       if (this.#state === 'active') await this.#rollBackWork()
+      else if (this.#state === 'notifying') await this.#rollBack()
       else if (this.#state === 'prepared') this.#finish(!this.#dialect.detachesPrepared, 'detached')
       else if (this.#state === 'committing') this.#finish()
     })
@@ -283,7 +299,9 @@ export class Branch {
   enforceDeadline(nowMs: number, limitMs: number): void {
     if (this.#pendingCalls === 0 || !this.#session || !this.#dialect.queuesStatements) return
     this.#seenAtMs ??= nowMs
-    if (nowMs - this.#seenAtMs >= limitMs) this.#release(true)
+    if (nowMs - this.#seenAtMs < limitMs) return
+    this.hasTimedOut = true
+    this.#release(true)
   }
 
   get #knownChanges(): BranchChanges | undefined {
@@ -307,6 +325,17 @@ export class Branch {
     }
     this.#last = done.then(ended, ended)
     return done
+  }
+
+  /** A branch without changes needs no decision, so it ends at once. PostgreSQL does not count a NOTIFY as a change. */
+  async #voteReadOnly(): Promise<Vote> {
+    const session = this.#session!
+    if (session.guard?.mayHaveNotified) this.#state = 'notifying'
+    else {
+      await this.#dialect.commitOnePhase(session, this.#id)
+      this.#finish()
+    }
+    return 'read-only'
   }
 
   async #queryCommitStatus(): Promise<boolean | undefined> {

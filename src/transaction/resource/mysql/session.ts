@@ -1,8 +1,8 @@
 import { classifySqlError, mysqlRows, mysqlStatement } from '../../../engines/index.ts'
 import type { MysqlPool } from '../handle.ts'
-import { mysqlConnectionProxy, type Watch } from '../proxy/mysql-connection.ts'
+import { mysqlConnectionProxy } from '../proxy/mysql-connection.ts'
 import { StatementGuard } from '../proxy/statement-guard.ts'
-import type { Session } from '../session.ts'
+import { RELEASED, type Session } from '../session.ts'
 
 interface PoolConnection {
   query(statement: string | object, values: readonly []): Promise<readonly [result: unknown, fields: unknown]>
@@ -31,9 +31,10 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
   const connection = (await pool.getConnection()) as PoolConnection
   // The driver may never answer statements on a connection that it has destroyed.
   const unanswered = new Set<() => void>()
-  const watch: Watch = (answer) =>
+  const watch = <Result>(answer: Promise<Result>, isOwn = false): Promise<Result> =>
     new Promise((resolve, reject) => {
-      const refuse = (): void => reject(guard.revocation() ?? new Error('the connection was destroyed'))
+      // The revocation concerns only the application: fenbu's own statements follow it, and may have taken effect.
+      const refuse = (): void => reject(isOwn ? RELEASED : (guard.revocation() ?? RELEASED))
       unanswered.add(refuse)
       const failed = (error: unknown): void => {
         guard.noteFailure(error)
@@ -43,7 +44,7 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
     })
   // A list of values turns `namedPlaceholders` off.
   const send = async (sql: string): Promise<unknown> =>
-    (await watch(connection.query(HAS_NO_ROWS.test(sql) ? sql : { sql, ...PLAIN_ROWS }, [])))[0]
+    (await watch(connection.query(HAS_NO_ROWS.test(sql) ? sql : { sql, ...PLAIN_ROWS }, []), true))[0]
   const query = async <Row>(text: string, values: readonly unknown[] = []) =>
     mysqlRows<Row>(await send(mysqlStatement(text, values)))
   // Which other errors roll back everything depends on the server's settings, such as innodb_rollback_on_timeout.

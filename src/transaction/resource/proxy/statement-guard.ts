@@ -43,6 +43,8 @@ export class StatementGuard {
   isOnReadOnlyServer = false
   /** The application has sent a statement that may have removed the prepared statements of the connection. */
   mayHaveDeallocated = false
+  /** PostgreSQL: the application has sent a statement that mentions NOTIFY or `pg_notify`. */
+  mayHaveNotified = false
   readonly #connection: GuardedConnection
   /** Savepoint of the open inner transaction. */
   #savepoint: string | undefined
@@ -73,6 +75,8 @@ export class StatementGuard {
     const revoked = this.revocation()
     if (revoked) return Promise.reject(revoked)
     this.sent++
+    this.mayHaveNotified ||=
+      this.#connection.syntax === 'postgres' && typeof text === 'string' && /notify/i.test(text)
     if (this.isIdle && !this.#rollbackOnly && typeof text === 'string' && isSingleDml(text))
       return this.#sendPlain(text, send)
     const done =

@@ -1,0 +1,61 @@
+import pg from 'pg'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/transaction/index.ts'
+import { closing, openDatabase } from '../orm/databases.ts'
+
+/** `shop` has the log and a listener. A duplicate in `seat` of `stock` fails only when its branch is prepared. */
+async function open(options = {}) {
+  const [shopDatabase, stockDatabase] = [await openDatabase('postgres'), await openDatabase('postgres')]
+  await stockDatabase.query('create table seat (id int unique deferrable initially deferred)')
+  await shopDatabase.query('create table booking (id int)')
+  const [shop, stock] = [shopDatabase, stockDatabase].map(({ url }) => new pg.Pool({ connectionString: url }))
+  const listener = new pg.Client(shopDatabase.url)
+  onTestFinished(async () => void (await Promise.all([shop.end(), stock.end(), listener.end()])))
+  const payloads = []
+  listener.on('notification', ({ payload }) => payloads.push(payload))
+  await listener.connect()
+  await listener.query('listen booked')
+  const transactions = await closing(
+    connect({ log: shopDatabase.url, databases: { shop, stock }, ...options }),
+  )
+
+  return {
+    shop,
+    book: (inShop, inStock) =>
+      transactions.run(async (tx) => {
+        await (await tx.use(shop)).query(inShop)
+        await (await tx.use(stock)).query(inStock)
+      }),
+    /** Notifications arrive in the order of their commits, so one of the listener's own comes last. */
+    async delivered() {
+      await listener.query(`notify booked, 'last'`)
+      await expect.poll(() => payloads.at(-1)).toBe('last')
+      return payloads.slice(0, -1)
+    },
+  }
+}
+
+describe('a NOTIFY in a transaction over two databases', () => {
+  it.each([{}, { lastAgent: 'shop' }])('is delivered only after a commit, with %j', async (options) => {
+    const { shop, book, delivered } = await open(options)
+    for (const text of [`select pg_notify('booked', 'aborted')`, `NOTIFY booked, 'aborted'`])
+      await expect(book(text, 'insert into seat values (1), (1)')).rejects.toMatchObject({
+        code: 'TX_ABORTED',
+      })
+    await book(`notify booked, 'beside a write'`, 'insert into seat values (1)')
+    await book(`notify booked, 'beside a read'`, 'select from seat')
+
+    expect(await delivered()).toEqual(['beside a write', 'beside a read'])
+    await expect.poll(() => shop.totalCount - shop.idleCount).toBe(0)
+  })
+
+  it('rolls the transaction back if its branch has also written', async () => {
+    const { book, delivered } = await open()
+    const booking = book(`insert into booking values (1); notify booked, 'a'`, 'insert into seat values (1)')
+    await expect(booking).rejects.toMatchObject({
+      code: 'TX_ABORTED',
+      message: expect.stringContaining('NOTIFY'),
+    })
+    expect(await delivered()).toEqual([])
+  })
+})
