@@ -538,13 +538,4 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     tests: ['test/transaction/failed-events.test.ts'],
     title: 'backs off without the table',
   },
-  {
-    id: 'unconfirmed event is deleted with its batch',
-    file: 'src/transaction/outbox/relay-task.ts',
-    find: '!this.#batch!.late.has(event)',
-    replace: 'true',
-    why: 'An event that the broker is slow to refuse would be lost.',
-    tests: ['test/transaction/failed-events.test.ts'],
-    title: 'fails at the deadline',
-  },
 ]

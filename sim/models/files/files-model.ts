@@ -27,6 +27,11 @@ const OUTBOX_SHARES = {
   'published again': 0.9,
   'event postponed': 0.9,
   'full batch': 0.9,
+  'late publish confirmed': 0.9,
+  'late publish failed': 0.9,
+  'late publish timed out': 0.9,
+  'late publish leased again': 0.9,
+  'topic skipped': 0.45,
   'duplicate call': 0.9,
   'id reused': 0.9,
 }

@@ -4,7 +4,7 @@ export { Busy, type FileHost, type FileWriter, type PreparedStore } from './file
 export { FileParticipant } from './file-participant.ts'
 export { GroupSync } from './group-sync.ts'
 export { type MessageVerdict, messageOpsOf, messageVerdict } from './inbox.ts'
-export { Relay, type RelayHost } from './relay.ts'
+export { Relay, type RelayHost, type Urgency } from './relay.ts'
 export { retryDelayMs } from './retry-delay.ts'
 export { type Decision, isPivot, PIVOT_NUMBER, type Saga, type SagaStep, type StepOperation } from './saga.ts'
 export { SAGA_AGE_MS_MAX, Settlement, type SettlementOutput } from './settlement.ts'

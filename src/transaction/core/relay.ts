@@ -1,109 +1,280 @@
+import { assert, type Timer } from '../../base/index.ts'
 import { andThen, type Waiter } from './waiter.ts'
 
-/** The relay's access to the outbox table of one database and to the broker. */
+/**
+ * When the next batch should start.
+ * - `now`: a flush or a close waits for it, so it also ends a backoff.
+ * - `soon`: at once, unless the database has failed.
+ * - `after-pause`: events arrive faster than batches end, but do not fill one. A short pause lets more share its statements.
+ */
+export type Urgency = 'now' | 'soon' | 'after-pause'
+
+/** The relay's access to the outbox table of one database, to the broker and to time. */
 export interface RelayHost<Event> {
   /** Most events in one batch. */
   readonly batchSize: number
-  /**
-   * Takes a work lease on due events of durably committed transactions. `mayPause`: events arrive faster than
-   * batches end, but do not fill one, so a short pause lets more of them share its statements.
-   */
-  leaseDue(waiter: Waiter<readonly Event[]>, mayPause: boolean): void
+  /** Time after which a batch goes on without its pending publishes, in ms. */
+  readonly lateMs: number
+  /** Time after which a pending publish counts as failed, in ms. It is longer than `lateMs`. */
+  readonly publishTimeoutMs: number
+  nowMs(): number
+  after(delayMs: number, callback: () => void): Timer
+  idOf(event: Event): string
+  topicOf(event: Event): string
+  /** Asks for a call of `runBatch`, which may come before this returns. It is repeated only to raise the urgency to `now`. */
+  requestBatch(urgency: Urgency): void
+  /** Takes a work lease on due events of durably committed transactions, except those of `skippedTopics`. */
+  leaseDue(skippedTopics: readonly string[], waiter: Waiter<readonly Event[]>): void
   /** Resolves when the broker has confirmed the event. */
   publish(event: Event, waiter: Waiter): void
+  /** Reports a publish that has not ended within `publishTimeoutMs`. Its result is then ignored. */
+  timedOut(event: Event, startedMs: number): void
   remove(events: readonly Event[], waiter: Waiter): void
   /** Delays these events until a later poll, so that other events go first. */
   postpone(events: readonly Event[], waiter: Waiter): void
 }
 
+/** The publishes that one batch has started. */
+interface Publishes<Event> {
+  /** The number of the batch. */
+  readonly batch: number
+  readonly startedMs: number
+  /** Those that have not ended. */
+  readonly pending: Set<Event>
+  /** Fires after `lateMs`, and then at the timeout. */
+  timer: Timer
+  /** Continues the batch. Undefined once that has gone on, which makes the pending publishes late. */
+  resume: (() => void) | undefined
+}
+
 /**
- * The message relay of the transactional outbox. It publishes committed events one batch at a time, and deletes those
- * that the broker has confirmed. After a crash between the two, they are published again.
+ * The message relay of the transactional outbox. A batch leases committed events, publishes them, and stores the results: it
+ * deletes the confirmed events and postpones the failed ones. After a crash before that, they are published again.
+ *
+ * A broker may take until the timeout to fail an event, as when one queue has no leader, and the other events must not wait
+ * for that. A batch therefore waits only `lateMs`. Its remaining publishes become late, and a later batch stores their results.
  */
 export class Relay<Event> {
   /** Error of the last batch, if it failed. */
   problem: unknown
   readonly #host: RelayHost<Event>
-  readonly #closing: Waiter[] = []
-  readonly #flushing: Waiter[] = []
+  /** Those with a pending publish, oldest first. */
+  readonly #publishing = new Set<Publishes<Event>>()
+  /** Results that no batch has begun to store. */
+  readonly #confirmed: Event[] = []
+  readonly #failed: Event[] = []
+  /** `batch`: the last one whose publishes the flush waits for. It is set when the relay is first idle. */
+  readonly #flushes: { readonly waiter: Waiter; batch?: number }[] = []
+  readonly #closeWaiters: Waiter[] = []
+  #state: 'idle' | 'requested' | 'running' = 'idle'
+  #batches = 0
   #isDue = false
-  #isSending = false
-  #wasFull = false
+  #isClosing = false
+  #isStopped = false
 
   constructor(host: RelayHost<Event>) {
     this.#host = host
   }
 
-  /** Starts a batch, or schedules one after the batch in flight. */
+  /** Start time of the oldest pending publish. */
+  get oldestPublishMs(): number | undefined {
+    return this.#oldest?.startedMs
+  }
+
+  /** Requests a batch, after the one in flight if there is any. */
   wake(): void {
     this.#isDue = true
-    this.#start(false)
+    this.#advance('soon')
   }
 
-  #start(mayPause: boolean): void {
-    if (this.#isSending || this.#closing.length > 0) return
+  /** Runs the requested batch, or else a poll. Rejects after a failure of the database, but not after one of a publish. */
+  runBatch(waiter: Waiter): void {
+    assert(this.#state !== 'running', 'batches do not overlap')
+    this.#state = 'running'
     this.#isDue = false
-    this.#isSending = true
-    const ended = (problem: unknown): void => this.#ended(problem)
-    const batch = { resolve: ended, reject: ended }
-    this.#host.leaseDue(
-      andThen(batch, (events) => this.#publish(events, batch)),
-      mayPause,
-    )
-  }
+    this.#batches++
+    let isFull = false
+    let publishError: unknown
 
-  /** Resolves when every batch requested by `wake` has been attempted. */
-  flush(waiter: Waiter): void {
-    if (this.#isSending) this.#flushing.push(waiter)
-    else waiter.resolve()
-  }
-
-  /** Stops the relay. Resolves when the batch in flight has ended. */
-  close(waiter: Waiter): void {
-    this.#closing.push(waiter)
-    if (!this.#isSending) waiter.resolve()
-  }
-
-  /** `batch` resolves with the first publish error, if any. */
-  #publish(events: readonly Event[], batch: Waiter<unknown>): void {
-    const host = this.#host
-    const sent: Event[] = []
-    const failed: Event[] = []
-    let why: unknown
-    this.#wasFull = events.length === host.batchSize
-    const postponed = andThen(batch, () => {
-      // A full batch suggests more events. Failed ones wait for a later poll.
-      if (this.#wasFull) this.#isDue = true
-      batch.resolve(why)
-    })
-    const removed = andThen(batch, () =>
-      failed.length > 0 ? host.postpone(failed, postponed) : postponed.resolve(),
-    )
-    const onPublished = (): void => {
-      if (sent.length + failed.length < events.length) return
-      if (sent.length > 0) host.remove(sent, removed)
-      else removed.resolve()
+    const ended = (problem: unknown): void => {
+      this.problem = problem
+      this.#state = 'idle'
+      this.#advance(isFull ? 'soon' : 'after-pause')
     }
-    onPublished()
+    const batch: Waiter = {
+      resolve: () => {
+        // A full batch suggests more events. Failed ones wait for a later poll.
+        if (isFull) this.#isDue = true
+        ended(publishError)
+        waiter.resolve()
+      },
+      reject: (error) => {
+        ended(error)
+        waiter.reject(error)
+      },
+    }
+    const leased = andThen<readonly Event[]>(batch, (events) => {
+      isFull = events.length === this.#host.batchSize
+      this.#publish(this.#withoutKnown(events), (error) => {
+        publishError = error
+        this.#storeResults(batch)
+      })
+    })
+
+    if (this.#isClosing) leased.resolve([])
+    else this.#host.leaseDue(this.#saturatedTopics(), leased)
+  }
+
+  /** Resolves when every batch requested by `wake` has been attempted, including its late publishes. */
+  flush(waiter: Waiter): void {
+    this.#flushes.push({ waiter })
+    this.#hurry()
+  }
+
+  /** Leases no more events. Resolves when all publishes have ended, and a batch has tried to store their results. */
+  close(waiter: Waiter): void {
+    this.#isClosing = true
+    this.#closeWaiters.push(waiter)
+    this.#hurry()
+  }
+
+  /** Abandons all publishes and results, and requests no more batches. The events are due again after their work lease. */
+  stop(): void {
+    this.#isClosing = true
+    this.#isStopped = true
+    this.#confirmed.length = 0
+    this.#failed.length = 0
+    if (this.#state === 'requested') this.#state = 'idle'
+
+    const abandoned = [...this.#publishing]
+    this.#publishing.clear()
+    for (const { pending, timer, resume } of abandoned) {
+      pending.clear()
+      timer.cancel()
+      resume?.()
+    }
+    this.#advance('now')
+  }
+
+  get #oldest(): Publishes<Event> | undefined {
+    return this.#publishing.values().next().value
+  }
+
+  #hurry(): void {
+    if (this.#state === 'requested') this.#host.requestBatch('now')
+    else this.#advance('now')
+  }
+
+  /** Between batches: requests the next one if there is work, and otherwise ends the flushes and closes that may end. */
+  #advance(urgency: Urgency): void {
+    if (this.#state !== 'idle') return
+
+    const hasWork = this.#isClosing ? this.#confirmed.length + this.#failed.length > 0 : this.#isDue
+    if (hasWork) {
+      this.#state = 'requested'
+      this.#host.requestBatch(this.#isClosing || this.#flushes.length > 0 ? 'now' : urgency)
+      return
+    }
+
+    // A flush does not wait for the publishes of later batches: with a topic that never answers, some are always pending.
+    const oldestBatch = this.#oldest?.batch ?? Number.POSITIVE_INFINITY
+    for (const flush of this.#flushes.splice(0)) {
+      flush.batch ??= this.#batches
+      if (flush.batch < oldestBatch) flush.waiter.resolve()
+      else this.#flushes.push(flush)
+    }
+    if (this.#publishing.size === 0) for (const waiter of this.#closeWaiters.splice(0)) waiter.resolve()
+  }
+
+  #pendingEvents(): readonly Event[] {
+    return [...this.#publishing].flatMap(({ pending }) => [...pending])
+  }
+
+  /** The topics with a whole batch of late publishes. Leasing no more of their events bounds the memory. */
+  #saturatedTopics(): readonly string[] {
+    const counts = new Map<string, number>()
+    for (const event of this.#pendingEvents()) {
+      const topic = this.#host.topicOf(event)
+      counts.set(topic, (counts.get(topic) ?? 0) + 1)
+    }
+    return [...counts].flatMap(([topic, count]) => (count >= this.#host.batchSize ? topic : []))
+  }
+
+  /** Leaves out the events of late publishes, which are leased again when their work lease has expired. */
+  #withoutKnown(events: readonly Event[]): readonly Event[] {
+    const known = [...this.#pendingEvents(), ...this.#confirmed, ...this.#failed]
+    if (known.length === 0) return events
+
+    const ids = new Set(known.map((event) => this.#host.idOf(event)))
+    return events.filter((event) => !ids.has(this.#host.idOf(event)))
+  }
+
+  /** Calls `next` with the first error, if any, when all these publishes have ended or have become late. */
+  #publish(events: readonly Event[], next: (error: unknown) => void): void {
+    if (events.length === 0 || this.#isStopped) {
+      next(undefined)
+      return
+    }
+
+    const host = this.#host
+    let firstError: unknown
+    const publishes: Publishes<Event> = {
+      batch: this.#batches,
+      startedMs: host.nowMs(),
+      pending: new Set(events),
+      timer: host.after(host.lateMs, () => this.#becameLate(publishes)),
+      resume: () => {
+        publishes.resume = undefined
+        next(firstError)
+      },
+    }
+    this.#publishing.add(publishes)
+
     for (const event of events)
       host.publish(event, {
-        resolve() {
-          sent.push(event)
-          onPublished()
-        },
-        reject(error) {
-          why ??= error
-          failed.push(event)
-          onPublished()
+        resolve: () => this.#publishEnded(publishes, event, this.#confirmed),
+        reject: (error) => {
+          firstError ??= error
+          this.#publishEnded(publishes, event, this.#failed)
         },
       })
   }
 
-  #ended(problem: unknown): void {
-    this.problem = problem
-    this.#isSending = false
-    for (const waiter of this.#closing) waiter.resolve()
-    if (this.#isDue) this.#start(!this.#wasFull && this.#flushing.length === 0)
-    for (const waiter of this.#flushing.splice(0)) this.flush(waiter)
+  #becameLate(publishes: Publishes<Event>): void {
+    const host = this.#host
+    publishes.timer = host.after(host.publishTimeoutMs - host.lateMs, () => {
+      for (const event of publishes.pending) {
+        host.timedOut(event, publishes.startedMs)
+        this.#publishEnded(publishes, event, this.#failed)
+      }
+    })
+    publishes.resume?.()
+  }
+
+  #publishEnded(publishes: Publishes<Event>, event: Event, results: Event[]): void {
+    // The publish has timed out, or the relay was stopped.
+    if (!publishes.pending.delete(event)) return
+
+    results.push(event)
+    const isLast = publishes.pending.size === 0
+    if (isLast) {
+      publishes.timer.cancel()
+      this.#publishing.delete(publishes)
+    }
+
+    if (publishes.resume === undefined) this.wake()
+    else if (isLast) publishes.resume()
+  }
+
+  /** After a failure the results are lost, and their events are due again when their work lease ends. */
+  #storeResults(batch: Waiter): void {
+    const confirmed = this.#confirmed.splice(0)
+    const failed = this.#failed.splice(0)
+    const removed = andThen(batch, () =>
+      failed.length > 0 ? this.#host.postpone(failed, batch) : batch.resolve(),
+    )
+
+    if (confirmed.length > 0) this.#host.remove(confirmed, removed)
+    else removed.resolve()
   }
 }
