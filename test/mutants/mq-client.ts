@@ -81,8 +81,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client sends the headers of an earlier delivery',
-    file: 'src/mq/client/message-options.ts',
-    find: '!isDeliveryHeader(name) && ',
+    file: 'src/mq/client/message-headers.ts',
+    find: 'isDeliveryHeader(name) || ',
     replace: '',
     why: 'A new message starts with used attempts and an old expiry.',
     tests: ORDER,

@@ -1,5 +1,6 @@
 import { shownError } from '../../base/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../core/index.ts'
+import { tableOption } from './table-option.ts'
 
 /** Headers that this client adds to messages; `docs/guide/mq-reference.md` lists them. */
 export const HEADER = {
@@ -66,8 +67,20 @@ export function markReceivedRoutes(headers: FieldTable | undefined): void {
 }
 
 /** True for the `CC` or `BCC` list of a delivery. Passed on, it would route a copy back to the queues that have the original. */
-export function isReceivedRoute(name: string, value: FieldValue): boolean {
+function isReceivedRoute(name: string, value: unknown): boolean {
   return Array.isArray(value) && ROUTE_HEADERS.includes(name) && receivedRoutes.has(value)
+}
+
+/**
+ * Validates and copies the `headers` option of a message. It leaves out those that are `undefined` or describe an earlier
+ * delivery. Throws as `tableOption` does.
+ */
+export function resolveHeaders(where: string, headers: unknown): Map<string, FieldValue> {
+  return tableOption(where, 'headers', headers, isOfDelivery)
+}
+
+function isOfDelivery(name: string, value: unknown): boolean {
+  return isDeliveryHeader(name) || isReceivedRoute(name, value)
 }
 
 /** The names that `retryQueueName` and `delayQueueName` give. */

@@ -2,8 +2,6 @@ import {
   booleanOption,
   checkFunction,
   checkKnownOptions,
-  checkRecord,
-  copyOf,
   invalidOption,
   isStandardSchema,
   type StandardSchema,
@@ -14,7 +12,7 @@ import type { FieldValue, MessageProperties } from '../core/index.ts'
 import { jsonCodec, type MessageCodec } from './codec.ts'
 import type { MessageContext } from './delivery.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.ts'
-import { HEADER, isDeliveryHeader, isReceivedRoute } from './message-headers.ts'
+import { HEADER, resolveHeaders } from './message-headers.ts'
 import { shortText } from './options.ts'
 
 /** Options for all messages of a queue or topic. */
@@ -38,9 +36,9 @@ export interface SendOptions extends KeyAndDelayOptions {
   readonly mayBeDuplicate?: boolean
   /**
    * Headers that describe one delivery, such as `fenbu-attempt`, `x-death` and a received `CC`, are dropped, so a handler can
-   * forward its own. Another `CC` or `BCC` is refused together with a delay.
+   * forward its own. Another `CC` or `BCC` is refused together with a delay. A header that is `undefined` is left out.
    */
-  readonly headers?: Readonly<Record<string, FieldValue>>
+  readonly headers?: Readonly<Record<string, FieldValue | undefined>>
   /** 0 to 255; takes effect in queues that have `x-max-priority`. Refused together with a key or a delay. */
   readonly priority?: number
   /** Time to live, in ms, from the end of any delay: after it the message is neither delivered nor retried. Default: unlimited. */
@@ -129,14 +127,10 @@ export type PropertiesDraft = { -readonly [Name in keyof MessageProperties]: Mes
 export function applySendOptions(where: string, options: SendOptions, properties: PropertiesDraft): void {
   const { messageId, headers, priority, expiresMs } = options
   checkKnownOptions(where, options, SEND_OPTIONS)
-  if (headers !== undefined)
-    checkRecord(where, 'headers', headers, 'an object that maps header names to values')
   if (messageId !== undefined) properties.messageId = shortText('messageId', messageId)
   const isRepeat = booleanOption(where, 'mayBeDuplicate', options.mayBeDuplicate, false)
   if (headers !== undefined || isRepeat) {
-    const kept = new Map<string, FieldValue>()
-    for (const [name, value] of Object.entries(headers ?? {}))
-      if (!isDeliveryHeader(name) && !isReceivedRoute(name, value)) kept.set(name, copyOf(value))
+    const kept = resolveHeaders(where, headers === undefined ? {} : headers)
     // Not `RESENT`, with which a consumer may skip the message.
     properties.headers = isRepeat ? kept.set(HEADER.REPLAYS, 1) : kept
   }

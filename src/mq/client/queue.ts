@@ -1,10 +1,4 @@
-import {
-  booleanOption,
-  checkFunction,
-  checkKnownOptions,
-  checkRecord,
-  invalidOption,
-} from '../../base/index.ts'
+import { booleanOption, checkFunction, checkKnownOptions, invalidOption } from '../../base/index.ts'
 import type { FieldValue } from '../core/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
@@ -23,6 +17,7 @@ import type { Target } from './outgoing-message.ts'
 import { partitionOf } from './partitions.ts'
 import { LAYOUT_OPTIONS, type LayoutOptions, QueueLayout, type WhenFull } from './queue-layout.ts'
 import { type Requests, reply } from './requests.ts'
+import { tableOption } from './table-option.ts'
 import type { Declaration } from './topology.ts'
 
 /**
@@ -41,7 +36,7 @@ export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, Layo
    */
   readonly ordered?: boolean
   /** Further queue arguments, such as `x-message-ttl`. All users of the queue must give the same ones. Default none. */
-  readonly arguments?: Readonly<Record<string, FieldValue>>
+  readonly arguments?: Readonly<Record<string, FieldValue | undefined>>
   /** Default true: creates the queue if it does not exist. With false the queue must exist, with any arguments. */
   readonly declare?: boolean
 }
@@ -95,10 +90,9 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     const resolved = resolveMessageOptions(where, options, name)
     this.#format = new MessageFormat(where, resolved, core.stamp)
     const { arguments: own = {} } = options
-    checkRecord(where, 'arguments', own, "an object such as { 'x-max-length': 1000 }")
     const isOrdered = booleanOption(where, 'ordered', options.ordered, false)
     const { onReplicated } = core
-    const args = new Map(Object.entries(own))
+    const args = tableOption(where, 'arguments', own)
     this.#layout = new QueueLayout(
       { where, name, isOrdered, arguments: args, whenFull: WHEN_FULL, onReplicated },
       options,

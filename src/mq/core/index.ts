@@ -42,6 +42,7 @@ export {
   type FieldTable,
   type FieldValue,
   isSameValue,
+  TABLE_DEPTH_MAX,
   type Timestamp,
   withWireTypes,
   writeEntry,

@@ -11,6 +11,28 @@ export function describeQueues(name: string, scene: ClientScene): void {
   const { open, fresh, publishRaw, take } = scene
 
   describe(`${name}: a queue`, () => {
+    it('leaves out headers and arguments that are undefined', async () => {
+      const queue = open().queue(fresh(), { arguments: { 'x-max-length': undefined } })
+      const nested = new Map(Object.entries({ kept: 1, absent: undefined }))
+      await queue.send('x', { headers: { tenant: undefined, nested } })
+      const headers = await new Promise((resolve) => void queue.consume((_, { headers }) => resolve(headers)))
+      expect(headers).toStrictEqual({ nested: new Map([['kept', 1]]) })
+    })
+
+    it('names a header that AMQP cannot carry, and sends the next message', async () => {
+      const queue = open().queue(fresh())
+      const endless = []
+      endless.push(endless)
+      for (const value of [{ id: 1 }, new Date(0), [undefined], 2n ** 63n, { timestamp: 0.5 }, endless, take])
+        await expect(queue.send('x', { headers: { tenant: value } })).rejects.toMatchObject({
+          code: 'OPTION_INVALID',
+          message: expect.stringContaining('headers.tenant'),
+        })
+      await expect(queue.send('x', { headers: { ['n'.repeat(256)]: 1 } })).rejects.toThrow('headers.nnn')
+      await queue.send('next')
+      expect(await take(queue, 1)).toEqual(['next'])
+    })
+
     it('keeps messages until a consumer starts, and delivers them in order', async () => {
       const queue = open().queue<number>(fresh())
       for (let i = 0; i < 5; i++) await queue.send(i)

@@ -27,7 +27,7 @@ export type FieldValue =
 export type FieldTable = ReadonlyMap<string, FieldValue>
 
 /** Nesting limit, which keeps a malicious peer from overflowing the stack. */
-const DEPTH_MAX = 16
+export const TABLE_DEPTH_MAX = 16
 
 export const EMPTY_TABLE: FieldTable = new Map()
 
@@ -231,7 +231,8 @@ function writeLong(writer: ByteWriter, type: string, write: () => void): void {
 
 /** Throws `MQ_SYNTAX_ERROR` if a table or array is nested too deeply. */
 export function checkDepth(depth: number): void {
-  if (depth >= DEPTH_MAX) throw mqError('MQ_SYNTAX_ERROR', `tables are nested more than ${DEPTH_MAX} deep`)
+  if (depth >= TABLE_DEPTH_MAX)
+    throw mqError('MQ_SYNTAX_ERROR', `tables are nested more than ${TABLE_DEPTH_MAX} deep`)
 }
 
 function narrowed(value: bigint): number | bigint {
