@@ -1,6 +1,7 @@
 import { describeConnections } from './client-behaviour/connections.ts'
 import { describeConsumerTimeout } from './client-behaviour/consumer-timeout.ts'
 import { describeFailedMessages } from './client-behaviour/failed-messages.ts'
+import { describeLostConnections } from './client-behaviour/lost-connections.ts'
 import { describeQueues } from './client-behaviour/queues.ts'
 import { describeRedeliveries } from './client-behaviour/redeliveries.ts'
 import { describeRequests } from './client-behaviour/requests.ts'
@@ -16,6 +17,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   describeQueues(name, scene)
   describeFailedMessages(name, scene)
   describeRedeliveries(name, scene)
+  describeLostConnections(name, scene)
   describeTopics(name, scene)
   describeRequests(name, scene)
   describeConnections(name, scene)

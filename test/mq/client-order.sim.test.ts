@@ -2,34 +2,12 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Channel } from '../../src/mq/client/channel.ts'
 import { scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
+import { virtualScene } from './virtual-scene.ts'
 
 const ORDERED = { ordered: true, partitions: 1 }
 const KEY = { key: 'k' }
 
-async function start() {
-  const broker = new VirtualBroker('order')
-  await broker.start()
-  const clients = []
-  onTestFinished(() => broker.until(Promise.all(clients.map((one) => one.close()))))
-  const client = (options = {}) => clients[clients.push(broker.client(options)) - 1]
-  const run = (work) => broker.until(work)
-  const pause = (ms) => run(broker.pause(ms))
-  const until = async (isMet) => {
-    for (let polls = 0; !isMet(); polls++) {
-      expect(polls).toBeLessThan(1_000)
-      await pause(100)
-    }
-  }
-  /** Consumes the queue into the returned list, with `!` after a flagged body. */
-  const collect = async (queue, options = {}) => {
-    const seen = []
-    await run(
-      queue.consume((body, { redelivered }) => void seen.push(`${body}${redelivered ? '!' : ''}`), options),
-    )
-    return seen
-  }
-  return { broker, client, run, pause, until, collect }
-}
+const start = () => virtualScene('order')
 
 const schemaOf = (validate) => ({ '~standard': { version: 1, vendor: 'test', validate } })
 

@@ -102,6 +102,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   }
 
   opened(): void {
+    this.processor.reconnected()
     this.#subscription.wake()
   }
 
@@ -225,6 +226,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
     await this.#drain(SETTLE_TIMEOUT_MS)
     await this.closeChannels()
+    this.processor.close()
   }
 
   /** Resolves when no delivery is being processed, or after `timeoutMs`. */

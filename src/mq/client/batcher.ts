@@ -77,7 +77,7 @@ export class Batcher<Body> {
     while (this.#running < this.#concurrency && this.#waiting.length > 0) {
       const { dueMs, context } = this.#waiting[0]!
       const leftMs = dueMs - this.#world.clock.monotonicMs()
-      if (context.attempt === 1 && this.#waiting.length < this.size && leftMs > 0 && !this.#isFlushing) {
+      if (!runsAlone(context) && this.#waiting.length < this.size && leftMs > 0 && !this.#isFlushing) {
         this.#timer ??= this.#world.timers.after(leftMs, () => {
           this.#timer = undefined
           this.#dispatch()
@@ -86,8 +86,8 @@ export class Batcher<Body> {
       }
       this.#timer?.cancel()
       this.#timer = undefined
-      const retryAt = this.#waiting.findIndex((entry, at) => at === this.size || entry.context.attempt > 1)
-      void this.#run(this.#waiting.splice(0, retryAt < 0 ? this.size : Math.max(1, retryAt)))
+      const end = this.#waiting.findIndex((entry, at) => at === this.size || runsAlone(entry.context))
+      void this.#run(this.#waiting.splice(0, end < 0 ? this.size : Math.max(1, end)))
     }
   }
 
@@ -116,4 +116,9 @@ export class Batcher<Body> {
     this.#running--
     this.#dispatch()
   }
+}
+
+/** True for a retry, and for a message that may have crashed a process. Its batch does not wait for others. */
+function runsAlone(delivery: Delivery): boolean {
+  return delivery.runsAlone || delivery.attempt > 1
 }

@@ -158,6 +158,7 @@ export class BrokerLink implements ConnectionHandler {
 
   closed(reason: FenbuError): void {
     this.#heartbeat?.cancel()
+    this.liveness.stop()
     const lost =
       this.#refusal ??
       (this.#isClosing

@@ -8,6 +8,9 @@ import { Delivery, type DeliverySource } from './delivery.ts'
 import type { ConsumerDependencies, DeliveryProcessor } from './delivery-processor.ts'
 import { mqClientError } from './errors.ts'
 
+/** A connection that ends within this time after the event loop was blocked is taken to have ended for that reason, in ms. */
+const AFTER_BLOCKING_MS = 2_000
+
 /** A channel that deliveries arrive on. */
 export interface ConsumerChannel {
   readonly channel: Channel
@@ -37,6 +40,8 @@ export async function openConsumerChannel(
     // The queue was deleted or moved to another node.
     cancelled: () => void channel.close(),
     closed: (reason) => {
+      if (link.isClosed && link.liveness.wasBlockedSince(world.clock.monotonicMs() - AFTER_BLOCKING_MS))
+        processor.warnOfBlocking()
       processor.channelClosed(handlers.signal, reason)
       const what = `${queue}: the channel closed, and the broker redelivers the message: ${reason.message}`
       for (const one of [handlers, closed])

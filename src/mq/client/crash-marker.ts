@@ -1,16 +1,36 @@
 import { createHash } from 'node:crypto'
+import { isFenbuError } from '../../base/index.ts'
 import type { FieldValue } from '../core/index.ts'
 import type { Channel } from './channel.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
 import type { Publisher } from './publisher.ts'
-import type { RecoveringConnection } from './recovering-connection.ts'
 
 /**
  * A run of a handler that did not settle its message. `shared`: other handlers may have been running, so the message may
  * be innocent. `isolated`: it was running alone. `timeout`: it exceeded the broker's consumer timeout.
  */
 export type RunKind = 'shared' | 'isolated' | 'timeout'
+
+/** The conclusions from the runs that a marker has recorded. */
+export interface Evidence {
+  /** True if the message may have crashed a process, and must therefore run alone. */
+  readonly isSuspect: boolean
+  /** Number of runs that count as crashes. */
+  readonly crashes: number
+  readonly timeouts: number
+}
+
+/** The services that all markers of one consumer share. */
+export interface MarkerOwner {
+  readonly publisher: Publisher
+  /** Opens a channel to use the marker queue `name`. Rejects with `MQ_…`. */
+  openChannel(name: string): Promise<Channel>
+  /** Deletes the marker queue `name` as soon as the broker can be reached. */
+  deleteLater(name: string): void
+  /** Receives the error of a failed read or write, and undefined after a successful one. */
+  report(error: unknown): void
+}
 
 const MARKER_QUEUE_ARGUMENTS = new Map<string, FieldValue>([
   ['x-queue-type', 'classic'],
@@ -21,6 +41,11 @@ const PUBLISH_TIMEOUT_MS = 5_000
 /** With `.run.`, fills the 17 bytes that a queue name leaves for a suffix. */
 const FINGERPRINT_CHARS = 12
 const EMPTY_BODY = new Uint8Array(0)
+/**
+ * Number of unfinished runs that make a message a suspect. One proves nothing: after a lost connection, the broker can
+ * redeliver the message before the process that ran it has reconnected and withdrawn its record.
+ */
+const SUSPECT_RUNS = 2
 
 /**
  * Records in the broker that a handler is about to run a redelivered message, so that the record outlives the process.
@@ -28,73 +53,128 @@ const EMPTY_BODY = new Uint8Array(0)
  *
  * The marker is a temporary queue `<queue>.run.<fingerprint>` with one empty message per run. A live consumer holds those
  * messages unacknowledged, so another consumer finds them only after a crash or disconnect. The marked message itself
- * stays in its queue: it keeps its position, and a lost marker costs one more crash, never a message.
+ * stays in its queue: it keeps its position, and a lost marker costs more crashes, never a message.
+ *
+ * No method rejects. A failure is reported to the owner, and the message is handled without a marker.
  */
 export class CrashMarker {
-  readonly #queue: string
-  readonly #connection: RecoveringConnection
-  readonly #publisher: Publisher
+  readonly #name: string
+  readonly #owner: MarkerOwner
+  /** The marker has its own channel, so that a refusal by the broker does not close the consumer's. */
   #channel: Channel | undefined
+  /** True from a successful `read` until `remove`. */
+  #exists = false
+  /** True if the marker may hold a record of this process's run. */
+  #isRecorded = false
+  /** The delivery tag of that record on `#channel`. */
+  #recordTag: number | undefined
 
-  constructor(queue: string, delivery: Delivery, connection: RecoveringConnection, publisher: Publisher) {
-    this.#queue = `${queue}.run.${fingerprintOf(delivery)}`
-    this.#connection = connection
-    this.#publisher = publisher
+  constructor(queue: string, delivery: Delivery, owner: MarkerOwner) {
+    this.#name = `${queue}.run.${fingerprintOf(delivery)}`
+    this.#owner = owner
   }
 
-  /** Creates the marker queue if necessary and returns the earlier runs. Rejects with `MQ_…`. */
-  async read(): Promise<readonly string[]> {
-    const channel = await this.#openChannel()
-    const fields = { queue: this.#queue, durable: true, arguments: MARKER_QUEUE_ARGUMENTS }
-    const { messageCount } = await channel.call('queue.declare', fields)
+  /** Creates the marker queue if necessary, and evaluates the runs that it holds now. */
+  async read(): Promise<Evidence> {
     const runs: string[] = []
-    for (let left = messageCount; left > 0; left--) {
-      const run = await channel.get(this.#queue)
-      if (run === undefined) break
-      runs.push(run.properties.type ?? '')
-    }
-    return runs
-  }
+    await this.release()
+    await this.#reporting(async () => {
+      const channel = await this.#owner.openChannel(this.#name)
+      this.#channel = channel
+      const fields = { queue: this.#name, durable: true, arguments: MARKER_QUEUE_ARGUMENTS }
+      const { messageCount } = await channel.call('queue.declare', fields)
+      this.#exists = true
 
-  /** Records one more run; call `read` first. Rejects with `MQ_…`. */
-  async add(kind: RunKind): Promise<void> {
-    // A blocked broker needs its consumers to keep draining.
-    if (this.#publisher.isBlocked) throw mqClientError('MQ_NOT_TAKEN', 'the broker has blocked publishers')
-    const name = `queue ${JSON.stringify(this.#queue)}`
-    await this.#publisher.send({
-      destination: { name, exchange: '', routingKey: this.#queue, mandatory: false, steps: [] },
-      properties: { type: kind, deliveryMode: 2 },
-      body: EMPTY_BODY,
-      timeoutMs: PUBLISH_TIMEOUT_MS,
+      while (runs.length < messageCount) {
+        const run = await channel.get(this.#name)
+        if (run === undefined) break
+        runs.push(run.properties.type ?? '')
+      }
     })
-    await (await this.#openChannel()).get(this.#queue)
+    return evidenceOf(runs)
   }
 
-  /** Deletes the marker. Never rejects: a marker that cannot be deleted expires. */
+  /** Records one more run; call `read` first. */
+  async record(kind: RunKind): Promise<void> {
+    const channel = this.#channel
+    if (!channel?.isOpen) return
+
+    await this.#reporting(async () => {
+      const { publisher } = this.#owner
+      // A blocked broker needs its consumers to keep draining.
+      if (publisher.isBlocked) throw mqClientError('MQ_NOT_TAKEN', 'the broker has blocked publishers')
+
+      this.#isRecorded = true
+      const name = `queue ${JSON.stringify(this.#name)}`
+      await publisher.send({
+        destination: { name, exchange: '', routingKey: this.#name, mandatory: false, steps: [] },
+        properties: { type: kind, deliveryMode: 2 },
+        body: EMPTY_BODY,
+        timeoutMs: PUBLISH_TIMEOUT_MS,
+      })
+      this.#recordTag = (await channel.get(this.#name))?.method.fields.deliveryTag
+    })
+  }
+
+  /** Removes only the record of this run, and leaves the earlier ones for the next run of the message. */
+  async retract(): Promise<void> {
+    const deliveryTag = this.#recordTag
+    if (deliveryTag !== undefined && this.#channel?.isOpen) {
+      this.#channel.send('basic.ack', { deliveryTag })
+      this.#isRecorded = false
+    }
+    await this.release()
+  }
+
+  /**
+   * Withdraws the record of a run that the process has survived without settling the message. That deletes the whole marker,
+   * because another consumer may hold its records by now.
+   */
+  withdraw(): Promise<void> {
+    return this.#isRecorded ? this.remove() : this.release()
+  }
+
+  /** Deletes the marker, at once or after a reconnect. */
   async remove(): Promise<void> {
-    await this.#openChannel()
-      .then((channel) => channel.call('queue.delete', { queue: this.#queue }))
-      .catch(() => undefined)
+    const exists = this.#exists
+    this.#exists = false
+    this.#isRecorded = false
+
+    try {
+      if (exists) await this.#channel!.call('queue.delete', { queue: this.#name })
+    } catch {
+      this.#owner.deleteLater(this.#name)
+    }
     await this.release()
   }
 
   /** Leaves the recorded runs for the next consumer of the message. */
   async release(): Promise<void> {
+    this.#recordTag = undefined
     await this.#channel?.close()
   }
 
-  /** The marker has its own channel, so that a refusal by the broker does not close the consumer's. */
-  async #openChannel(): Promise<Channel> {
-    if (this.#channel?.isOpen) return this.#channel
-    const { link } = this.#connection
-    if (link === undefined) throw mqClientError('MQ_CONNECTION_LOST', 'the consumer is not connected')
-    this.#channel = await link.channel({})
-    return this.#channel
+  async #reporting(work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+      this.#owner.report(undefined)
+    } catch (error) {
+      const wasWithdrawn = this.#exists && isFenbuError(error, 'MQ_NOT_FOUND')
+      if (!wasWithdrawn) this.#owner.report(error)
+    }
   }
 }
 
-function fingerprintOf({ messageId, attempt, routingKey, type, key, message }: Delivery): string {
-  const fields = [messageId, attempt, routingKey, type, message.properties.timestamp]
+/** Unfinished runs count as crashes only if one of them was isolated: until then, any other handler may be the cause. */
+function evidenceOf(runs: readonly string[]): Evidence {
+  const timeouts = runs.filter((kind) => kind === 'timeout').length
+  const unfinished = runs.length - timeouts
+  const crashes = runs.includes('isolated') ? unfinished : 0
+  return { isSuspect: crashes > 0 || unfinished >= SUSPECT_RUNS, crashes, timeouts }
+}
+
+function fingerprintOf({ messageId, sentAttempt, routingKey, type, key, message }: Delivery): string {
+  const fields = [messageId, sentAttempt, routingKey, type, message.properties.timestamp]
   return createHash('sha256')
     .update(JSON.stringify(key === undefined ? fields : [...fields, key]))
     .update(message.body)

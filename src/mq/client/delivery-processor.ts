@@ -1,7 +1,6 @@
 import {
   type Clock,
   type FenbuError,
-  isFenbuError,
   LinkedList,
   type ListNode,
   shownError,
@@ -9,7 +8,8 @@ import {
 } from '../../base/index.ts'
 import { log, warn } from '../../telemetry/index.ts'
 import type { FieldTable } from '../core/index.ts'
-import { CrashMarker, type RunKind } from './crash-marker.ts'
+import type { CrashMarker, Evidence, RunKind } from './crash-marker.ts'
+import { CrashMarkers } from './crash-markers.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
 import { FailedMessages } from './failed-messages.ts'
@@ -71,13 +71,6 @@ interface Run {
 /** `interrupted`: the handler was not started, or was abandoned. */
 type Outcome = 'handled' | 'interrupted' | Failure
 
-/**
- * A restarted broker flags its whole backlog as redelivered, and a marker for each message would slow the consumer down.
- * A message that crashed a consumer is among the first that the next one receives, so only those are marked: one for each
- * concurrent handler, up to the maximum, and a few more for lost acknowledgements.
- */
-const MARKED_CONCURRENCY_MAX = 256
-const MARKED_EXTRA = 16
 /** Share of the consumer timeout that a handler must have run for to be charged with it. */
 const TIMEOUT_SHARE = 0.9
 /** Longest time that an early message waits in the process, in ms. It covers small differences between clocks. */
@@ -87,8 +80,8 @@ const EARLY_WAIT_MS_MAX = 1_000
  * Runs the handler for each delivery of one consumer, and settles the delivery: ack, retry or dead letter.
  *
  * A failure that closes the channel or ends the process cannot be counted when it happens. A `CrashMarker` carries it to
- * the next delivery: a redelivered message first runs as usual, then isolated, and only if that run does not finish
- * either are the two counted as attempts. Prefetched and concurrent messages therefore lose none.
+ * the next delivery. A message whose runs stay unfinished runs isolated, and only if that run does not finish either are
+ * they counted as attempts. A process that survives a lost connection withdraws the records of its runs (ADR 95).
  */
 export class DeliveryProcessor {
   readonly counters: ConsumerCounters = { handled: 0, retried: 0, dead: 0 }
@@ -104,10 +97,8 @@ export class DeliveryProcessor {
   /** A redelivery waits for the run that lost its channel, and is not handled again if that one succeeded. */
   readonly #attempts = new RecentAttempts()
   readonly #seen = new SeenMessages()
-  /** Consecutive redelivered messages that turned out to have no marker. */
-  #unsuspected = 0
-  #markerProblem: string | undefined
-  #hasWarnedOfMarkers = false
+  readonly #markers: CrashMarkers
+  #hasWarnedOfBlocking = false
   #isStopped = false
 
   /** `onHeld` is called when a failed message has to stay unacknowledged. */
@@ -118,12 +109,13 @@ export class DeliveryProcessor {
     this.#clock = world.clock
     this.#policy = new RetryPolicy(setup.queue, setup.retryDelaysMs, world.clock, setup.deadArguments)
     this.#failed = new FailedMessages(this.#policy, publisher, world.timers, (problem) => this.#warn(problem))
+    this.#markers = new CrashMarkers(setup.queue, dependencies, (problem) => this.#warn(problem))
     this.#isolation = new Isolation(isolation)
     this.#onHeld = onHeld
   }
 
   get problem(): string | undefined {
-    return this.#failed.problem ?? this.#markerProblem
+    return this.#failed.problem ?? this.#markers.problem
   }
 
   /** Failed messages that stay unacknowledged because no copy can be published. */
@@ -165,26 +157,28 @@ export class DeliveryProcessor {
     )
   }
 
+  /** Called for each new connection. */
+  reconnected(): void {
+    this.#markers.reconnected()
+  }
+
   /** Called before the handlers' signal aborts. `signal` is the one of the deliveries of that channel. */
   channelClosed(signal: AbortSignal, reason: FenbuError): void {
-    this.#unsuspected = 0
+    this.#markers.markNext()
     // The only precondition that fails on a consumer's channel is the acknowledgement timeout.
-    if (reason.code !== 'MQ_PRECONDITION_FAILED') return
-    const nowMs = this.#clock.monotonicMs()
-    const unsettled = [...this.#executing.values().map((run) => run.delivery), ...this.held]
-    const timeoutMs = unsettled.reduce(
-      (longest, one) => (one.signal === signal ? Math.max(longest, nowMs - one.receivedMs) : longest),
-      0,
+    if (reason.code === 'MQ_PRECONDITION_FAILED') this.#chargeTimeout(signal)
+
+    // Not only when the handlers end: the next consumers of their messages would count these runs meanwhile.
+    for (const run of this.#executing.values()) if (run.delivery.signal === signal) void this.#withdraw(run)
+  }
+
+  /** Warns, once, that the connection was lost after the event loop had been blocked. */
+  warnOfBlocking(): void {
+    if (this.#hasWarnedOfBlocking) return
+    this.#hasWarnedOfBlocking = true
+    this.#warn(
+      'the connection was lost because the event loop was blocked for longer than the heartbeat, so running messages are delivered again; compute in a worker thread, or raise mq.heartbeatSeconds',
     )
-    for (const run of this.#executing.values()) {
-      const isStale = run.delivery.signal !== signal
-      // Another partition's channel.
-      if (isStale && run.delivery.canSettle) continue
-      if (isStale || nowMs - run.startedMs >= TIMEOUT_SHARE * timeoutMs)
-        run.timeoutRecorded ??= this.#recordTimeout(run)
-      // It has ignored its signal for a whole timeout, and would occupy its slot for ever.
-      if (isStale) this.#conclude(run, 'interrupted')
-    }
   }
 
   /** Starts no more handlers; deliveries that have not reached theirs are requeued. */
@@ -195,6 +189,31 @@ export class DeliveryProcessor {
   /** Stops waiting for running handlers. Their messages lose no attempt: this is an orderly shutdown. */
   abandonAll(): void {
     for (const run of this.#executing.values()) this.#conclude(run, 'interrupted')
+  }
+
+  /** Called last, when no delivery is being processed any more. */
+  close(): void {
+    this.#markers.close()
+  }
+
+  /** Records a timeout for the runs that made the broker close the channel whose deliveries have `signal`. */
+  #chargeTimeout(signal: AbortSignal): void {
+    const nowMs = this.#clock.monotonicMs()
+    const unsettled = [...this.#executing.values().map((run) => run.delivery), ...this.held]
+    const timeoutMs = unsettled.reduce(
+      (longest, one) => (one.signal === signal ? Math.max(longest, nowMs - one.receivedMs) : longest),
+      0,
+    )
+
+    for (const run of this.#executing.values()) {
+      const isStale = run.delivery.signal !== signal
+      // Another partition's channel.
+      if (isStale && run.delivery.canSettle) continue
+      if (isStale || nowMs - run.startedMs >= TIMEOUT_SHARE * timeoutMs)
+        run.timeoutRecorded ??= this.#recordTimeout(run)
+      // It has ignored its signal for a whole timeout, and would occupy its slot for ever.
+      if (isStale) this.#conclude(run, 'interrupted')
+    }
   }
 
   async #processEarly(delivery: Delivery, earlyMs: number, ended: () => void): Promise<void> {
@@ -218,7 +237,7 @@ export class DeliveryProcessor {
         this.#onHeld()
         resolve()
       }
-      const failure = { error, attempts: 0, ...(copy && { copy }) }
+      const failure = { error, ...(copy && { copy }) }
       void this.#failed.dispose(delivery, failure, onHeld).then((disposition) => {
         if (disposition === 'dead') {
           this.counters.dead++
@@ -243,9 +262,10 @@ export class DeliveryProcessor {
       if (running) this.#attempts.ended(running)
       ended()
     }
+    const { countsCrashes, concurrency } = this.#setup
     const run: Run = {
       delivery,
-      marker: undefined,
+      marker: countsCrashes ? this.#markers.markerIfNeeded(delivery, concurrency) : undefined,
       startedMs: 0,
       node: undefined,
       attemptEnded: undefined,
@@ -254,11 +274,8 @@ export class DeliveryProcessor {
     if (delivery.message.undecodable) {
       const { error: cause } = delivery.message.undecodable
       const what = `${this.#where}: the message properties cannot be decoded: ${shownError(cause)}`
-      void this.#settle(run, {
-        error: mqClientError('MQ_MESSAGE_REFUSED', what, { cause }),
-        attempts: 1,
-      }).then(end)
-    } else if (this.#needsMarker(delivery)) void this.#processMarked(run).then(end)
+      void this.#settle(run, { error: mqClientError('MQ_MESSAGE_REFUSED', what, { cause }) }).then(end)
+    } else if (run.marker) void this.#processMarked(run, run.marker).then(end)
     else if (this.#isolation.tryShare())
       this.#attempt(run, () => {
         this.#isolation.endShared()
@@ -267,40 +284,48 @@ export class DeliveryProcessor {
     else void this.#isolation.shared(() => this.#attempted(run)).then(end)
   }
 
-  #needsMarker(delivery: Delivery): boolean {
-    const { countsCrashes, concurrency } = this.#setup
-    if (delivery.hasCrashed) return countsCrashes
-    if (!delivery.wasDelivered) {
-      this.#unsuspected = 0
-      return false
-    }
-    return countsCrashes && this.#unsuspected++ < Math.min(concurrency, MARKED_CONCURRENCY_MAX) + MARKED_EXTRA
-  }
-
-  async #processMarked(run: Run): Promise<void> {
-    const earlier = await this.#withMarker(run, (marker) => marker.read())
-    if (earlier?.length) this.#unsuspected = 0
-    const failure = earlier && this.#failureOf(earlier)
-    if (failure) return await this.#settle(run, failure)
-    const kind: RunKind = earlier?.length || run.delivery.hasCrashed ? 'isolated' : 'shared'
-    await this.#isolation[kind](async () => {
-      if (earlier && this.#mayStart(run)) await this.#withMarker(run, (marker) => marker.add(kind))
+  async #processMarked(run: Run, marker: CrashMarker): Promise<void> {
+    const attempt = async (kind: RunKind): Promise<void> => {
+      run.delivery.runsAlone ||= kind === 'isolated'
+      if (this.#mayStart(run)) await marker.record(kind)
       await this.#attempted(run)
-    })
+    }
+
+    const evidence = await marker.read()
+    const failure = this.#charge(run.delivery, evidence)
+    if (failure) return await this.#settle(run, failure)
+
+    if (evidence.isSuspect) {
+      this.#markers.markNext()
+      const hasRun = await this.#isolation.isolated(async () => {
+        // The records may have been withdrawn while the message waited for its turn.
+        const isSuspect = this.#mayStart(run) && (await marker.read()).isSuspect
+        if (isSuspect) await attempt('isolated')
+        return isSuspect
+      })
+      if (hasRun) return
+      run.delivery.recordedAttempts = evidence.timeouts
+    }
+    await this.#isolation.shared(() => attempt('shared'))
   }
 
-  /** The failure that earlier runs prove, if any. */
-  #failureOf(earlier: readonly string[]): Failure | undefined {
+  /** Counts the recorded crashes and timeouts as attempts. Returns the failure of the last one, unless the next may run now. */
+  #charge(delivery: Delivery, { crashes, timeouts }: Evidence): Failure | undefined {
     const { isOrdered, retryDelaysMs } = this.#setup
-    // Without a copy to carry the count, the marker counts all attempts, and the failure is final.
-    if (isOrdered && earlier.length <= retryDelaysMs.length) return undefined
-    if (earlier.includes('timeout')) {
+    delivery.recordedAttempts = crashes + timeouts
+    if (crashes + timeouts === 0) return undefined
+
+    // After a timeout, the message leaves the head of a plain queue: its next attempt may take as long.
+    const staysInPlace = isOrdered || timeouts === 0
+    if (staysInPlace && delivery.attempt <= retryDelaysMs.length + 1) return undefined
+
+    delivery.recordedAttempts--
+    if (timeouts > 0) {
       const what = `${this.#where}: the handler exceeded the broker's consumer timeout`
-      return { error: mqClientError('MQ_CONSUMER_TIMEOUT', what), attempts: isOrdered ? earlier.length : 1 }
+      return { error: mqClientError('MQ_CONSUMER_TIMEOUT', what) }
     }
-    if (!earlier.includes('isolated')) return undefined
-    const what = `${this.#where}: the consumer crashed or lost its connection while it handled only this message`
-    return { error: mqClientError('MQ_CONSUMER_CRASHED', what), attempts: earlier.length, isCrash: true }
+    const what = `${this.#where}: the consumer crashed, or blocked its event loop beyond the heartbeat, while it handled only this message`
+    return { error: mqClientError('MQ_CONSUMER_CRASHED', what) }
   }
 
   #mayStart({ delivery }: Run): boolean {
@@ -316,7 +341,7 @@ export class DeliveryProcessor {
     if (!this.#mayStart(run)) void this.#skip(run).then(ended)
     else if (this.#policy.isExpired(delivery)) {
       const what = `${this.#where}: the message expired before attempt ${delivery.attempt}`
-      void this.#settle(run, { error: mqClientError('MQ_MESSAGE_EXPIRED', what), attempts: 1 }).then(ended)
+      void this.#settle(run, { error: mqClientError('MQ_MESSAGE_EXPIRED', what) }).then(ended)
     } else {
       run.node = this.#executing.add(run)
       run.startedMs = this.#clock.monotonicMs()
@@ -326,7 +351,7 @@ export class DeliveryProcessor {
   }
 
   async #skip({ delivery, marker }: Run): Promise<void> {
-    await marker?.release()
+    await marker?.withdraw()
     if (!this.#setup.isOrdered) delivery.requeue()
   }
 
@@ -337,7 +362,7 @@ export class DeliveryProcessor {
       await undefined
       await this.#setup.handle(run.delivery)
     } catch (error) {
-      outcome = { error, attempts: 1 }
+      outcome = { error }
     }
     this.#conclude(run, outcome)
   }
@@ -359,19 +384,35 @@ export class DeliveryProcessor {
       this.counters.handled++
       this.#finish(delivery)
       // Without an id the redelivery cannot be recognised as handled, and only the marker ends the repetition.
-      if (run.marker)
-        await (delivery.canSettle || delivery.identity ? run.marker.remove() : run.marker.release())
-    } else if (outcome !== 'interrupted') await this.#settle(run, outcome)
-    else await (delivery.canSettle ? run.marker?.remove() : run.marker?.release())
+      const mayRepeat = delivery.identity === undefined && this.#isCauseOfLoss(run)
+      await (mayRepeat ? run.marker?.release() : run.marker?.remove())
+    } else if (outcome === 'interrupted') await this.#withdraw(run)
+    else await this.#settle(run, outcome)
+  }
+
+  /** Withdraws the record of a run that cannot settle its message, unless the run may be the cause of that. */
+  async #withdraw(run: Run): Promise<void> {
+    // That marker is being written.
+    if (run.timeoutRecorded) return
+    await (this.#isCauseOfLoss(run) ? run.marker?.release() : run.marker?.withdraw())
+  }
+
+  /**
+   * True if the channel closes because of this run, which will then happen on each redelivery too: the run has exceeded the
+   * consumer timeout, or the event loop was blocked beyond the heartbeat during it.
+   */
+  #isCauseOfLoss({ delivery, node, startedMs, timeoutRecorded }: Run): boolean {
+    return timeoutRecorded !== undefined || (node !== undefined && delivery.wasBlockedSince(startedMs))
   }
 
   /** Resolves when the message is copied and acknowledged, or held: a held message must not occupy a handler's slot. */
-  #settle({ delivery, marker }: Run, failure: Failure): Promise<void> {
+  #settle(run: Run, failure: Failure): Promise<void> {
+    const { delivery, marker } = run
     const delayMs = this.#setup.isOrdered ? this.#policy.retryDelayMs(delivery, failure) : undefined
     if (delayMs !== undefined && delivery.canSettle) {
       this.counters.retried++
       delivery.retryInPlace(delayMs)
-      return marker?.remove() ?? Promise.resolve()
+      return marker?.retract() ?? Promise.resolve()
     }
     return new Promise((resolve) => {
       const onHeld = (): void => {
@@ -379,7 +420,7 @@ export class DeliveryProcessor {
         resolve()
       }
       void this.#failed.dispose(delivery, failure, onHeld).then(async (disposition) => {
-        if (disposition === undefined) return resolve(marker?.release())
+        if (disposition === undefined) return resolve(this.#withdraw(run))
         this.counters[disposition]++
         const { messageId, attempt } = delivery
         if (disposition === 'dead') this.#setup.onDeadLetter(delivery, failure.error)
@@ -396,35 +437,13 @@ export class DeliveryProcessor {
     if (delivery.identity) this.#attempts.finished(delivery.identity)
   }
 
+  /** Replaces the record of the run, if it has one, by that of a timeout. */
   async #recordTimeout(run: Run): Promise<void> {
-    await this.#withMarker(run, async (marker) => {
-      await marker.release()
-      await marker.read()
-      await marker.add('timeout')
-    })
-    await run.marker?.release()
-  }
-
-  /** A marker that cannot be read or written is reported, and the message is handled without it. */
-  async #withMarker<Result>(
-    run: Run,
-    use: (marker: CrashMarker) => Promise<Result>,
-  ): Promise<Result | undefined> {
-    const { connection, publisher } = this.#dependencies
-    run.marker ??= new CrashMarker(this.#setup.queue, run.delivery, connection, publisher)
-    try {
-      const result = await use(run.marker)
-      this.#markerProblem = undefined
-      return result
-    } catch (error) {
-      if (connection.link === undefined || this.#isStopped) return undefined
-      const problem = `crashes and timeouts of handlers cannot be counted: ${shownError(error)}`
-      // Only a refusal persists; other failures may not affect the next message.
-      if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) this.#markerProblem = problem
-      if (!this.#hasWarnedOfMarkers) this.#warn(problem)
-      this.#hasWarnedOfMarkers = true
-      return undefined
-    }
+    run.marker ??= this.#markers.marker(run.delivery)
+    await run.marker.retract()
+    await run.marker.read()
+    await run.marker.record('timeout')
+    await run.marker.release()
   }
 
   #warn(problem: string): void {

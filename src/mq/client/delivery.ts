@@ -57,6 +57,10 @@ export class Delivery implements MessageContext {
   isAcknowledged = false
   /** True if the consumer knows of another copy of the message. */
   hasKnownCopy = false
+  /** True if the message must not share a batch, because it may be the cause of an earlier failure. */
+  runsAlone = false
+  /** Number of failed attempts that only its crash marker records. */
+  recordedAttempts = 0
   onAck: (() => void) | undefined
   readonly #source: DeliverySource
   readonly #tag: ListNode<number>
@@ -127,11 +131,6 @@ export class Delivery implements MessageContext {
     return this.message.method.fields.redelivered || this.#hasFlag(HEADER.REQUEUED)
   }
 
-  /** True if the previous attempt crashed its consumer. */
-  get hasCrashed(): boolean {
-    return this.#hasFlag(HEADER.CRASHED)
-  }
-
   /** True for a copy or a delayed message. Its expiry is only in a header, so the consumer must check it. A dead letter has none. */
   get hasOwnExpiry(): boolean {
     if (brokerDeathOf(this.message.properties)) return false
@@ -140,8 +139,13 @@ export class Delivery implements MessageContext {
   }
 
   get attempt(): number {
+    return this.sentAttempt + this.#retries + this.recordedAttempts
+  }
+
+  /** The number of the attempt that the message itself carries, which is the same in each redelivery. */
+  get sentAttempt(): number {
     const attempt = this.message.properties.headers?.get(HEADER.ATTEMPT)
-    return (typeof attempt === 'number' && attempt > 1 ? Math.floor(attempt) : 1) + this.#retries
+    return typeof attempt === 'number' && attempt > 1 ? Math.floor(attempt) : 1
   }
 
   get key(): string | undefined {
@@ -181,6 +185,11 @@ export class Delivery implements MessageContext {
   probe(): Promise<unknown> | undefined {
     const { liveness, channel } = this.#source
     return channel.isOpen ? liveness.probe(channel) : undefined
+  }
+
+  /** See `Liveness.wasBlockedSince`. */
+  wasBlockedSince(sinceMs: number): boolean {
+    return this.#source.liveness.wasBlockedSince(sinceMs)
   }
 
   /** Acknowledges the message, if its channel is still open. */

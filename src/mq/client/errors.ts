@@ -71,8 +71,9 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_CONSUMER_CRASHED: {
     outcome: 'unknown',
     meaning:
-      'A consumer crashed or lost its connection while it handled only this message. This counts as a failed attempt.',
-    remedy: 'Find out why the message ends the process, for example by exhausting its memory.',
+      'A message has used up its attempts in runs that did not finish: the process crashed, or blocked its event loop beyond the heartbeat.',
+    remedy:
+      'Find out why the message ends the process, for example by exhausting its memory. Move long computations to a worker thread.',
   },
   MQ_CONSUMER_TIMEOUT: {
     outcome: 'unknown',

@@ -3,6 +3,8 @@ import type { Channel } from './channel.ts'
 
 /** Time without input, or lateness of the heartbeat timer or of a probe's reply, from which a connection is in doubt, in ms. */
 const DOUBT_MS = 1_000
+/** Number of timer intervals without a heartbeat from which the broker may close the connection. It waits for four, from its last input. */
+const BLOCKED_INTERVALS = 3
 
 /**
  * Decides whether a connection must be probed before a handler starts. The broker gives the prefetched messages of a closed
@@ -16,6 +18,8 @@ export class Liveness {
   #intervalMs = Number.POSITIVE_INFINITY
   #tickMs = 0
   #tickWallMs = 0
+  /** Monotonic time at which the last stall of `BLOCKED_INTERVALS` or more was noticed. */
+  #blockedMs = Number.NEGATIVE_INFINITY
   /** True from a stall or a silence to the next probe. */
   #isInDoubt = false
   /** Arrival time of the latest complete frame. */
@@ -42,6 +46,17 @@ export class Liveness {
     const { lastReceivedMs } = this.#input
     if (lastReceivedMs - this.#frameMs > DOUBT_MS && this.#probe === undefined) this.doubt()
     this.#frameMs = lastReceivedMs
+  }
+
+  /** True if, since that monotonic time, the process has sent no heartbeat for so long that the broker may give it up. */
+  wasBlockedSince(sinceMs: number): boolean {
+    this.#detectStall(this.#clock.monotonicMs())
+    return this.#blockedMs >= sinceMs
+  }
+
+  /** Called when the connection has ended. The timer stops then, which is no stall. */
+  stop(): void {
+    this.tick(Number.POSITIVE_INFINITY)
   }
 
   /** Makes the next handler wait for a probe. */
@@ -82,6 +97,7 @@ export class Liveness {
   #detectStall(nowMs: number): void {
     const elapsedMs = Math.max(nowMs - this.#tickMs, this.#clock.wallMs() - this.#tickWallMs)
     if (elapsedMs <= this.#intervalMs + DOUBT_MS) return
+    if (elapsedMs >= BLOCKED_INTERVALS * this.#intervalMs) this.#blockedMs = nowMs
     this.doubt()
     this.#restart()
   }

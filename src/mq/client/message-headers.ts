@@ -16,7 +16,7 @@ export const HEADER = {
   ERROR: 'fenbu-error',
   /** The message was republished to the tail of its queue to reset the broker's delivery count. */
   REQUEUED: 'fenbu-requeued',
-  /** The previous attempt crashed its consumer, so this one runs isolated. */
+  /** Set by earlier releases on a retry that follows a crash. It is only removed. */
   CRASHED: 'fenbu-crashed',
   /** Expiry in ms since 1970. AMQP's `expiration` is relative, and the broker removes it when it dead-letters a retry. */
   EXPIRES_AT: 'fenbu-expires-at',

@@ -28,10 +28,6 @@ export interface MessageCopy {
 /** The reason why a delivery was not handled. */
 export interface Failure {
   readonly error: unknown
-  /** Number of attempts that the failure uses up. */
-  readonly attempts: number
-  /** True if the handler crashed its process; the next attempt then runs isolated. */
-  readonly isCrash?: boolean
   /** Replaces the retry of a message that has not run, because it came too early or to the wrong queue. */
   readonly copy?: MessageCopy
 }
@@ -98,8 +94,8 @@ export class RetryPolicy {
   }
 
   /** The delay before the next attempt; undefined if none is left, none can succeed, or the message would expire first. */
-  retryDelayMs(delivery: Delivery, { error, attempts }: Failure): number | undefined {
-    const delayMs = this.#delaysMs[delivery.attempt + attempts - 2]
+  retryDelayMs(delivery: Delivery, { error }: Failure): number | undefined {
+    const delayMs = this.#delaysMs[delivery.attempt - 1]
     if (delayMs === undefined || isFenbuError(error, 'MQ_MESSAGE_REFUSED')) return undefined
     return this.#expiresAtMs(delivery) <= this.#clock.wallMs() + delayMs ? undefined : delayMs
   }
@@ -108,13 +104,11 @@ export class RetryPolicy {
   retry(delivery: Delivery, failure: Failure): MessageCopy | undefined {
     const delayMs = this.retryDelayMs(delivery, failure)
     if (delayMs === undefined) return undefined
-    const { error, attempts, isCrash } = failure
-    const attempt = delivery.attempt + attempts
+    const attempt = delivery.attempt + 1
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
-      [HEADER.ERROR, errorText(error)],
+      [HEADER.ERROR, errorText(failure.error)],
       [HEADER.ATTEMPT, attempt],
       [HEADER.RETRY_AT, Math.floor(this.#clock.wallMs()) + delayMs],
-      ...(isCrash ? ([[HEADER.CRASHED, true]] as const) : []),
       ...this.#expiryHeader(delivery),
     ])
     return { destination: this.#retryQueues[attempt - 2]!, properties }

@@ -54,7 +54,7 @@ export function describeRedeliveries(name: string, scene: ClientScene): void {
           await client.close()
           expect(poisonAttempts.length).toBeLessThan(8)
         }
-        expect(poisonAttempts.slice(-3)).toEqual([1, 3, 4])
+        expect(poisonAttempts.slice(-3)).toEqual([1, 1, 4])
         expect([...otherAttempts]).toEqual([1])
         expect(dead).toMatchObject([{ code: 'MQ_CONSUMER_CRASHED' }])
         expect(await take(open().queue(`${queue.name}.dead`), 1)).toEqual(['poison'])
