@@ -50,7 +50,8 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   },
   TX_OUTCOME_UNKNOWN: {
     outcome: 'unknown',
-    meaning: 'The outcome was not known in time. All branches will still commit, or all will roll back.',
+    meaning:
+      'The outcome was not known in time, or only a standby answered. All branches will still commit, or all will roll back.',
     remedy: 'Retry with the same idempotency key. Without a key, check later whether its changes are there.',
   },
   TX_ENDED_WITHIN: {
@@ -193,6 +194,12 @@ export const txError: (
 export function heuristicRollback(gid: string, databases: readonly string[], flag = '--repaired'): Error {
   const text = `${gid} is committed, but its branch in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run fenbu tx resolve ${flag} ${gid}`
   return txError('TX_PART_FORGOTTEN', text)
+}
+
+/** The error of a check for a commit on a server that may lack it. */
+export function notPrimary(product: string): Error {
+  const text = `the ${product} server is a standby or read-only, and may lack what has committed: wait for the end of the failover, or connect to the primary`
+  return txError('TX_OUTCOME_UNKNOWN', text)
 }
 
 /** The transaction was rolled back in every database. With `TX_CONFLICT`, an immediate retry may succeed. */

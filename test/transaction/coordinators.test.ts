@@ -31,7 +31,7 @@ describe('two coordinators never have one identity: a copy of the log', () => {
     await (await open(log)).query('update fenbu_coordinator set lease_ends_ms = 0 where name = $1', [name])
     await expect(bank.start({ log })).rejects.toMatchObject({
       code: 'TX_LOG_COPIED',
-      message: expect.stringMatching(`${name}/1/… in left, right .* --replaced :log`),
+      message: expect.stringMatching(`${name}/[0-9]+/… in left, right .* --replaced :log`),
     })
     await original.close()
     await forgetDatabase(log, ':log')
@@ -90,5 +90,9 @@ it('takes over in an SQLite log from before leases had a length', async () => {
   await (await open(bank.log)).make(`create table fenbu_coordinator (
     name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer
   ); insert into fenbu_coordinator values ('old', 7, '["left"]', 0)`)
-  expect(await (await bank.start()).run(async ({ gid }) => gid)).toBe('old/8/1')
+  await bank.start()
+  const { rows } = await (await open(bank.log)).query(
+    `select epoch from fenbu_coordinator where name = 'old'`,
+  )
+  expect(rows).toEqual([{ epoch: 8 }])
 })

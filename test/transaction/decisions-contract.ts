@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import type { CoordinatorRecord, TransactionId } from '../../src/atomic-commit/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
 import type { TransactionsOptions } from '../../src/transaction/index.ts'
@@ -8,6 +8,7 @@ import type {
   DecisionLogView,
 } from '../../src/transaction/log/decision-log.ts'
 import { openDecisionLog, viewDecisionLog } from '../../src/transaction/log/open.ts'
+import { callerOf, remoteBranchName } from '../../src/transaction/remote/protocol.ts'
 
 type Log = TransactionsOptions['log']
 
@@ -33,6 +34,16 @@ export function commitOf({ name }: CoordinatorLease, number: number): Coordinato
   return { type: 'commit', transaction, participants: ['left', 'right'] as NodeId[] }
 }
 
+/** The epoch of the transactions that begin under a lease. */
+export function epochOf({ records }: CoordinatorLease): number {
+  return records.find((record) => record.type === 'epoch')!.epoch + 1
+}
+
+/** An id is reused only after the millisecond of its epoch. */
+export function clockPasses(epoch: number): Promise<unknown> {
+  return vi.waitUntil(() => Date.now() > epoch + 1, { interval: 1 })
+}
+
 /** The contract of every decision log. `later` advances its clock. */
 export function itIsALogOfDecisions(
   open: () => Promise<{ readonly log: Log; later(ms: number): Promise<unknown> }>,
@@ -44,7 +55,8 @@ export function itIsALogOfDecisions(
     expect([await first.write([early]), await first.write([early])]).toEqual([true, true])
     await later(LEASE_MS + 1)
     const [second] = await next.acquireExpired([], [])
-    expect(second).toMatchObject({ name: first.name, records: [{ type: 'epoch', epoch: 1 }, early] })
+    expect(second).toMatchObject({ name: first.name, records: [{ type: 'epoch' }, early] })
+    expect(epochOf(second!)).toBeGreaterThan(epochOf(first))
     expect([await first.write([late]), await first.write([early]), await first.renew()]).toEqual([
       false,
       false,
@@ -55,7 +67,7 @@ export function itIsALogOfDecisions(
     expect(await view.committed([early.transaction, late.transaction])).toEqual([early.transaction])
     expect(await view.decided(first.name)).toEqual([early])
     expect(await view.coordinators(REACH)).toEqual([
-      { name: first.name, epoch: 2, lives: true, isFinished: false, missing: [] },
+      { name: first.name, epoch: epochOf(second!), lives: true, isFinished: false, missing: [] },
     ])
   })
 
@@ -108,10 +120,22 @@ export function itIsALogOfDecisions(
     expect(await decisions.acquireExpired([], [])).toEqual([])
     const [asked] = await decisions.acquireExpired([lease.name], [])
     await asked!.release(true)
-    expect(await decisions.acquire()).toMatchObject({
-      name: lease.name,
-      records: [{ type: 'epoch', epoch: 2 }],
-    })
+    await clockPasses(epochOf(asked!))
+    expect(await decisions.acquire()).toMatchObject({ name: lease.name, records: [{ type: 'epoch' }] })
+  })
+
+  it('takes each epoch from the clock, which a restored log does not rewind', async () => {
+    const decisions = await join((await open()).log)
+    for (const attempt of ['a new id', 'a reused id']) {
+      const beforeMs = Date.now()
+      const lease = await decisions.acquire()
+      expect(epochOf(lease), attempt).toBeGreaterThanOrEqual(beforeMs - 1)
+      const last = `${lease.name}/${epochOf(lease)}/${'9'.repeat(15)}`
+      expect(callerOf(remoteBranchName(last, 'secret')), attempt).toBe(last)
+      await lease.release(true)
+      await clockPasses(epochOf(lease) + 5)
+    }
+    expect(await decisions.coordinators(REACH)).toHaveLength(1)
   })
 
   it('gives a lease only to a process with the same databases, until one is declared replaced', async () => {

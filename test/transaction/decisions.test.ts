@@ -7,7 +7,15 @@ import { DecisionWriter } from '../../src/transaction/coordinator/decision-write
 import { listInDoubt, openSqlite } from '../../src/transaction/index.ts'
 import { HOLDERS, SAGAS } from '../../src/transaction/log/zookeeper/log-tree.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
-import { commitOf, itIsALogOfDecisions, join, LEASE_MS, viewOf } from './decisions-contract.ts'
+import {
+  clockPasses,
+  commitOf,
+  epochOf,
+  itIsALogOfDecisions,
+  join,
+  LEASE_MS,
+  viewOf,
+} from './decisions-contract.ts'
 import { add, move, openFileBank } from './file-bank.ts'
 import { altered, itKeepsALogInItsTree, openTree } from './tree-log.ts'
 
@@ -27,6 +35,17 @@ describe('the log in an SQLite file', () => {
       log,
       later: (ms) => log.query('update fenbu_coordinator set lease_ends_ms = lease_ends_ms - $1', [ms]),
     }
+  })
+
+  it('begins no transaction under an id whose epoch is ahead of the clock', async () => {
+    const log = await openSqlite((await openFileBank()).log)
+    onTestFinished(() => log.close())
+    const decisions = await join(log)
+    const first = await decisions.acquire()
+    await first.release(false)
+    await log.query('update fenbu_coordinator set epoch = epoch + $1, lease_ends_ms = 0', [LEASE_MS])
+    expect((await decisions.acquire()).name).not.toBe(first.name)
+    expect((await decisions.acquireExpired([], [])).map(epochOf)).toEqual([epochOf(first) + LEASE_MS + 1])
   })
 
   it('has no last agent, and says which database can be one', async () => {
@@ -81,21 +100,28 @@ describe('the log in the tree of fenbu', () => {
   it('lists a coordinator whose lease is taken over during the read', async () => {
     const { log } = openTree(server.url)
     const decisions = await join(log)
-    await (await decisions.acquire()).release(false)
+    const first = await decisions.acquire()
+    await first.release(false)
+    await clockPasses(epochOf(first))
     const get = vi.fn(log.get).mockImplementationOnce((path) => decisions.acquire().then(() => log.get(path)))
-    expect(await (await viewOf(altered(log, { get }))).coordinators([])).toMatchObject([{ epoch: 2 }])
+    const listed = await (await viewOf(altered(log, { get }))).coordinators([])
+    expect(listed).toMatchObject([{ name: first.name, lives: true }])
   })
 
-  it('has one lease owner even if a restored backup repeats the epoch', async () => {
+  it('has one lease owner, and repeats no epoch, after a backup was restored', async () => {
     const { log } = openTree(server.url)
     const decisions = await join(log)
     const holder = async (): Promise<string> => `${HOLDERS}/${(await log.children(HOLDERS)).children[0]}`
-    await (await decisions.acquire()).release(true)
+    const first = await decisions.acquire()
+    await first.release(true)
+    await clockPasses(epochOf(first))
     const backup = { path: await holder(), ...(await log.get(await holder())) }
     const before = await decisions.acquire()
     await log.delete(await holder())
     await log.create(backup.path, backup.data)
-    expect((await decisions.acquire()).records).toEqual(before.records)
+    await clockPasses(epochOf(before))
+    const after = await decisions.acquire()
+    expect([after.name, epochOf(after) > epochOf(before)]).toEqual([before.name, true])
     expect(await before.write([commitOf(before, 1)])).toBe(false)
   })
 

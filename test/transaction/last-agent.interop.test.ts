@@ -251,7 +251,9 @@ describe('the last agent', () => {
     await expect(asGuest).rejects.toThrow('connect once with a role that')
     const transactions = await connect(options)
     onTestFinished(() => transactions.close())
-    expect(await transactions.run(async ({ gid }) => gid)).toBe('old/8/1')
+    expect((await left.query(`select epoch from fenbu_coordinator where name = 'old'`)).rows).toEqual([
+      { epoch: '8' },
+    ])
   })
 })
 

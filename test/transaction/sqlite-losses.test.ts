@@ -197,7 +197,7 @@ describe('a prepared branch that is gone after the decision', () => {
     const bank = await openBank()
     await expect(moveWith(bank, () => bank.right.query('delete from fenbu_prepared'))).rejects.toMatchObject({
       code: 'TX_PART_FORGOTTEN',
-      message: expect.stringMatching(/\w+\/1\/\d+ is committed, but its branch in right was lost/),
+      message: expect.stringMatching(/\w+\/\d+\/\d+ is committed, but its branch in right was lost/),
     })
   })
 

@@ -6,7 +6,7 @@ import type { SagaLog } from './saga-log.ts'
 /**
  * The durable log of commit decisions and coordinator leases. A coordinator id outlives the process that leases it: the
  * next owner reads its records, commits the transactions that were decided, and rolls back the rest (presumed abort).
- * Each acquisition increments the epoch, which fences all later writes of the previous owner.
+ * Each acquisition raises the epoch (`epochs.ts`), which fences all later writes of the previous owner.
  */
 export interface DecisionLog extends AsyncClosable {
   /** The saga log, in the same store. */

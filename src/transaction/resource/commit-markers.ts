@@ -15,7 +15,7 @@ export interface MarkerSql {
    */
   find(session: Session): Promise<readonly string[]>
   create(session: Session): Promise<void>
-  /** Whether a committed row meets the condition. */
+  /** Whether a committed row meets the condition. Fails with `TX_OUTCOME_UNKNOWN` on a standby. */
   has(session: Session, table: string, condition: string): Promise<boolean>
   /**
    * Inserts the row if absent, and only then deletes the rows that meet the condition, in batches. Never waits for a

@@ -61,7 +61,10 @@ export interface BranchChanges {
   readonly role?: string
 }
 
-/** The XA operations in the SQL of one database product. Failures are the driver's errors. */
+/**
+ * The XA operations in the SQL of one database product. Failures are the driver's errors. An operation whose result shows that
+ * something has not committed (`complete`, `hasCommitted`, `recover`) fails unless the server is a writable primary.
+ */
 export interface Dialect {
   /** SQL for fenbu's own tables. Undefined for saga steps. */
   readonly tables: TableSql | undefined

@@ -4,16 +4,24 @@ import type { NodeId } from '../../../consensus/index.ts'
 import { missingTable, openPostgres, type PostgresClient } from '../../../engines/index.ts'
 import { TaskLog } from '../../../telemetry/index.ts'
 import { txError } from '../../errors.ts'
+import { selectOnPrimary } from '../../resource/postgres/primary.ts'
 import { selectJson } from '../../resource/postgres/queries.ts'
 import { checkSchemaOption, createSchemaSql } from '../../resource/postgres/schemas.ts'
 import type { ResourceManager } from '../../resource/resource-manager.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import { newCoordinatorId } from '../epochs.ts'
 import type { CommitRecord, LastAgent } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { type Query, SqlSagaLog } from '../sql-saga-log.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
-import { checkNoLogLeftBehind, inSchema, type LogEngine } from './log-schema.ts'
+import {
+  checkNoLogLeftBehind,
+  inSchema,
+  type LogEngine,
+  type LogQueries,
+  readingOnPrimary,
+} from './log-schema.ts'
 import * as statements from './statements.ts'
 
 /** Number of completed decisions at which they are deleted. */
@@ -37,6 +45,8 @@ interface CoordinatorRow {
 export class PostgresDecisionLog implements DecisionLog {
   readonly sagas: SagaLog
   readonly #engine: LogEngine
+  /** For the check at the start, which decides nothing. On a standby, the `acquire` that follows it fails. */
+  readonly #view: PostgresLogView
   /** Separate connections, so that saga writes do not delay decisions. */
   readonly #sagaPool: ConnectionPool
   readonly #databases: readonly string[]
@@ -51,8 +61,9 @@ export class PostgresDecisionLog implements DecisionLog {
     agent: AgentLocation | undefined,
   ) {
     this.#agent = agent
-    this.sagas = sagasOf(sagaPool, leaseMs)
-    this.#engine = engine
+    this.sagas = sagasOf(readingOnPrimary(sagaPool), leaseMs)
+    this.#engine = { ...readingOnPrimary(engine), close: () => engine.close() }
+    this.#view = new PostgresLogView(engine)
     this.#sagaPool = sagaPool
     this.#databases = databases
     this.#leaseMs = leaseMs
@@ -82,7 +93,10 @@ export class PostgresDecisionLog implements DecisionLog {
     const [left] = await this.#engine.query<CoordinatorRow>(statements.ACQUIRE_ANY, values)
     const [row] = left
       ? [left]
-      : await this.#engine.query<CoordinatorRow>(statements.CREATE_COORDINATOR, values)
+      : await this.#engine.query<CoordinatorRow>(statements.CREATE_COORDINATOR, [
+          ...values,
+          newCoordinatorId(),
+        ])
     return this.#leaseOf(row!)
   }
 
@@ -100,7 +114,7 @@ export class PostgresDecisionLog implements DecisionLog {
   }
 
   coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
-    return new PostgresLogView(this.#engine).coordinators(databases)
+    return this.#view.coordinators(databases)
   }
 
   async known(names: readonly string[]): Promise<readonly string[]> {
@@ -139,7 +153,15 @@ export class PostgresLogView implements DecisionLogView {
     databases: readonly string[] | undefined,
   ): Promise<PostgresLogView> {
     checkSchemaOption('the decision log', schema, true)
-    return new PostgresLogView(await openEngine(to, schema, databases))
+    const engine = await openEngine(to, schema, databases)
+    try {
+      // Not `readingOnPrimary`, because an operator's role may only be allowed to read.
+      await selectOnPrimary(engine, 'select')
+      return new PostgresLogView(engine)
+    } catch (error) {
+      await engine.close()
+      throw error
+    }
   }
 
   coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
@@ -211,7 +233,7 @@ async function createTables(
   }
 }
 
-function sagasOf(connections: Pick<LogEngine, 'query' | 'repeat'>, leaseMs: number): SagaLog {
+function sagasOf(connections: LogQueries, leaseMs: number): SagaLog {
   const query: Query = (text, values, name) =>
     name ? connections.repeat(name, text, values) : connections.query(text, values)
   return new SqlSagaLog(query, statements.SAGA_SQL, leaseMs)

@@ -9,7 +9,7 @@ import { selectJson } from '../../resource/postgres/queries.ts'
 import type { BranchChanges, ResourceManager } from '../../resource/resource-manager.ts'
 import type { Session } from '../../resource/session.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../last-agent.ts'
-import type { LogEngine } from './log-schema.ts'
+import type { LogEngine, LogQueries } from './log-schema.ts'
 
 /** Location of the log's tables. The application's connections may have another `search_path`. */
 export interface AgentLocation {
@@ -40,12 +40,12 @@ const OUTCOME = `select case
 export class PostgresLastAgent implements LastAgent {
   readonly database: string
   readonly writesToLog = true
-  readonly #log: LogEngine
+  readonly #log: LogQueries
   readonly #schema: string
   readonly #name: string
   readonly #epoch: number
 
-  constructor(log: LogEngine, { database, schema }: AgentLocation, name: string, epoch: number) {
+  constructor(log: LogQueries, { database, schema }: AgentLocation, name: string, epoch: number) {
     this.database = database
     this.#log = log
     this.#schema = schema

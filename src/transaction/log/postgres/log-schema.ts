@@ -8,6 +8,8 @@ import { IS_DEDICATED, IS_READABLE } from '../../resource/postgres/schemas.ts'
 /** The connection of a log. */
 export type LogEngine = Pick<PostgresEngine, 'query' | 'repeat' | 'close'>
 
+export type LogQueries = Omit<LogEngine, 'close'>
+
 interface FoundLog {
   /** Quoted if necessary. */
   readonly schema: string
@@ -34,6 +36,19 @@ export function inSchema(engine: LogEngine, schema: string | undefined): LogEngi
     query: (text, ...rest) => engine.query(qualified(text), ...rest),
     repeat: (name, text, ...rest) => engine.repeat(name, qualified(text), ...rest),
     close: () => engine.close(),
+  }
+}
+
+/**
+ * Makes each read a write of no rows, which a standby or a demoted primary refuses: such a server may lack a decision, and
+ * recovery would presume an abort. The engine then replaces the connection, as after any refused write.
+ */
+export function readingOnPrimary(engine: LogQueries): LogQueries {
+  const asWrite = (text: string): string =>
+    text.startsWith('select ') ? `with writable as (delete from fenbu_decision where false) ${text}` : text
+  return {
+    query: (text, ...rest) => engine.query(asWrite(text), ...rest),
+    repeat: (name, text, ...rest) => engine.repeat(name, asWrite(text), ...rest),
   }
 }
 

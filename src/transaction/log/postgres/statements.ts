@@ -1,4 +1,5 @@
 import { POSTGRES_ON_DISK, type TableDefinition } from '../../../engines/index.ts'
+import { isReusableSql, nextEpochSql } from '../epochs.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
 
 const UPGRADE = [
@@ -60,6 +61,9 @@ export const SAGA_SQL: SagaSql = {
   entries: 'json_each_text($1::json)',
 }
 
+/** Unlike `clock_timestamp()`, it has one value throughout the statement. */
+const STATEMENT_MS = '(extract(epoch from statement_timestamp()) * 1000)::bigint'
+
 const LEASE_ENDS = `clock_timestamp() + $2::bigint * interval '1 ms'`
 
 /** Shortens leases that end more than their duration from now: they were granted before the clock was set back. */
@@ -69,19 +73,22 @@ const CAP_LEASES = `capped as (
 ), `
 
 /**
- * Acquires leases by incrementing the epoch, which waits for the previous owner's writes in flight and fences later
+ * Acquires leases by raising the epoch, which waits for the previous owner's writes in flight and fences later
  * ones. Parameters: databases, lease in ms. Only a process that has all databases of a coordinator can recover it.
  */
 function acquireSql(which: string, also = ''): string {
   return `with ${also}free as (
-  select name from fenbu_coordinator where databases <@ $1 and ${which} for update skip locked
+  select name from fenbu_coordinator as lease where databases <@ $1 and ${which} for update skip locked
 )
-update fenbu_coordinator as lease set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
+update fenbu_coordinator as lease set epoch = ${nextEpochSql(STATEMENT_MS)},
+  databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
 from free where lease.name = free.name returning lease.name, epoch::text, ${POSTGRES_ON_DISK}`
 }
 
 /** Parameters: databases, lease in ms. */
-export const ACQUIRE_ANY: string = acquireSql('(lease_ends is null or lease_ends < now()) limit 1')
+export const ACQUIRE_ANY: string = acquireSql(
+  `(lease_ends is null or lease_ends < now()) and ${isReusableSql(STATEMENT_MS)} limit 1`,
+)
 
 /** Parameters: databases, lease in ms, ids that have prepared branches, ids to skip. */
 export const ACQUIRE_EXPIRED: string = acquireSql(
@@ -89,9 +96,9 @@ export const ACQUIRE_EXPIRED: string = acquireSql(
   CAP_LEASES,
 )
 
-/** Parameters: databases, lease in ms. */
+/** Parameters: databases, lease in ms, coordinator id. */
 export const CREATE_COORDINATOR: string = `insert into fenbu_coordinator
-values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch::text, ${POSTGRES_ON_DISK}`
+values ($3, ${STATEMENT_MS}, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch::text, ${POSTGRES_ON_DISK}`
 
 /** Parameter: coordinator ids. */
 export const KNOWN = 'select name from fenbu_coordinator where name = any($1::text[])'

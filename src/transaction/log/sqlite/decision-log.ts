@@ -1,10 +1,10 @@
-import { randomUUID } from 'node:crypto'
 import type { CoordinatorRecord, TransactionId } from '../../../atomic-commit/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
 import type { SqliteConnection, TableDefinition } from '../../../engines/index.ts'
 import { NOW_MS } from '../../resource/sqlite/schema.ts'
 import { openSqlite, type SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import { isReusableSql, newCoordinatorId, nextEpochSql } from '../epochs.ts'
 import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SAGA_COLUMNS, SqlSagaLog } from '../sql-saga-log.ts'
@@ -48,11 +48,12 @@ const HAS_LEASE_MS = `select 1 from pragma_table_info('fenbu_coordinator') where
 const LEASE_ENDS = `${NOW_MS} + $2`
 
 /**
- * Acquires leases by incrementing the epoch, which fences the previous owner. Parameters: databases, lease in ms. Only
+ * Acquires leases by raising the epoch, which fences the previous owner. Parameters: databases, lease in ms. Only
  * a process that has all databases of a coordinator can recover it.
  */
 function acquireSql(which: string, limit = -1): string {
-  return `update fenbu_coordinator set epoch = epoch + 1, databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
+  return `update fenbu_coordinator as lease set epoch = ${nextEpochSql(NOW_MS)},
+  databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
 where name in (
   select name from fenbu_coordinator as lease where ${which} and not exists (
     select 1 from json_each(lease.databases) where value not in (select value from json_each($1))
@@ -61,7 +62,10 @@ where name in (
 }
 
 /** Parameters: databases, lease in ms. */
-const ACQUIRE_ANY = acquireSql(`(lease_ends_ms is null or lease_ends_ms < ${NOW_MS})`, 1)
+const ACQUIRE_ANY = acquireSql(
+  `(lease_ends_ms is null or lease_ends_ms < ${NOW_MS}) and ${isReusableSql(NOW_MS)}`,
+  1,
+)
 
 /** Parameters: databases, lease in ms, ids that have prepared branches, ids to skip. */
 const ACQUIRE_EXPIRED = acquireSql(`(lease_ends_ms < ${NOW_MS}
@@ -73,7 +77,7 @@ where lease_ends_ms > ${NOW_MS} + lease_ms`
 
 /** Parameters: databases, lease in ms, coordinator id. */
 const CREATE_COORDINATOR = `insert into fenbu_coordinator (name, epoch, databases, lease_ends_ms, lease_ms)
-values ($3, 1, $1, ${LEASE_ENDS}, $2) returning name, epoch`
+values ($3, ${NOW_MS}, $1, ${LEASE_ENDS}, $2) returning name, epoch`
 
 /** Parameter: databases. Returns each coordinator with the databases that it needs beyond those. */
 const COORDINATORS = `select name, epoch, coalesce(lease_ends_ms > ${NOW_MS}, 0) as lives,
@@ -142,9 +146,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
     const acquired = await this.#file.write((connection) => {
       const [left] = connection.query<CoordinatorRow>(ACQUIRE_ANY, values).rows
       const row =
-        left ??
-        connection.query<CoordinatorRow>(CREATE_COORDINATOR, [...values, randomUUID().replaceAll('-', '')])
-          .rows[0]!
+        left ?? connection.query<CoordinatorRow>(CREATE_COORDINATOR, [...values, newCoordinatorId()]).rows[0]!
       return this.#leaseOf(row, connection)
     })
     await this.#file.sync()

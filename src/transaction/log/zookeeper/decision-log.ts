@@ -3,6 +3,7 @@ import { unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import { isReusable, newCoordinatorId, nextEpoch } from '../epochs.ts'
 import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { decidedIn, decisionPath, type LeaseData, ZooKeeperLease } from './lease.ts'
@@ -23,6 +24,12 @@ interface LeaseNode extends JsonNode<LeaseData> {
   readonly lives: boolean
   /** The lease begins in the future, so the clock was set back. */
   readonly isAhead: boolean
+}
+
+/** The leases at one time of the servers' clock. */
+interface Leases {
+  readonly nodes: readonly LeaseNode[]
+  readonly nowMs: number
 }
 
 type Change = Parameters<CoordinationClient['multi']>[0][number]
@@ -63,12 +70,14 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   }
 
   async acquire(): Promise<CoordinatorLease> {
-    for (const node of await this.#acquirable()) {
-      const lease = await this.#takeOver(node)
+    const { nodes, nowMs } = await this.#acquirable()
+    for (const node of nodes.filter(({ value }) => isReusable(value.office, value.epoch, nowMs))) {
+      const lease = await this.#takeOver(node, nowMs)
       if (lease) return lease
     }
-    const id = randomUUID().replaceAll('-', '')
-    return this.#createLease(id, 1, { type: 'create', path: `${DECISIONS}/${id}`, data: NO_DATA })
+
+    const id = newCoordinatorId()
+    return this.#createLease(id, nowMs, { type: 'create', path: `${DECISIONS}/${id}`, data: NO_DATA })
   }
 
   async acquireExpired(
@@ -76,10 +85,11 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     own: readonly string[],
   ): Promise<readonly CoordinatorLease[]> {
     const acquired: CoordinatorLease[] = []
-    for (const node of await this.#acquirable()) {
+    const { nodes, nowMs } = await this.#acquirable()
+    for (const node of nodes) {
       const { office: id, leaseMs } = node.value
       const isWanted = !own.includes(id) && (leaseMs !== null || names.includes(id))
-      const lease = isWanted && (await this.#takeOver(node))
+      const lease = isWanted && (await this.#takeOver(node, nowMs))
       if (lease) acquired.push(lease)
     }
     return acquired
@@ -91,7 +101,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   }
 
   async coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
-    return (await this.#leases()).map(({ value, lives }) => ({
+    return (await this.#leases()).nodes.map(({ value, lives }) => ({
       name: value.office,
       epoch: value.epoch,
       lives,
@@ -101,7 +111,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   }
 
   async forgetIdentity(database: string): Promise<void> {
-    for (const { name, value, version, lives } of await this.#leases()) {
+    for (const { name, value, version, lives } of (await this.#leases()).nodes) {
       if (lives) continue
       const databases = value.databases.filter((each) => !each.startsWith(`${database}@`))
       // The duration becomes 0, because the write would otherwise restart the lease.
@@ -133,12 +143,13 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
    * Reads one lease per coordinator. Retries after a concurrent takeover: a missing id would seem to belong to another
    * log.
    */
-  #leases(): Promise<readonly LeaseNode[]> {
+  #leases(): Promise<Leases> {
     return this.#tree.upToDate(async (nowMs) => {
       for (let round = 0; round < ROUNDS_MAX; round++) {
         const nodes = await this.#tree.readAll<LeaseData>(HOLDERS)
         if (nodes.includes(undefined)) continue
-        return nodes.filter((node) => node !== undefined).map((node) => withLiveness(node, nowMs))
+        const found = nodes.filter((node) => node !== undefined)
+        return { nodes: found.map((node) => withLiveness(node, nowMs)), nowMs }
       }
       throw txError(
         'TX_UNAVAILABLE',
@@ -148,27 +159,29 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   }
 
   /** Only a process that has all databases of a coordinator can recover it. */
-  async #acquirable(): Promise<readonly LeaseNode[]> {
-    const coordinators = await this.#leases()
+  async #acquirable(): Promise<Leases> {
+    const { nodes, nowMs } = await this.#leases()
     // Rewriting such a lease restarts it from now.
-    for (const { name, value, version } of coordinators.filter(({ isAhead }) => isAhead))
+    for (const { name, value, version } of nodes.filter(({ isAhead }) => isAhead))
       await unlessCode(
         this.#tree.client.set(`${HOLDERS}/${name}`, encoded(value), { version }),
         ...CAS_FAILED,
       )
-    return coordinators.filter(
+    const free = nodes.filter(
       ({ value, lives }) => !lives && value.databases.every((each) => this.#databases.includes(each)),
     )
+    return { nodes: free, nowMs }
   }
 
   /** Undefined if another process acquired the lease first, or its owner has renewed it. */
-  #takeOver({ name, value, version }: LeaseNode): Promise<CoordinatorLease | undefined> {
+  #takeOver({ name, value, version }: LeaseNode, nowMs: number): Promise<CoordinatorLease | undefined> {
     const deletion = { type: 'delete', path: `${HOLDERS}/${name}`, version } as const
-    return unlessCode(this.#createLease(value.office, value.epoch + 1, deletion), ...CAS_FAILED)
+    const epoch = nextEpoch(value.office, value.epoch, nowMs)
+    return unlessCode(this.#createLease(value.office, epoch, deletion), ...CAS_FAILED)
   }
 
   async #createLease(id: string, epoch: number, precondition: Change): Promise<CoordinatorLease> {
-    // A random name, because epochs and versions repeat in a tree that was restored from a backup.
+    // A random name, because versions repeat in a tree that was restored from a backup.
     const path = `${HOLDERS}/${randomUUID()}`
     const data = { office: id, epoch, databases: this.#databases, leaseMs: this.#leaseMs }
     await this.#tree.client.multi([precondition, { type: 'create', path, data: encoded(data) }])

@@ -1,5 +1,6 @@
 import type { TableDefinition } from '../../../engines/index.ts'
 import type { MarkerSql } from '../commit-markers.ts'
+import { checkPrimary } from './primary.ts'
 import { inOwnTransaction, removeBatch } from './tables.ts'
 
 const FIND = `select database() as name from information_schema.tables
@@ -21,8 +22,10 @@ export const mysqlMarkers: MarkerSql = {
     await session.query(CREATE)
   },
 
-  has: async (session, table, condition) =>
-    (await inOwnTransaction(session, `select 1 from ${table} where ${condition} limit 1`)).length > 0,
+  async has(session, table, condition) {
+    await checkPrimary(session)
+    return (await inOwnTransaction(session, `select 1 from ${table} where ${condition} limit 1`)).length > 0
+  },
 
   async replace(session, table, row, condition) {
     await inOwnTransaction(session, `insert ignore into ${table} values ${row}`)

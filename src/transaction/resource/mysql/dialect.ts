@@ -14,6 +14,7 @@ import type { BranchLimits, Dialect, PreparedBranch } from '../resource-manager.
 import type { Session } from '../session.ts'
 import { acquireLockSql, isHandedOver, releaseLockSql } from './handover.ts'
 import { isPending, ownBranches } from './ownership.ts'
+import { checkPrimary, IS_READ_ONLY } from './primary.ts'
 import { COMMIT, mysqlTables } from './tables.ts'
 import { parseXid, type Recovered, xidOf } from './xid.ts'
 
@@ -71,9 +72,9 @@ export const mysqlDialect: Dialect = {
     branchId: BranchId,
     { lockTimeoutMs, timeoutMs, isolation }: BranchLimits,
   ): Promise<void> {
-    const [settings] = await session.query<Settings & { autocommit: number }>(
+    const [settings] = await session.query<Settings & { autocommit: number; isReadOnly: number }>(
       `select @@innodb_lock_wait_timeout as lockWait, @@lock_wait_timeout as tableWait, @@wait_timeout as idle,
-        @@autocommit + 0 as autocommit,
+        @@autocommit + 0 as autocommit, ${IS_READ_ONLY} as isReadOnly,
         ${acquireLockSql(branchId)} as held`,
     )
     settingsOf.set(session, settings!)
@@ -83,6 +84,8 @@ export const mysqlDialect: Dialect = {
     const lockWait = Math.ceil(lockTimeoutMs / 1_000)
     await session.query(set({ lockWait, tableWait: lockWait, idle: Math.ceil((2 * timeoutMs) / 1_000) }))
     if (isolation) await session.query(`set transaction isolation level ${isolation}`)
+    // A privileged user may write to a replica, where a new barrier row or key would not prove that the primary has none.
+    if (Number(settings!.isReadOnly) !== 0) await session.query('set transaction read only')
     await session.query(`xa start ${xidOf(branchId)}`)
   },
 
@@ -151,6 +154,7 @@ async function identityIn(session: Session): Promise<string | undefined> {
 
 /** The branches of all schemas on the server that have this database name in their XID. */
 async function listedOnServer(session: Session, database: string): Promise<readonly PreparedBranch[]> {
+  await checkPrimary(session)
   const rows = await session.query<Recovered>('xa recover')
   return rows.flatMap((row) => {
     const found = parseXid(row, database)
@@ -182,6 +186,7 @@ async function isPrepared(session: Session, { transaction, database }: BranchId)
  * with `TX_UNAVAILABLE` while the other connection may still have it.
  */
 async function takeOver(session: Session, branchId: BranchId): Promise<boolean> {
+  await checkPrimary(session)
   if (await isHandedOver(session, branchId)) return branchId.isNamed || isOwn(session, branchId)
   // An earlier listing is no evidence: under load, most listed branches have committed by now. The marker is checked first
   // because `xa recover` is too slow to run for each of a thousand branches.

@@ -1,6 +1,7 @@
 import type { TableDefinition } from '../../../engines/index.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { createOnce } from './create-once.ts'
+import { selectOnPrimary } from './primary.ts'
 import { readCommitted, selectJson } from './queries.ts'
 
 /** Most markers that one statement deletes. Each scans the table from its start, so the batches are large. */
@@ -48,7 +49,8 @@ export function postgresMarkers(schema?: string): MarkerSql {
     create: (session) => createOnce(session, own, CREATE.replaceAll('fenbu_receipt', own)),
 
     has: async (session, table, condition) =>
-      (await readCommitted(session).query(`select from ${table} where ${condition} limit 1`)).length > 0,
+      (await selectOnPrimary(readCommitted(session), `select from ${table} where ${condition} limit 1`))
+        .length > 0,
 
     /**
      * Read committed, to avoid serialization conflicts with the application. The next compaction removes duplicate rows.

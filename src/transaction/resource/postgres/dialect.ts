@@ -13,6 +13,7 @@ import type { Session } from '../session.ts'
 import type { Statement } from '../tables.ts'
 import { gidOf, parseGid } from './gid.ts'
 import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql } from './limits.ts'
+import { selectOnPrimary } from './primary.ts'
 import { queryAfter, selectJson } from './queries.ts'
 import { postgresTables } from './tables.ts'
 
@@ -156,13 +157,14 @@ export const postgresDialect: Dialect = {
   async hasCommitted(session: Session, look: BranchChanges): Promise<boolean | undefined> {
     const { xid, server } = look as PostgresChanges
     try {
-      const [now] = await session.query<{ status: string | null; server: string }>(
+      const [now] = await selectOnPrimary<{ status: string | null; server: string }>(
+        session,
         `select txid_status(${xid}) as status, ${SERVER} as server`,
       )
       if (now!.status === 'aborted') return false
       return now!.status === 'committed' && now!.server === server ? true : undefined
     } catch (error) {
-      // The transaction id is in the server's future, so the transaction was lost in a crash.
+      // The transaction id is in the server's future, so the transaction was lost in a crash or a failover.
       if (classifySqlError('postgres', error) === 'invalid-parameter') return false
       throw error
     }
@@ -173,7 +175,7 @@ export const postgresDialect: Dialect = {
   },
 
   async recover(session: Session, database: string): Promise<readonly PreparedBranch[]> {
-    const rows = await selectJson<{ gid: string; since: number }>(session, PREPARED)
+    const rows = await selectOnPrimary<{ gid: string; since: number }>(session, PREPARED)
     return rows.flatMap(({ gid, since }) => {
       const found = parseGid(gid, database)
       return found ? [{ ...found, sinceMs: since }] : []
