@@ -1,6 +1,11 @@
+import { context, propagation, trace } from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+import { W3CTraceContextPropagator } from '@opentelemetry/core'
+import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import * as current from '../../src/transaction/index.ts'
+import { openClient } from '../orm/clients.mjs'
 import { closing, openDatabase } from '../orm/databases.ts'
 import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 
@@ -68,5 +73,55 @@ describe.each([
     await query('update fenbu_event set due_ms = 0')
     await start(second, url, { ...down, publish })
     await expect.poll(() => sent).toEqual([1, 2].map((event) => ['k', event, true]))
+  })
+})
+
+describe.each(['postgres', 'mysql', 'sqlite'])(`on %s, a ${LATEST_RELEASE} relay`, (dialect) => {
+  it('publishes an event with a trace, and leaves one with headers and the later ones of its key to a current relay', async () => {
+    trace.setGlobalTracerProvider(new BasicTracerProvider())
+    context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+    propagation.setGlobalPropagator(new W3CTraceContextPropagator())
+    onTestFinished(() => {
+      for (const api of [trace, context, propagation]) api.disable()
+    })
+    const { url, query } = await openDatabase(dialect)
+    const { client, transaction } = await closing(Promise.resolve(openClient('driver', url)))
+    const sent = []
+    const publish = async (event, { headers }) => void sent.push([event, headers.tenant])
+    const plain = { name: 'plain', publish }
+    const steps = { name: 'steps', ordered: true, publish }
+    const open = (version) => closing(VERSIONS[version].openOutbox(client, { topics: [plain, steps] }))
+    const rowsWithTrace = () => query(`select 1 from fenbu_event where options like '%traceparent%'`)
+
+    // A closed outbox still stores events.
+    const writer = await open('current')
+    await writer.close()
+    const headers = { tenant: 'a' }
+    await trace.getTracer('shop').startActiveSpan('request', () =>
+      transaction(async (tx) => {
+        await writer.publish(tx, plain, 'traced')
+        await writer.publish(tx, plain, 'with headers', { headers })
+        for (const event of [1, 2, 3])
+          await writer.publish(tx, steps, event, { key: 'k', ...(event === 2 && { headers }) })
+      }),
+    )
+    expect(await rowsWithTrace()).toHaveLength(5)
+
+    const released = await open(LATEST_RELEASE)
+    for (let round = 0; round < 3; round++) await released.flush()
+    expect(sent.splice(0).sort()).toEqual([
+      [1, undefined],
+      ['traced', undefined],
+    ])
+    expect(await rowsWithTrace()).toHaveLength(3)
+    expect(await query('select 1 from fenbu_outbox_failure')).toEqual([])
+
+    await (await open('current')).flush()
+    await expect.poll(() => sent).toHaveLength(3)
+    expect(sent).toContainEqual(['with headers', 'a'])
+    expect(sent.filter(([event]) => event !== 'with headers')).toEqual([
+      [2, 'a'],
+      [3, undefined],
+    ])
   })
 })

@@ -88,6 +88,31 @@ describe.each(Object.entries(OUTBOXES))('publish of %s', (_, open) => {
     expect(stored).toEqual(['valid', 1, 'x'.repeat(38), [null, '\0\ud800']])
   })
 
+  it('refuses headers that could not be stored or sent, and names them', async () => {
+    const [plain] = await topicsOf({ plain: {} })
+    const run = await open({ topics: [plain] })
+    const stored = await run(async (publish) => {
+      for (const [named, headers] of [
+        ['headers', 'text'],
+        ['id', { id: 1n }],
+        ['ratio', { ratio: Number.NaN }],
+        ['nested', { nested: { a: 1 } }],
+        ['bytes', { bytes: Buffer.of(1) }],
+        ['CC', { CC: 'other' }],
+        ['255', { ['x'.repeat(256)]: 1 }],
+        ['16384', { large: '键'.repeat(6_000) }],
+      ])
+        await expect(publish(plain, 1, { headers }), named).rejects.toMatchObject({
+          code: expect.stringMatching(/^(OPTION_INVALID|MQ_SYNTAX_ERROR)$/),
+          message: expect.stringContaining(named),
+        })
+      await publish(plain, 'forwarded', {
+        headers: { absent: undefined, 'x-death': [new Map()], tenant: 'a' },
+      })
+    })
+    expect(stored).toEqual(['forwarded'])
+  })
+
   it('accepts NaN, Infinity, an invalid Date and binary data in their JSON form', async () => {
     const [plain, coded] = await topicsOf({ plain: {}, coded: { codec: textCodec } })
     const run = await open({ topics: [plain, coded] })

@@ -14,19 +14,26 @@ interface Published {
   readonly key?: string
   readonly at?: Date
   readonly mayBeDuplicate?: boolean
+  readonly headers?: object
 }
 
 /** A process with one database, an ordered and a plain topic, and a broker that refuses what `refuses` selects. */
 async function start(database: DatabaseHandle, sent: Published[], refuses = (_event: unknown) => false) {
   const publish = async (
     event: unknown,
-    { key, at, mayBeDuplicate }: Omit<Published, 'event'>,
+    {
+      key,
+      at,
+      mayBeDuplicate,
+      headers: { 'fenbu-gid': _, ...headers },
+    }: Omit<Published, 'event'> & { headers: { 'fenbu-gid': string } },
   ): Promise<void> => {
     if (refuses(event)) throw new Error('the broker refuses it')
     sent.push({
       event,
       ...(key && { key }),
       ...(at && { at }),
+      ...(Object.keys(headers).length > 0 && { headers }),
       ...(key && mayBeDuplicate && { mayBeDuplicate }),
     })
   }
@@ -127,6 +134,37 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
       await expect(transactions.run((tx) => tx.publish(topic, 1, options))).rejects.toMatchObject({
         code: 'OPTION_INVALID',
       })
+  })
+
+  it('an event with headers keeps its place in its key, and is stored under a topic that 0.2.0 does not lease', async () => {
+    const [database, sent] = [await open(), [] as Published[]]
+    const { transactions, steps } = await start(database, sent)
+    const headers = { tenant: "租户'\0", count: 2 }
+    const stored = await transactions.run(async (tx) => {
+      for (const event of [1, 2, 3])
+        await tx.publish(steps, event, { key: 'k', ...(event === 2 && { headers }) })
+      return query(transactions, database, `select seq from fenbu_event where topic = 'steps'`)
+    })
+    expect(stored).toHaveLength(2)
+    await expect
+      .poll(() => sent, WAIT)
+      .toEqual([
+        { event: 1, key: 'k' },
+        { event: 2, key: 'k', headers },
+        { event: 3, key: 'k' },
+      ])
+  })
+
+  it('reads the rows of version 3', async () => {
+    const [database, sent] = [await open(), [] as Published[]]
+    const { transactions } = await start(database, sent)
+    const row = `('g/1', '#.headers.reminders', '1', '{"headers":{"tenant":"a"},"trace":{"traceparent":"t"}}')`
+    await query(
+      transactions,
+      database,
+      `insert into fenbu_event (message_id, topic, event, options) values ${row}`,
+    )
+    await expect.poll(() => sent, WAIT).toEqual([{ event: 1, headers: { tenant: 'a', traceparent: 't' } }])
   })
 
   it('reads the rows of version 1', async () => {

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import mysql from 'mysql2/promise'
+import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
@@ -46,7 +47,8 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     const outbox = await closing(openOutbox(client, { topics, pollMs: 600_000 }))
     await transaction(async (tx) => {
       await outbox.publish(tx, topics[0], 'a')
-      for (const event of ['b', 'c']) await outbox.publish(tx, topics[1], event, { key: 'k' })
+      await outbox.publish(tx, topics[1], 'b', { key: 'k', headers: { tenant: 't' } })
+      await outbox.publish(tx, topics[1], 'c', { key: 'k' })
     })
     await outbox.flush()
     await outbox.close()
@@ -68,6 +70,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     const dropped = await outboxCommand('drop', b.messageId, '--yes')
     expect(JSON.parse(dropped.stdout)).toEqual({
       database: 'shop',
+      headers: { tenant: 't' },
       messageId: b.messageId,
       topic: '步骤',
       key: 'k',
@@ -235,4 +238,47 @@ it.each([
   const { exitCode, stderr } = await fenbu('outbox', 'list', '--database', ...args)
   expect([exitCode, stderr]).toEqual([EXIT.USAGE, expect.stringMatching(message)])
   expect(stderr).not.toContain('s3cret')
+})
+
+it.each([
+  ['outbox.publish', '40001'],
+  ['tx.publish', 'TX_CONFLICT'],
+])('above read committed, %s names the key that a concurrent transaction has used', async (way, code) => {
+  const { url } = await openDatabase('postgres')
+  const shop = new pg.Pool({
+    connectionString: url,
+    options: '-c default_transaction_isolation=serializable',
+  })
+  onTestFinished(() => shop.end())
+  const { topics } = topicsOf()
+  const transactions = await closing(connect({ log: url, databases: { shop }, topics }))
+  const outbox = await closing(openOutbox(shop, { topics }))
+  const given = [topics[1], 1, { key: 'customer-7' }]
+  /** Takes the snapshot of the client's transaction, and then commits an event with the key in another. */
+  const overtake = async (client) => {
+    await client.query('select 1')
+    await transactions.run({ independent: true }, (tx) => tx.publish(...given))
+  }
+
+  const ways = {
+    'tx.publish': () =>
+      transactions.run(async (tx) => {
+        await overtake(await tx.use(shop))
+        await tx.publish(...given)
+      }),
+    async 'outbox.publish'() {
+      const client = await shop.connect()
+      try {
+        await client.query('begin')
+        await overtake(client)
+        await outbox.publish(client, ...given)
+      } finally {
+        client.release(true)
+      }
+    },
+  }
+  await expect(ways[way]()).rejects.toMatchObject({
+    code,
+    message: expect.stringMatching(/could not serialize.*步骤.*customer-7/),
+  })
 })

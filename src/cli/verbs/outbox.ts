@@ -132,8 +132,8 @@ async function drop(ids: readonly string[], flags: Flags): Promise<void> {
     }
     let count = 0
     for (const { database, events, selected } of all)
-      count += await events.drop(selected, ({ messageId, topic, key, atMs }, json) =>
-        saveJsonLine({ database, messageId, topic, key, atMs, json }),
+      count += await events.drop(selected, ({ messageId, topic, key, atMs, headers }, json) =>
+        saveJsonLine({ database, messageId, topic, key, atMs, headers, json }),
       )
     printMessage(`${count} dropped`)
   })

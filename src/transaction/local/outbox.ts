@@ -16,7 +16,7 @@ import type { MetricSource } from '../../telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
-import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
+import { type PublishOptions, storeEventStatements, withKeyNamed, withTrace } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
 import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
@@ -48,6 +48,7 @@ export interface Outbox<Client> extends AsyncClosable {
    * Stores an event with one INSERT in `tx`. It is published if and only if `tx` commits: at least once, and always with
    * the same `messageId`. The event must be a JSON value. Fails with `TX_NOT_IN_TRANSACTION` if `tx` is the client itself.
    * Events with the same `key` are published in commit order: `tx` waits here for an open transaction that has used the key.
+   * The event carries its `headers` and the active OpenTelemetry trace.
    *
    * An event that could never be published fails with `MQ_BODY_INVALID`, `TX_EVENT_TOO_LARGE` or `OPTION_INVALID`.
    */
@@ -181,10 +182,15 @@ export class LocalOutbox implements Outbox<unknown> {
       await checked
     }
     const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: known.name, event: text }
+    const traced = withTrace(this.#database, stored)
     const session = await this.#database.within(where, tx)
     const store = async (): Promise<void> => {
-      for (const statement of storeEventStatements(this.#database, row, stored))
-        await session.query(...statement)
+      try {
+        for (const statement of storeEventStatements(this.#database, row, traced))
+          await session.query(...statement)
+      } catch (error) {
+        throw withKeyNamed(error, this.#database, row, stored)
+      }
     }
     if (stored?.key === undefined) await store()
     else {
@@ -192,7 +198,7 @@ export class LocalOutbox implements Outbox<unknown> {
       this.#lastKeyed.set(tx as object, storing)
       await storing
     }
-    this.#relay.expectEvent(stored !== undefined)
+    this.#relay.expectEvent(traced !== undefined)
   }
 
   get problems(): readonly string[] {

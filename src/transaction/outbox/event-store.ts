@@ -3,8 +3,9 @@ import { withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { tableIn } from '../resource/table-names.ts'
 import type { TableSql } from '../resource/tables.ts'
+import { topicNameOf } from './event-headers.ts'
 
-/** The tables in which events wait: those without options, and those with a key or a delay. */
+/** The tables in which events wait: those without options, and those with a key, a delay, headers or a trace. */
 export type EventTableName = 'fenbu_outbox' | 'fenbu_event'
 
 /** A row of `fenbu_outbox_failure`. */
@@ -141,6 +142,7 @@ export class EventStore {
     return ids.length === IDS_MAX
   }
 
+  /** A topic has a second entry for its events with headers. */
   async backlog(
     table: EventTableName,
     hasFailures: boolean,
@@ -150,7 +152,7 @@ export class EventStore {
     const text = `select e.topic as topic, count(*) as events, max(${ageMs}) as age from ${source} group by e.topic`
     const rows = await this.query<{ topic: string; events: unknown; age: unknown }>(text, [], signal)
     return rows.map(({ topic, events, age }) => ({
-      topic,
+      topic: topicNameOf(topic),
       events: Number(events),
       ageMs: Math.max(0, Number(age)),
     }))

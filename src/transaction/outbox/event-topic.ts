@@ -1,3 +1,5 @@
+import type { StoredHeaders } from './event-headers.ts'
+
 /** The members that fenbu uses of a topic of `fenbu/mq`. */
 export interface EventTopic<Event = never> {
   readonly name: string
@@ -7,7 +9,7 @@ export interface EventTopic<Event = never> {
     event: Event,
     options: {
       readonly messageId: string
-      readonly headers: { readonly 'fenbu-gid': string }
+      readonly headers: StoredHeaders & { readonly 'fenbu-gid': string }
       readonly timeoutMs: number
       readonly key?: string
       readonly at?: Date

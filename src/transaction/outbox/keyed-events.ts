@@ -6,6 +6,7 @@ import { createSweep } from '../resource/sweep.ts'
 import type { EventRow, KeyedEventRow, KeyedTableNames, TableSql } from '../resource/tables.ts'
 import { closeTask, IN_PROBLEM_LIST } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
+import { topicNameOf, topicWithHeaders } from './event-headers.ts'
 import type { EventSource } from './event-source.ts'
 import type { FailedEvents } from './failed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
@@ -19,10 +20,7 @@ export interface KeyedEventsSetup extends PollOptions {
   readonly failures: FailedEvents
   mayHaveDue(): boolean
   /** Resolves when the broker has confirmed the event. */
-  publish(
-    row: EventRow,
-    options: { readonly key?: string; readonly at?: Date; readonly mayBeDuplicate?: true },
-  ): Promise<void>
+  publish(row: EventRow, stored: StoredOptions, mayBeDuplicate: boolean): Promise<void>
 }
 
 /** The oldest events of one key, in order, or one event without a key. */
@@ -46,7 +44,7 @@ const SWEEP_MS = 600_000
 const FOLLOWING_MS = 2_000
 
 /**
- * The relay of `fenbu_event`, the table of events with a key or a delay.
+ * The relay of `fenbu_event`, the table of events with a key, a delay, headers or a trace.
  *
  * Only the oldest event of a key can be leased, and its lease covers the later ones. Each is published after the confirm of
  * the one before. A key's events therefore first reach the broker in order, even if two relays publish them. At most one
@@ -114,7 +112,9 @@ export class KeyedEvents {
 
   async #lease(signal: AbortSignal, skipped: readonly string[]): Promise<readonly KeyBatch[]> {
     const { batchSize, workLeaseMs } = this.#setup
-    const topics = this.#setup.topics.filter((topic) => !skipped.includes(topic))
+    const topics = this.#setup.topics
+      .filter((topic) => !skipped.includes(topic))
+      .flatMap((topic) => [topic, topicWithHeaders(topic)])
     if (topics.length === 0) return []
     return this.#withTables(async ({ keyedEvents }, session, { events }) => {
       const leaseEndMs = this.#world.clock.monotonicMs() + workLeaseMs
@@ -131,7 +131,12 @@ export class KeyedEvents {
       const ids = rowsOfKeys.flat().map((row) => row.message_id)
       const marked = ids.length === 0 ? [] : await keyedEvents.markLeased(session, events, ids)
       const originals = new Set(marked.map((row) => row.message_id))
-      return rowsOfKeys.map((rows) => ({ rows, originals, leaseEndMs, confirmed: 0 }))
+      return rowsOfKeys.map((rows) => ({
+        rows: rows.map(withTopicName),
+        originals,
+        leaseEndMs,
+        confirmed: 0,
+      }))
     }, signal)
   }
 
@@ -141,13 +146,8 @@ export class KeyedEvents {
     const untilMs = batch.rows.length > 1 ? clock.monotonicMs() + FOLLOWING_MS : 0
     try {
       for (const row of batch.rows) {
-        const { key, atMs = 0 } = JSON.parse(row.options) as StoredOptions
         const isOriginal = batch.originals.has(row.message_id) && clock.monotonicMs() < batch.leaseEndMs
-        await this.#setup.publish(row, {
-          ...(key !== undefined && { key }),
-          ...(atMs > Date.now() && { at: new Date(atMs) }),
-          ...(!isOriginal && { mayBeDuplicate: true }),
-        })
+        await this.#setup.publish(row, JSON.parse(row.options) as StoredOptions, !isOriginal)
         if (++batch.confirmed === batch.rows.length || signal.aborted || clock.monotonicMs() >= untilMs)
           return
       }
@@ -165,7 +165,7 @@ export class KeyedEvents {
       signal,
     )
     // The next events of these keys can now be leased.
-    this.relay.wake()
+    if (batches.some(({ rows }) => rows.some(({ key_hash }) => key_hash !== null))) this.relay.wake()
   }
 
   #withTables<Result>(
@@ -179,6 +179,10 @@ export class KeyedEvents {
       signal,
     )
   }
+}
+
+function withTopicName(row: KeyedEventRow): KeyedEventRow {
+  return { ...row, topic: topicNameOf(row.topic) }
 }
 
 function firstRowOf({ rows }: KeyBatch): EventRow {

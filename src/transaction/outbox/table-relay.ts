@@ -11,10 +11,11 @@ import { BacklogMonitor } from './backlog-monitor.ts'
 import type { EventSource } from './event-source.ts'
 import { EventStore, type EventTableName, failureColumns, type TopicBacklog } from './event-store.ts'
 import type { EventTopic } from './event-topic.ts'
+import { EventTraces } from './event-traces.ts'
 import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
-import { readSizeLimit } from './stored-event.ts'
+import { readSizeLimit, type StoredOptions, storeTracesIn } from './stored-event.ts'
 
 const TABLE = 'fenbu_outbox'
 
@@ -33,8 +34,8 @@ export interface TableRelayOptions extends PollOptions {
 }
 
 /**
- * Publishes the outbox of one database: connects a relay to the table `fenbu_outbox` and to the topics. Events with a key or
- * a delay have a table and a relay of their own.
+ * Publishes the outbox of one database: connects a relay to the table `fenbu_outbox` and to the topics. Events with a key, a
+ * delay, headers or a trace have a table and a relay of their own.
  */
 export class TableRelay {
   readonly #database: TableDatabase
@@ -45,6 +46,7 @@ export class TableRelay {
   readonly #monitor: BacklogMonitor
   readonly #relay: RelayTask<EventRow>
   readonly #keyed: KeyedEvents
+  readonly #traces = EventTraces.find()
   /** False while the tables of `#keyed` are not known to exist. */
   #hasKeyedTables = false
   #isPolling = false
@@ -94,7 +96,7 @@ export class TableRelay {
       failures: this.#failures,
       // Its own poll is needed only while the other relay is busy or failing, and so misses its idle polls.
       mayHaveDue: () => world.clock.monotonicMs() - this.#keyedPolledMs > KEYED_POLL_SLACK * options.pollMs,
-      publish: (row, stored) => this.#publish(row, stored),
+      publish: (row, stored, mayBeDuplicate) => this.#publish(row, stored, mayBeDuplicate),
     }
     this.#keyed = new KeyedEvents(database, setup, world)
   }
@@ -108,8 +110,10 @@ export class TableRelay {
     try {
       await this.#keyed.open()
       this.#hasKeyedTables = true
+      if (this.#traces) storeTracesIn(this.#database, this.#traces)
     } catch (error) {
-      // A role that may not create tables keeps working with `fenbu_outbox` alone. Its delayed events fail at their insert.
+      // A role that may not create tables keeps working with `fenbu_outbox` alone. Its events carry no trace, and those
+      // with a delay or headers fail at their insert.
       const isRefused =
         !isFenbuError(error, 'ENGINE_TABLE_MISSING') && this.#database.dialect.isRefusal(error)
       if (!isRefused || [...this.#topics.values()].some(({ ordered }) => ordered)) throw error
@@ -152,7 +156,7 @@ export class TableRelay {
     this.#keyed.relay.stopPolling()
   }
 
-  /** Checks for events to publish. After a commit, `hasOptions` says whether it stored any with a key or a delay. */
+  /** Checks for events to publish. After a commit, `hasOptions` says whether it stored any in `fenbu_event`. */
   wake(hasOptions: boolean = this.#hasKeyedTables): void {
     this.#relay.wake()
     if (!hasOptions) return
@@ -208,15 +212,24 @@ export class TableRelay {
     return due.includes(TABLE)
   }
 
-  async #publish(row: EventRow, options: object = {}): Promise<void> {
+  async #publish(row: EventRow, stored: StoredOptions = {}, mayBeDuplicate = false): Promise<void> {
     const { message_id: messageId, topic, event } = row
     const name = messageId.slice(0, messageId.lastIndexOf('/'))
-    const headers = { 'fenbu-gid': callerOf(name) ?? name }
+    const { key, atMs, headers, trace } = stored
+    const options = {
+      messageId,
+      // As headers, the trace reaches the handler also through a relay without OpenTelemetry.
+      headers: { ...trace, ...headers, 'fenbu-gid': callerOf(name) ?? name },
+      timeoutMs: SEND_MS,
+      ...(key !== undefined && { key }),
+      ...(atMs !== undefined && atMs > Date.now() && { at: new Date(atMs) }),
+      ...(mayBeDuplicate && { mayBeDuplicate }),
+    }
+    const publish = (): Promise<void> => this.#topics.get(topic)!.publish(JSON.parse(event) as never, options)
+
     const startedMs = this.#clock.monotonicMs()
     try {
-      await this.#topics
-        .get(topic)!
-        .publish(JSON.parse(event) as never, { messageId, headers, timeoutMs: SEND_MS, ...options })
+      await (trace && this.#traces ? this.#traces.within(trace, publish) : publish())
     } catch (error) {
       this.#failures.failed(row, error, startedMs)
       throw error

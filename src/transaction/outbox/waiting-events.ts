@@ -1,6 +1,7 @@
 import { isSqlRefusal, missingTable, type SqlDialect } from '../../engines/index.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { locateTables } from '../resource/table-names.ts'
+import { topicNameOf, topicWithHeaders } from './event-headers.ts'
 import {
   chunksOf,
   EventStore,
@@ -96,12 +97,12 @@ export class WaitingEvents {
       ids: readonly string[],
     ): Promise<readonly Numbered[]> => {
       const conditions = [`e.message_id ${idCondition}`, ...(hasFailed ? [this.#hasFailedSql] : [])]
-      if (topic !== undefined) conditions.push(`e.topic = $${ids.length + 1}`)
+      if (topic !== undefined) conditions.push(`e.topic in ($${ids.length + 1}, $${ids.length + 2})`)
       return this.#read(
         table,
         conditions.join(' and '),
         'e.message_id',
-        topic === undefined ? ids : [...ids, topic],
+        topic === undefined ? ids : [...ids, topic, topicWithHeaders(topic)],
       )
     }
     for (const table of this.#tables) {
@@ -129,9 +130,10 @@ export class WaitingEvents {
         text,
         [],
       )) {
-        const { events = 0, stuck = 0, ageMs = 0 } = topics.get(row.topic) ?? {}
-        topics.set(row.topic, {
-          topic: row.topic,
+        const topic = topicNameOf(row.topic)
+        const { events = 0, stuck = 0, ageMs = 0 } = topics.get(topic) ?? {}
+        topics.set(topic, {
+          topic,
           events: events + Number(row.events),
           stuck: stuck + Number(row.stuck),
           ageMs: Math.max(ageMs, Number(row.age)),
@@ -214,7 +216,7 @@ export class WaitingEvents {
     const rows = await store.query<Row>(text, values)
     return rows.map((row) => ({
       messageId: row.id,
-      topic: row.topic,
+      topic: topicNameOf(row.topic),
       table,
       seq: Number(row.seq ?? 0),
       ...(JSON.parse(row.options ?? '{}') as StoredOptions),
@@ -227,7 +229,10 @@ export class WaitingEvents {
   }
 }
 
-/** A lease or a backoff resets the measured age of a key's first event, so each event gets at least the age of the next. */
+/**
+ * Sorts by age, but keeps the events of a key in their order. Ages are measured from `due_ms`, which a lease or a backoff moves
+ * ahead, so the first event of a key can seem younger than those behind it. Each therefore gets at least the age of the next.
+ */
 function oldestFirst(events: readonly Numbered[]): readonly WaitingEvent[] {
   const ages = new Map<string, number>()
   const lastFirst = events

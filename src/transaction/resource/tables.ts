@@ -91,7 +91,7 @@ export interface KeyedTableNames {
   readonly keys: string
 }
 
-/** The table `fenbu_event`, for events with a key or a delay. `postpone` and `remove` of `EventTable` work on it too. */
+/** The table `fenbu_event`, for events with options. `postpone` and `remove` of `EventTable` work on it too. */
 export interface KeyedEventTable {
   readonly columns: string
   /**

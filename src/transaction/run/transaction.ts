@@ -17,7 +17,7 @@ export interface Transaction {
    * Stores an event in the transactional outbox. It is published if and only if the transaction commits: at least once,
    * always with the same `messageId`, and with the `gid` in the header `fenbu-gid`. The topic must have been passed to
    * `connect`, and the event must be a JSON value. Events with the same `key` are published in commit order: a transaction
-   * waits here for an open one that has published with that key.
+   * waits here for an open one that has published with that key. The event carries its `headers` and the active OpenTelemetry trace.
    *
    * An event that could never be published fails with `MQ_BODY_INVALID`, `TX_EVENT_TOO_LARGE` or `OPTION_INVALID`.
    */

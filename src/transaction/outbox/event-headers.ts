@@ -1,0 +1,57 @@
+// The headers of an outbox event, and how such an event is kept from the relays that would publish it without them.
+import { invalidOption } from '../../base/index.ts'
+import { resolveHeaders } from '../../mq/client/internal.ts'
+
+/** Headers are stored as JSON, so only the values that JSON keeps are allowed. */
+export type StoredHeaders = Readonly<Record<string, string | number | boolean | null>>
+
+/**
+ * Largest JSON form of an event's headers, and of its trace context, in bytes. All properties of a message must fit into one
+ * AMQP frame, which has 128 KiB by default.
+ */
+export const HEADERS_BYTES_MAX: number = 16 * 1024
+
+/**
+ * Precedes the stored topic of an event with headers. A relay of 0.2.0 leases events by their topic, so it leaves this one to
+ * newer relays, and the later events of its key wait behind it. A topic with the wildcard `#` has no events of its own.
+ */
+const TOPIC_PREFIX = '#.headers.'
+
+/** The broker takes these for lists of further routing keys, and refuses a message in which they are anything else. */
+const ROUTE_HEADERS: readonly string[] = ['CC', 'BCC']
+
+/** Validates the option `headers` of `publish`. Undefined if no header is left to store. Throws `OPTION_INVALID`. */
+export function storedHeadersOf(where: string, given: unknown): StoredHeaders | undefined {
+  const headers = resolveHeaders(where, given)
+  if (headers.size === 0) return undefined
+
+  for (const [name, value] of headers) {
+    if (ROUTE_HEADERS.includes(name))
+      throw invalidOption(where, `headers.${name}`, value, 'none; publish one event to each topic')
+    const isKept =
+      typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)
+    if (!isKept)
+      throw invalidOption(
+        where,
+        `headers.${name}`,
+        value,
+        'a string, a finite number, a boolean or null, because the outbox stores it as JSON',
+      )
+  }
+
+  const stored = Object.fromEntries(headers) as StoredHeaders
+  const bytes = Buffer.byteLength(JSON.stringify(stored))
+  if (bytes > HEADERS_BYTES_MAX)
+    throw invalidOption(where, 'the size of headers', bytes, `up to ${HEADERS_BYTES_MAX} bytes as JSON`)
+  return stored
+}
+
+/** The column `topic` of an event of this topic that has headers. */
+export function topicWithHeaders(topic: string): string {
+  return `${TOPIC_PREFIX}${topic}`
+}
+
+/** The name of the topic, from the column `topic` of any event. */
+export function topicNameOf(stored: string): string {
+  return stored.startsWith(TOPIC_PREFIX) ? stored.slice(TOPIC_PREFIX.length) : stored
+}

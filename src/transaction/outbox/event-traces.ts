@@ -1,0 +1,50 @@
+import { ObserverFailures } from '../../telemetry/index.ts'
+import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../telemetry/internal.ts'
+import { HEADERS_BYTES_MAX } from './event-headers.ts'
+
+/** A trace context as the application's propagator writes it, such as `{ traceparent }`. */
+export type TraceHeaders = Readonly<Record<string, string>>
+
+/** Carries the trace context from `publish` to the relay. An exception from the application's SDK never fails an event. */
+export class EventTraces {
+  readonly #api: OpenTelemetry['api']
+  readonly #failures = new ObserverFailures(SDK)
+
+  private constructor({ api }: OpenTelemetry) {
+    this.#api = api
+  }
+
+  /** Undefined if the application does not use OpenTelemetry. */
+  static find(): EventTraces | undefined {
+    const found = findOpenTelemetry()
+    return found && new EventTraces(found)
+  }
+
+  /** The active context. Undefined outside of a trace, and if it is so large that the broker might refuse the event. */
+  current(): TraceHeaders | undefined {
+    const { context, propagation } = this.#api
+    const headers: Record<string, string> = {}
+    try {
+      propagation.inject(context.active(), headers)
+      if (Object.keys(headers).length === 0) return undefined
+
+      const bytes = Buffer.byteLength(JSON.stringify(headers))
+      if (bytes <= HEADERS_BYTES_MAX) return headers
+      throw new Error(
+        `the trace context has ${bytes} bytes, and an outbox event carries ${HEADERS_BYTES_MAX}`,
+      )
+    } catch (error) {
+      this.#failures.report(error)
+      return undefined
+    }
+  }
+
+  /** Runs `publish` in a stored context, so that its span belongs to that trace. */
+  within(trace: TraceHeaders, publish: () => Promise<void>): Promise<void> {
+    const { context, propagation, ROOT_CONTEXT } = this.#api
+    return this.#failures.around(
+      (action) => context.with(propagation.extract(ROOT_CONTEXT, trace), action),
+      publish,
+    )
+  }
+}
