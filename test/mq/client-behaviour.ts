@@ -1,3 +1,4 @@
+import { describeAttempts } from './client-behaviour/attempts.ts'
 import { describeConnections } from './client-behaviour/connections.ts'
 import { describeConsumerTimeout } from './client-behaviour/consumer-timeout.ts'
 import { describeFailedMessages } from './client-behaviour/failed-messages.ts'
@@ -16,6 +17,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   const scene = clientScene(startBroker)
   describeQueues(name, scene)
   describeFailedMessages(name, scene)
+  describeAttempts(name, scene)
   describeRedeliveries(name, scene)
   describeLostConnections(name, scene)
   describeTopics(name, scene)

@@ -4,6 +4,7 @@ const CLIENT = ['test/mq/client.test.ts']
 const BEHAVIOUR = ['test/mq/client-behaviour.long.test.ts']
 const FEATURES = ['test/mq/client-features.sim.test.ts']
 const ORDER = ['test/mq/client-order.sim.test.ts']
+const ATTEMPTS = ['test/mq/attempts.sim.test.ts']
 const HOSTILE = ['test/mq/client.hostile.test.ts']
 
 export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
@@ -226,10 +227,37 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     title: 'is not repeated for ever',
   },
   {
+    id: 'mq client handles a message that has expired in its buffer',
+    file: 'src/mq/client/expiry.ts',
+    find: 'return hasExpiredHere || waitedMs',
+    replace: 'return hasExpiredHere && waitedMs',
+    why: 'A command is carried out after its sender has given it up.',
+    tests: ATTEMPTS,
+    title: 'is not handled after a slow one',
+  },
+  {
+    id: 'mq client releases a key while its handler runs',
+    file: 'src/mq/client/handler-timeout.ts',
+    find: 'if (this.#isOrdered) await this.#waitFor',
+    replace: 'if (this.#isOrdered) void this.#waitFor',
+    why: 'A handler that has timed out overwrites the result of the next message of its key.',
+    tests: ATTEMPTS,
+    title: 'waits for a handler that ends soon',
+  },
+  {
+    id: 'mq client dead-letters a whole batch for one message',
+    file: 'src/mq/client/batcher.ts',
+    find: 'batch.length === 1)',
+    replace: 'batch.length >= 1)',
+    why: 'Healthy messages are dead-lettered without a retry.',
+    tests: ATTEMPTS,
+    title: 'fail on their own',
+  },
+  {
     id: 'mq client retries an expired message',
-    file: 'src/mq/client/delivery-processor.ts',
-    find: 'if (this.#policy.isExpired(delivery))',
-    replace: 'if (delivery.attempt > 100)',
+    file: 'src/mq/client/expiry.ts',
+    find: 'if (hasOwnExpiry) return true',
+    replace: 'if (hasOwnExpiry) return false',
     why: 'A handler acts on a message that its sender declared obsolete.',
     tests: BEHAVIOUR,
     title: 'expired while its retry waited',

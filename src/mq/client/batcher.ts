@@ -1,12 +1,15 @@
 import { runDetached } from '../../async-context/index.ts'
 import { checkFunction, checkOptions, type Timer, wholeNumberOption } from '../../base/index.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
+import type { HandlerTimeout } from './handler-timeout.ts'
 import type { ConsumeOptions } from './message-options.ts'
+import { retryDecisionOf } from './retry-errors.ts'
 import type { MqClientWorld } from './world.ts'
 
 /**
  * Handles several messages; `contexts[i]` belongs to `bodies[i]`. If it returns, all are acknowledged. If it throws, each uses up
  * an attempt and is retried in a batch of its own, so that one bad message does not take the others to the dead-letter queue.
+ * For the same reason, several messages that fail with `nonRetryable` run again at once, one by one.
  */
 export type BatchHandler<Body> = (bodies: Body[], contexts: MessageContext[]) => unknown
 
@@ -32,6 +35,8 @@ export class Batcher<Body> {
   readonly size: number
   /** The options that remain for the consumer. */
   readonly consumeOptions: ConsumeOptions
+  /** The time limit of each batch, if there is one. */
+  timeout: HandlerTimeout | undefined
   readonly #waitMs: number
   readonly #handler: BatchHandler<Body>
   readonly #world: MqClientWorld
@@ -96,29 +101,48 @@ export class Batcher<Body> {
     const probe = (): Promise<unknown> | undefined =>
       entries.find(({ context }) => context.canSettle)?.context.probe()
     for (let pending = probe(); pending; pending = probe()) await pending
-    // The broker redelivers the messages of a channel that has closed meanwhile.
-    for (const { context, reject } of entries) if (context.lostError) reject(context.lostError)
-    const batch = entries.filter(({ context }) => !context.lostError)
+
+    // A message may have expired meanwhile, or lost its channel.
+    const batch: Entry<Body>[] = []
+    for (const entry of entries) {
+      const { startError } = entry.context
+      if (startError) entry.reject(startError)
+      else batch.push(entry)
+    }
+
     try {
       // The running context is that of one of the messages, or of the previous batch.
-      await runDetached(
-        () =>
-          batch.length > 0 &&
-          this.#handler(
-            batch.map(({ body }) => body),
-            batch.map(({ context }) => context),
-          ),
-      )
+      if (batch.length > 0) await runDetached(() => this.#call(batch))
       for (const { resolve } of batch) resolve()
     } catch (error) {
-      for (const { reject } of batch) reject(error)
+      this.#failed(batch, error)
     }
     this.#running--
     this.#dispatch()
   }
+
+  #call(batch: readonly Entry<Body>[]): unknown {
+    const bodies = batch.map(({ body }) => body)
+    const contexts = batch.map(({ context }) => context)
+    if (this.timeout === undefined) return this.#handler(bodies, contexts)
+    return this.timeout.run(contexts, (limited) => this.#handler(bodies, limited))
+  }
+
+  #failed(batch: readonly Entry<Body>[], error: unknown): void {
+    const decision = retryDecisionOf(error)
+    const isFinal = decision !== undefined && decision.delayMs === undefined
+    if (!isFinal || batch.length === 1) {
+      for (const { reject } of batch) reject(error)
+      return
+    }
+
+    // The error does not say which message is the bad one.
+    for (const { context } of batch) context.runsAlone = true
+    this.#waiting = [...batch, ...this.#waiting]
+  }
 }
 
-/** True for a retry, and for a message that may have crashed a process. Its batch does not wait for others. */
+/** True for a message that may be the cause of an earlier failure. Its batch does not wait for others. */
 function runsAlone(delivery: Delivery): boolean {
   return delivery.runsAlone || delivery.attempt > 1
 }

@@ -11,6 +11,7 @@ import type { MessageProperties } from '../core/index.ts'
 import type { BaseConsumer, BaseConsumerSetup } from './base-consumer.ts'
 import type { Batcher } from './batcher.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
+import { type HandlerLimit, HandlerTimeout } from './handler-timeout.ts'
 import { IsolationMutex } from './isolation.ts'
 import { type KeyAndDelay, resolveKeyAndDelay } from './key-and-delay.ts'
 import { type MessageFormat, NO_OPTIONS, type Stamp } from './message-format.ts'
@@ -62,8 +63,9 @@ export interface ConsumerSetup {
   readonly declaration: Declaration
   readonly layout?: QueueLayout
   /** Present if `handle` collects batches. */
-  readonly batcher?: Pick<Batcher<unknown>, 'size' | 'setConcurrency' | 'setFlushing'> | undefined
-  readonly handle: (delivery: Delivery) => unknown
+  readonly batcher?: Pick<Batcher<unknown>, 'size' | 'timeout' | 'setConcurrency' | 'setFlushing'> | undefined
+  /** Calls the application's handler through `limit`. */
+  readonly handle: (delivery: Delivery, limit: HandlerLimit) => unknown
   /** Called before the application's `onDead` when a message has been dead-lettered. */
   readonly onDeadLetter?: (delivery: Delivery, error: unknown) => void
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
@@ -71,6 +73,7 @@ export interface ConsumerSetup {
 }
 
 const PLAIN: KeyAndDelay = { key: undefined, delayMs: 0 }
+const NO_LIMIT: HandlerLimit = (handler) => handler
 
 /** The state that all queue and topic handles of one client share: connections, publisher and consumers. */
 export class ClientCore {
@@ -180,12 +183,14 @@ export class ClientCore {
     const retryDelaysMs = resolveRetryDelays(where, options)
     const kind = { isOrdered: Boolean(setup.layout?.partitions.length), batchSize: setup.batcher?.size ?? 1 }
     const size = resolveConsumerSize(where, options, kind)
+    const limit = this.#limitHandler(where, setup, options, kind)
     setup.batcher?.setConcurrency(size.concurrency)
     const resolved = {
       ...size,
       concurrency: size.concurrency * kind.batchSize,
       retryDelaysMs,
       isOrdered: kind.isOrdered,
+      handle: this.#traced(setup, limit),
     }
     const { signal } = options
     signal?.throwIfAborted()
@@ -256,7 +261,7 @@ export class ClientCore {
 
   #consumer(
     setup: ConsumerSetup,
-    options: Pick<BaseConsumerSetup, 'concurrency' | 'prefetch' | 'retryDelaysMs' | 'isOrdered'>,
+    options: Pick<BaseConsumerSetup, 'concurrency' | 'prefetch' | 'retryDelaysMs' | 'isOrdered' | 'handle'>,
     onDead: (error: unknown, message: MessageContext) => void,
   ): BaseConsumer {
     const onDeadLetter = (delivery: Delivery, error: unknown): void => {
@@ -279,7 +284,6 @@ export class ClientCore {
       ...(layout && { queueArguments: layout.arguments, deadArguments: layout.deadArguments }),
       ...options,
       onDeadLetter,
-      handle: this.#traced(setup),
       countsCrashes: !setup.isReplyConsumer,
     }
     const dependencies = {
@@ -298,11 +302,29 @@ export class ClientCore {
     return consumer
   }
 
+  /** Applies `handlerTimeoutMs`. A batcher applies it to each batch, so that the wait for the batch does not count. */
+  #limitHandler(
+    where: string,
+    { batcher }: ConsumerSetup,
+    { handlerTimeoutMs }: ConsumeOptions,
+    { isOrdered }: ConsumerKind,
+  ): HandlerLimit {
+    if (handlerTimeoutMs === undefined) return NO_LIMIT
+    const timeoutMs = wholeNumberOption(where, 'handlerTimeoutMs', handlerTimeoutMs, 0, 1, TIMER_MS_MAX)
+    const timeout = new HandlerTimeout(where, timeoutMs, isOrdered, this.world.unrefTimers)
+    if (batcher === undefined) return timeout.limit
+    batcher.timeout = timeout
+    return NO_LIMIT
+  }
+
   /** Wraps the handler in a span. Replies get none: they belong to the span of their request. */
-  #traced({ queue, handle, isReplyConsumer }: ConsumerSetup): ConsumerSetup['handle'] {
+  #traced(
+    { queue, handle, isReplyConsumer }: ConsumerSetup,
+    limit: HandlerLimit,
+  ): BaseConsumerSetup['handle'] {
     const spans = this.#spans
-    if (spans === undefined || isReplyConsumer) return handle
-    return (delivery) => spans.handled(queue, delivery, () => handle(delivery))
+    if (spans === undefined || isReplyConsumer) return (delivery) => handle(delivery, limit)
+    return (delivery) => spans.handled(queue, delivery, () => handle(delivery, limit))
   }
 
   async #end(consumer: BaseConsumer): Promise<void> {

@@ -53,6 +53,7 @@ export async function openConsumerChannel(
     channel,
     acknowledgements: new Acknowledgements(channel, link, world.clock),
     liveness: link.liveness,
+    clock: world.clock,
     signal: handlers.signal,
     channelClosed: closed.signal,
   }

@@ -17,6 +17,7 @@ import { Isolation, type IsolationMutex } from './isolation.ts'
 import type { Publisher } from './publisher.ts'
 import { type AttemptIdentity, RecentAttempts } from './recent-attempts.ts'
 import type { RecoveringConnection } from './recovering-connection.ts'
+import { retryDecisionOf } from './retry-errors.ts'
 import { type Failure, type MessageCopy, RetryPolicy } from './retry-policy.ts'
 import { SeenMessages } from './seen-messages.ts'
 import type { MqClientWorld } from './world.ts'
@@ -129,7 +130,7 @@ export class DeliveryProcessor {
    */
   process(delivery: Delivery, ended: () => void): void {
     const { identity } = delivery
-    const earlyMs = this.#policy.earlyMs(delivery)
+    const earlyMs = this.#policy.earlyMs(delivery, this.#setup.isOrdered)
     if (earlyMs > 0) {
       void this.#processEarly(delivery, earlyMs, ended)
       return
@@ -337,12 +338,8 @@ export class DeliveryProcessor {
   }
 
   #attempt(run: Run, ended: () => void): void {
-    const { delivery } = run
     if (!this.#mayStart(run)) void this.#skip(run).then(ended)
-    else if (this.#policy.isExpired(delivery)) {
-      const what = `${this.#where}: the message expired before attempt ${delivery.attempt}`
-      void this.#settle(run, { error: mqClientError('MQ_MESSAGE_EXPIRED', what) }).then(ended)
-    } else {
+    else {
       run.node = this.#executing.add(run)
       run.startedMs = this.#clock.monotonicMs()
       run.attemptEnded = ended
@@ -362,7 +359,8 @@ export class DeliveryProcessor {
       await undefined
       await this.#setup.handle(run.delivery)
     } catch (error) {
-      outcome = { error }
+      const decision = retryDecisionOf(error)
+      outcome = decision ? { error: decision.error, decision } : { error }
     }
     this.#conclude(run, outcome)
   }

@@ -1,10 +1,11 @@
-import type { ListNode } from '../../base/index.ts'
+import type { Clock, ListNode } from '../../base/index.ts'
 import { crc32 } from '../../bytes/index.ts'
 import type { FieldValue } from '../core/index.ts'
 import type { Acknowledgements } from './acknowledgements.ts'
 import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
 import { mqClientError } from './errors.ts'
+import { isExpired } from './expiry.ts'
 import type { Liveness } from './liveness.ts'
 import { brokerDeathOf, HEADER, isDeadLetter, markReceivedRoutes } from './message-headers.ts'
 import { type AttemptIdentity, headersCrcOf } from './recent-attempts.ts'
@@ -12,8 +13,8 @@ import { type AttemptIdentity, headersCrcOf } from './recent-attempts.ts'
 /** Metadata of a message, passed to its handler beside the body. */
 export interface MessageContext {
   /**
-   * Aborts when the handler should stop: its channel has closed and the broker redelivers the message, or the client is
-   * closing and `drainTimeoutMs` has passed.
+   * Aborts when the handler should stop: its channel has closed and the broker redelivers the message, `handlerTimeoutMs`
+   * has passed, or the client is closing and `drainTimeoutMs` has passed.
    */
   readonly signal: AbortSignal
   /** True if the message may have been handled before, partly or completely, by any consumer. */
@@ -39,6 +40,7 @@ export interface DeliverySource {
   readonly channel: Channel
   readonly acknowledgements: Acknowledgements
   readonly liveness: Liveness
+  readonly clock: Clock
   /** The handlers' signal. */
   readonly signal: AbortSignal
   /** Aborts only when the channel closes, and so outlasts `signal` during a shutdown. */
@@ -102,6 +104,7 @@ export class Delivery implements MessageContext {
   get redelivered(): boolean {
     return (
       this.hasKnownCopy ||
+      this.runsAlone ||
       this.mayBeRepeated ||
       this.attempt > 1 ||
       this.#replays > 0 ||
@@ -115,10 +118,13 @@ export class Delivery implements MessageContext {
   }
 
   /** The reason why its handler must not start; undefined if it may. */
-  get lostError(): unknown {
+  get startError(): unknown {
     if (this.signal.aborted) return this.signal.reason
-    if (this.canSettle) return undefined
-    return mqClientError('MQ_CONNECTION_LOST', 'the channel closed, and the broker redelivers the message')
+    if (!this.canSettle)
+      return mqClientError('MQ_CONNECTION_LOST', 'the channel closed, and the broker redelivers the message')
+    if (!isExpired(this, this.#source.clock)) return undefined
+    const what = `the message for ${JSON.stringify(this.routingKey)} expired before attempt ${this.attempt}`
+    return mqClientError('MQ_MESSAGE_EXPIRED', what)
   }
 
   /** True if this same attempt may have been delivered before. */
@@ -181,7 +187,7 @@ export class Delivery implements MessageContext {
     return Object.fromEntries(headers ?? [])
   }
 
-  /** See `Liveness.probe`. Start the handler in the same microtask in which this returns undefined, unless there is a `lostError`. */
+  /** See `Liveness.probe`. Start the handler in the same microtask in which this returns undefined, unless there is a `startError`. */
   probe(): Promise<unknown> | undefined {
     const { liveness, channel } = this.#source
     return channel.isOpen ? liveness.probe(channel) : undefined

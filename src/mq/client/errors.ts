@@ -12,6 +12,7 @@ export type MqClientErrorCode =
   | 'MQ_MESSAGE_EXPIRED'
   | 'MQ_CONSUMER_CRASHED'
   | 'MQ_CONSUMER_TIMEOUT'
+  | 'MQ_HANDLER_TIMEOUT'
   | 'MQ_REPLY_TIMEOUT'
   | 'MQ_REQUEST_FAILED'
   | 'MQ_NOT_REPLICATED'
@@ -65,8 +66,9 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   },
   MQ_MESSAGE_EXPIRED: {
     outcome: 'not-executed',
-    meaning: 'A message expired after its delay or before its next attempt, and was dead-lettered.',
-    remedy: 'Raise `expiresMs`, shorten `retryDelaysMs`, or add consumers.',
+    meaning:
+      'A message expired while it waited in a consumer, after its delay or for its next attempt, and was dead-lettered.',
+    remedy: 'Raise `expiresMs`, shorten `retryDelaysMs` or `batchWaitMs`, or add consumers.',
   },
   MQ_CONSUMER_CRASHED: {
     outcome: 'unknown',
@@ -80,6 +82,12 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
     meaning: "A handler ran for longer than the broker's consumer timeout. This counts as a failed attempt.",
     remedy: "Split the work into shorter messages, or raise the timeout (RabbitMQ's `consumer_timeout`).",
   },
+  MQ_HANDLER_TIMEOUT: {
+    outcome: 'unknown',
+    meaning: 'A handler ran for longer than `handlerTimeoutMs`. This counts as a failed attempt.',
+    remedy:
+      "Raise the limit, or find what the handler waits for. Pass the context's `signal` on, so that its work stops.",
+  },
   MQ_REPLY_TIMEOUT: {
     outcome: 'unknown',
     meaning: 'No reply to a request arrived within the time limit.',
@@ -87,8 +95,10 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   },
   MQ_REQUEST_FAILED: {
     outcome: 'executed',
-    meaning: 'The handler of a request failed on its last attempt.',
-    remedy: 'The error message quotes the failure; the request is in `<queue>.dead`.',
+    meaning:
+      'The handler of a request failed on its last attempt or with `nonRetryable`, or its result could not be sent.',
+    remedy:
+      'The message quotes the failure, and `cause.code` is its code, if it has one. A request whose handler failed is in `<queue>.dead`.',
   },
   MQ_NOT_REPLICATED: {
     outcome: 'not-executed',

@@ -173,12 +173,12 @@ function senderOf({ messageId, type, timestamp }: MessageProperties): JsonSender
   return messageId === undefined || type === undefined || timestamp === undefined ? 'exact' : 'javascript'
 }
 
-/** Calls the handler, unless the broker has taken the message back. */
+/** Calls the handler, unless the message has expired or the broker has taken it back. */
 function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Body>): unknown {
   const probe = delivery.probe()
   if (probe) return probe.then(() => start(body, delivery, handler))
-  const { lostError } = delivery
-  if (lostError) throw lostError
+  const { startError } = delivery
+  if (startError) throw startError
   return handler(body, delivery)
 }
 

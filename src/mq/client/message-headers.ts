@@ -14,6 +14,8 @@ export const HEADER = {
   QUEUE: 'fenbu-queue',
   /** On a retry, a dead letter or a failure reply: the handler's error. */
   ERROR: 'fenbu-error',
+  /** On a failure reply: the `code` of the handler's error, if that is a string or a number. */
+  ERROR_CODE: 'fenbu-error-code',
   /** The message was republished to the tail of its queue to reset the broker's delivery count. */
   REQUEUED: 'fenbu-requeued',
   /** Set by earlier releases on a retry that follows a crash. It is only removed. */

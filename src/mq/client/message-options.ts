@@ -41,7 +41,7 @@ export interface SendOptions extends KeyAndDelayOptions {
   readonly headers?: Readonly<Record<string, FieldValue | undefined>>
   /** 0 to 255; takes effect in queues that have `x-max-priority`. Refused together with a key or a delay. */
   readonly priority?: number
-  /** Time to live, in ms, from the end of any delay: after it the message is neither delivered nor retried. Default: unlimited. */
+  /** Time to live, in ms, from the end of any delay: after it no handler starts for the message. Default: unlimited. */
   readonly expiresMs?: number
   /** Time limit for the broker's confirm, in ms. Default: the client's `sendTimeoutMs`. */
   readonly timeoutMs?: number
@@ -62,9 +62,14 @@ export interface ConsumerSize {
 export interface ConsumeOptions extends ConsumerSize {
   /**
    * Delay before each retry, in ms. Default [1 000, 10 000, 60 000]. After the last attempt the message goes to the
-   * queue `<queue>.dead`; with an empty list, after the first.
+   * queue `<queue>.dead`; with an empty list, after the first. A handler can decide otherwise with `nonRetryable` and `retryAfter`.
    */
   readonly retryDelaysMs?: readonly number[]
+  /**
+   * Time limit for each call of the handler, in ms. After it the handler's signal aborts, and the attempt fails with
+   * `MQ_HANDLER_TIMEOUT`. Default: none but the broker's consumer timeout.
+   */
+  readonly handlerTimeoutMs?: number
   /** Called for each dead-lettered message. Default: a process warning. */
   readonly onDead?: (error: unknown, message: MessageContext) => void
   /** Time limit for starting the consumer, in ms. Default: the client's `sendTimeoutMs`. */
@@ -168,6 +173,7 @@ export function resolveRetryDelays(where: string, options: ConsumeOptions): read
     'concurrency',
     'prefetch',
     'retryDelaysMs',
+    'handlerTimeoutMs',
     'onDead',
     'timeoutMs',
     'signal',

@@ -16,13 +16,13 @@ import { shortText } from './options.ts'
 import type { Target } from './outgoing-message.ts'
 import { partitionOf } from './partitions.ts'
 import { LAYOUT_OPTIONS, type LayoutOptions, QueueLayout, type WhenFull } from './queue-layout.ts'
-import { type Requests, reply } from './requests.ts'
+import { type Requests, replyWithFailure, replyWithResult } from './requests.ts'
 import { tableOption } from './table-option.ts'
 import type { Declaration } from './topology.ts'
 
 /**
  * Handles one message. If it returns, the message is acknowledged. If it throws, the message is retried after a delay,
- * and goes to `<queue>.dead` after the last attempt.
+ * and goes to `<queue>.dead` after the last attempt. `nonRetryable` and `retryAfter` change that for one error.
  */
 export type MessageHandler<Body, Reply = unknown> = (
   body: Body,
@@ -148,21 +148,18 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
         declaration: this.#declaration,
         layout: this.#layout,
         batcher,
-        handle: (delivery) =>
-          delivery.message.properties.replyTo === undefined
-            ? this.#format.handle(delivery, handler, batcher !== undefined)
-            : this.#answer(delivery, handler),
-        onDeadLetter: (delivery, error) => {
-          // If the failure reply is lost, the requester times out.
-          reply(this.#core, this.#format, delivery, { error }).catch(() => undefined)
+        handle: (delivery, limit) => {
+          const handled = this.#format.handle(delivery, limit(handler), batcher !== undefined)
+          return delivery.message.properties.replyTo === undefined ? handled : this.#answer(delivery, handled)
         },
+        onDeadLetter: (delivery, error) => replyWithFailure(this.#core, this.#format, delivery, error),
       },
       options,
     )
   }
 
-  async #answer(delivery: Delivery, handler: DeliveryHandler<Body>): Promise<void> {
-    await reply(this.#core, this.#format, delivery, { value: await this.#format.handle(delivery, handler) })
+  async #answer(delivery: Delivery, handled: unknown): Promise<void> {
+    await replyWithResult(this.#core, this.#format, delivery, await handled)
   }
 }
 

@@ -1,5 +1,6 @@
-import { invalidOption, type Timer } from '../../base/index.ts'
-import type { MessageProperties } from '../core/index.ts'
+import { invalidOption, isFenbuError, shownError, type Timer } from '../../base/index.ts'
+import { warn } from '../../telemetry/index.ts'
+import type { FieldTable, FieldValue, MessageProperties } from '../core/index.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
@@ -15,6 +16,8 @@ const REPLIES_EXPIRE_MS = 600_000
 const REPLIES_PREFETCH = 1_000
 /** Maximum number of pending requests. */
 const REQUESTS_MAX = 10_000
+/** Maximum length of the error code in a failure reply. */
+const CODE_CHARS_MAX = 200
 
 interface Waiting {
   readonly answered: (reply: unknown) => void
@@ -129,7 +132,9 @@ export class Requests {
     if (waiting === undefined) return
     const failure = properties.headers?.get(HEADER.ERROR)
     if (typeof failure === 'string') {
-      waiting.failed(mqClientError('MQ_REQUEST_FAILED', failure))
+      const code = properties.headers!.get(HEADER.ERROR_CODE)
+      const cause = Object.assign(new Error(failure), code === undefined ? {} : { code })
+      waiting.failed(mqClientError('MQ_REQUEST_FAILED', failure, { cause }))
       return
     }
     try {
@@ -143,11 +148,43 @@ export class Requests {
   }
 }
 
-/** Publishes the handler's result or error, if the message has a `reply-to`. */
-export async function reply(
+/**
+ * Publishes the result of a handler. Never rejects, because the handler has done its work and must not run again: if the
+ * result cannot be encoded or sent, that is reported here and to the requester.
+ */
+export async function replyWithResult(
   core: ClientCore,
   format: MessageFormat,
-  { message, signal }: Delivery,
+  delivery: Delivery,
+  value: unknown,
+): Promise<void> {
+  // `close` has abandoned the handler, and another consumer answers the request.
+  if (isFenbuError(delivery.signal.reason, 'MQ_CLOSED')) return
+
+  try {
+    await reply(core, format, delivery, { value })
+  } catch (cause) {
+    const what = `the request to ${JSON.stringify(delivery.routingKey)} was handled, but its reply was not sent: ${shownError(cause)}`
+    warn(what, { type: 'FenbuConsumer' })
+    replyWithFailure(core, format, delivery, Object.assign(new Error(what), { code: codeOf(cause) }))
+  }
+}
+
+/** Publishes a failure in the background, if the message is a request. If that reply is lost, the requester times out. */
+export function replyWithFailure(
+  core: ClientCore,
+  format: MessageFormat,
+  delivery: Delivery,
+  error: unknown,
+): void {
+  reply(core, format, delivery, { error }).catch(() => undefined)
+}
+
+/** The reply outlives the delivery's channel: a redelivery of a handled request is skipped, and would get none. */
+async function reply(
+  core: ClientCore,
+  format: MessageFormat,
+  { message }: Delivery,
   answer: { readonly value: unknown } | { readonly error: unknown },
 ): Promise<void> {
   const { replyTo, correlationId, messageId } = message.properties
@@ -165,7 +202,7 @@ export async function reply(
     contentType: format.contentType,
     messageId: core.stamp.nextMessageId(),
     ...(correlation !== undefined && { correlationId: correlation }),
-    ...('error' in answer && { headers: new Map([[HEADER.ERROR, errorText(answer.error)]]) }),
+    ...('error' in answer && { headers: failureHeaders(answer.error) }),
   }
   const body = format.encode('value' in answer ? answer.value : undefined)
   await core.publisher.send({
@@ -173,6 +210,17 @@ export async function reply(
     properties,
     body,
     timeoutMs: core.timeoutMs(destination.name, {}),
-    signal,
   })
+}
+
+function failureHeaders(error: unknown): FieldTable {
+  const headers = new Map<string, FieldValue>([[HEADER.ERROR, errorText(error)]])
+  const code = codeOf(error)
+  return code === undefined ? headers : headers.set(HEADER.ERROR_CODE, code)
+}
+
+function codeOf(error: unknown): string | number | undefined {
+  const code = (error as { readonly code?: unknown } | null | undefined)?.code
+  if (typeof code === 'string') return code.slice(0, CODE_CHARS_MAX)
+  return Number.isFinite(code) ? (code as number) : undefined
 }

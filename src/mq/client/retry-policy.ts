@@ -7,6 +7,7 @@ import {
   withWireTypes,
 } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
+import { expiresAtMs } from './expiry.ts'
 import {
   ATTEMPT_HEADERS,
   BROKER_HEADERS,
@@ -17,6 +18,7 @@ import {
 } from './message-headers.ts'
 import type { Destination } from './outgoing-message.ts'
 import { partitionName } from './partitions.ts'
+import type { RetryDecision } from './retry-errors.ts'
 import { durableQueue, waitingQueueArguments } from './topology.ts'
 
 /** A copy of a delivered message. The original is acknowledged only after the broker has confirmed the copy. */
@@ -28,6 +30,8 @@ export interface MessageCopy {
 /** The reason why a delivery was not handled. */
 export interface Failure {
   readonly error: unknown
+  /** Present if the handler has thrown the result of `nonRetryable` or `retryAfter`. */
+  readonly decision?: RetryDecision
   /** Replaces the retry of a message that has not run, because it came too early or to the wrong queue. */
   readonly copy?: MessageCopy
 }
@@ -36,6 +40,9 @@ type Headers = readonly (readonly [string, FieldValue])[]
 
 /** The waits of a postponed message: 1 s to 2^21 s, the last power of two within a retry delay's range. */
 export const POSTPONE_DELAYS_MS: readonly number[] = Array.from({ length: 22 }, (_, at) => 2 ** at * 1_000)
+
+/** The wait in the broker for a delay of less than a second, in ms. The consumer waits for the rest. */
+const SHORTEST_DELAY_MS = 1
 
 /**
  * Decides where a failed message of one queue goes, and builds the copy. A retry waits in `<queue>.retry.<ms>`, whose TTL
@@ -61,18 +68,13 @@ export class RetryPolicy {
     this.#dead = plainQueue(`${queue}.dead`, deadArguments)
   }
 
-  /** True if the delivery has outlived an expiry that the broker does not know, as copies and delayed messages can. */
-  isExpired(delivery: Delivery): boolean {
-    return delivery.hasOwnExpiry && this.#expiresAtMs(delivery) <= this.#clock.wallMs()
-  }
-
   /**
    * The time until a delayed message or a retry is due, in ms; 0 or less if it may run. A `message-ttl` policy of RabbitMQ
-   * shortens the wait in the broker. A message with a key has no delay, and must keep its position.
+   * shortens the wait in the broker. A message with a key must keep its position in an ordered queue.
    */
-  earlyMs({ message: { properties }, key }: Delivery): number {
+  earlyMs({ message: { properties }, key }: Delivery, isOrdered: boolean): number {
     const { headers } = properties
-    if (headers === undefined || key !== undefined) return 0
+    if (headers === undefined || (isOrdered && key !== undefined)) return 0
     const dueMs = Math.max(timeOf(headers.get(HEADER.RETRY_AT)), timeOf(headers.get(HEADER.DUE_AT)))
     return dueMs > 0 ? dueMs - this.#clock.wallMs() : 0
   }
@@ -94,10 +96,14 @@ export class RetryPolicy {
   }
 
   /** The delay before the next attempt; undefined if none is left, none can succeed, or the message would expire first. */
-  retryDelayMs(delivery: Delivery, { error }: Failure): number | undefined {
-    const delayMs = this.#delaysMs[delivery.attempt - 1]
-    if (delayMs === undefined || isFenbuError(error, 'MQ_MESSAGE_REFUSED')) return undefined
-    return this.#expiresAtMs(delivery) <= this.#clock.wallMs() + delayMs ? undefined : delayMs
+  retryDelayMs(delivery: Delivery, { error, decision }: Failure): number | undefined {
+    const usualMs = this.#delaysMs[delivery.attempt - 1]
+    if (usualMs === undefined) return undefined
+    if (decision === undefined && isFenbuError(error, 'MQ_MESSAGE_REFUSED')) return undefined
+
+    const delayMs = decision ? decision.delayMs : usualMs
+    if (delayMs === undefined) return undefined
+    return expiresAtMs(delivery, this.#clock) <= this.#clock.wallMs() + delayMs ? undefined : delayMs
   }
 
   /** The copy for the next attempt, if there is one. */
@@ -111,7 +117,7 @@ export class RetryPolicy {
       [HEADER.RETRY_AT, Math.floor(this.#clock.wallMs()) + delayMs],
       ...this.#expiryHeader(delivery),
     ])
-    return { destination: this.#retryQueues[attempt - 2]!, properties }
+    return { destination: this.#retryQueue(delayMs), properties }
   }
 
   /** The copy for the dead-letter queue, where it never expires. */
@@ -139,21 +145,18 @@ export class RetryPolicy {
   }
 
   #expiryHeader(delivery: Delivery): Headers {
-    const atMs = this.#expiresAtMs(delivery)
+    const atMs = expiresAtMs(delivery, this.#clock)
     return Number.isFinite(atMs) ? [[HEADER.EXPIRES_AT, Math.ceil(atMs)]] : []
   }
 
-  /** Wall-clock time at which the message expires; infinite if it never does. */
-  #expiresAtMs({ message, hasOwnExpiry, receivedMs }: Delivery): number {
-    const { expiration, timestamp, headers } = message.properties
-    const header = headers?.get(HEADER.EXPIRES_AT)
-    if (typeof header === 'number' && (hasOwnExpiry || expiration !== undefined)) return header
-    const ttlMs = Number(expiration)
-    if (!Number.isFinite(ttlMs)) return Number.POSITIVE_INFINITY
-    // Other clients send only a TTL. It began at their timestamp (whole seconds), unless the delivery contradicts that.
-    const arrivedMs = this.#clock.wallMs() - (this.#clock.monotonicMs() - receivedMs)
-    const sentMs = timestamp === undefined ? arrivedMs : Math.min(arrivedMs, (timestamp + 1) * 1_000)
-    return (sentMs + ttlMs > arrivedMs ? sentMs : arrivedMs) + ttlMs
+  /**
+   * A delay of `retryAfter` gets no queue of its own, because there could be any number of them. Its copy waits in that of
+   * a shorter delay, arrives early, and is postponed for the rest.
+   */
+  #retryQueue(delayMs: number): Destination {
+    const configured = this.#retryQueues[this.#delaysMs.indexOf(delayMs)]
+    if (configured) return configured
+    return retryQueue(this.#queue, POSTPONE_DELAYS_MS.findLast((ms) => ms <= delayMs) ?? SHORTEST_DELAY_MS)
   }
 }
 

@@ -222,7 +222,7 @@ export class TopicHandle<Event> implements Topic<Event> {
         },
         layout,
         batcher,
-        handle: (delivery) => this.#format.handle(delivery, handler, batcher !== undefined),
+        handle: (delivery, limit) => this.#format.handle(delivery, limit(handler), batcher !== undefined),
       },
       options,
     )
