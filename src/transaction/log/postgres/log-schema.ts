@@ -20,6 +20,9 @@ interface FoundLog {
 /** The names of the log's tables in a statement, but not that of the advisory lock. */
 const TABLE = /(?<!hashtext\(')\bfenbu_(?:coordinator|decision|saga)\b/g
 
+/** It changes the table that each renewal changes too, so it needs no further privilege and waits for no further lock. */
+const WRITABLE = 'with writable as (update fenbu_coordinator set lease_ends = null where false)'
+
 /** Parameter: the name of this process's coordinator table. */
 const LOGS = `select relnamespace::regnamespace::text as schema, oid is not distinct from to_regclass($1)::oid as "isOwn",
   ${IS_DEDICATED} as "isDedicated"
@@ -44,8 +47,7 @@ export function inSchema(engine: LogEngine, schema: string | undefined): LogEngi
  * recovery would presume an abort. The engine then replaces the connection, as after any refused write.
  */
 export function readingOnPrimary(engine: LogQueries): LogQueries {
-  const asWrite = (text: string): string =>
-    text.startsWith('select ') ? `with writable as (delete from fenbu_decision where false) ${text}` : text
+  const asWrite = (text: string): string => (text.startsWith('select ') ? `${WRITABLE} ${text}` : text)
   return {
     query: (text, ...rest) => engine.query(asWrite(text), ...rest),
     repeat: (name, text, ...rest) => engine.repeat(name, asWrite(text), ...rest),
