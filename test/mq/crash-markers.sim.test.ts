@@ -75,6 +75,21 @@ describe('a job that blocks the event loop beyond the heartbeat', () => {
   })
 })
 
+it('a blocking job that fails in an ordered queue, before the loss is noticed, is not repeated for ever', async () => {
+  const { broker, client, run, until, resetLinks } = await start()
+  const queue = client().queue('q', ORDERED)
+  const dead = []
+  const compute = () => {
+    broker.server.time.jumpWall(30_000)
+    resetLinks()
+    throw new Error('failed')
+  }
+  await run(queue.send('report', { key: 'k' }))
+  await run(queue.consume(compute, { onDead: (error) => void dead.push(error) }))
+  await until(() => dead.length > 0)
+  expect(dead).toMatchObject([{ code: 'MQ_CONSUMER_CRASHED' }])
+})
+
 describe('a message that crashes its consumers', () => {
   it('is dead-lettered from a batch, whose other messages do not wait for their batches to fill', async () => {
     const { client, run, crashing } = await start()

@@ -64,6 +64,8 @@ export class CrashMarker {
   #channel: Channel | undefined
   /** True from a successful `read` until `remove`. */
   #exists = false
+  /** True if the last `read` found runs. */
+  #hasEarlierRuns = false
   /** True if the marker may hold a record of this process's run. */
   #isRecorded = false
   /** The delivery tag of that record on `#channel`. */
@@ -91,6 +93,7 @@ export class CrashMarker {
         runs.push(run.properties.type ?? '')
       }
     })
+    this.#hasEarlierRuns = runs.length > 0
     return evidenceOf(runs)
   }
 
@@ -118,6 +121,8 @@ export class CrashMarker {
 
   /** Removes only the record of this run, and leaves the earlier ones for the next run of the message. */
   async retract(): Promise<void> {
+    if (!this.#hasEarlierRuns) return await this.remove()
+
     const deliveryTag = this.#recordTag
     if (deliveryTag !== undefined && this.#channel?.isOpen) {
       this.#channel.send('basic.ack', { deliveryTag })

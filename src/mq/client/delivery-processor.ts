@@ -410,7 +410,8 @@ export class DeliveryProcessor {
     if (delayMs !== undefined && delivery.canSettle) {
       this.counters.retried++
       delivery.retryInPlace(delayMs)
-      return marker?.retract() ?? Promise.resolve()
+      if (marker === undefined) return Promise.resolve()
+      return this.#isCauseOfLoss(run) ? marker.release() : marker.retract()
     }
     return new Promise((resolve) => {
       const onHeld = (): void => {
