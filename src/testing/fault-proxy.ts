@@ -193,7 +193,8 @@ function listen(port: number): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer({ noDelay: true })
     server.once('error', reject)
-    server.listen(port, '127.0.0.1', () => resolve(server))
+    // Exclusive, because workers of `node:cluster` would otherwise share one proxy port.
+    server.listen({ host: '127.0.0.1', port, exclusive: true }, () => resolve(server))
   })
 }
 

@@ -111,7 +111,9 @@ export function listen(server: Server, address: Address): Promise<void> {
       server.on('error', (error) => process.emitWarning(error))
       resolve()
     }
-    runDetached(() => server.listen(address.port, address.host, listening))
+    // Workers of `node:cluster` share the primary's socket unless it is exclusive, so port 0 would give them all one port.
+    const { host, port } = address
+    runDetached(() => server.listen({ host, port, exclusive: port === 0 }, listening))
   })
 }
 
