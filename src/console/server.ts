@@ -214,7 +214,10 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
 }
 
 function openEvents(response: ServerResponse): (event: ViewEvent | ActionEvent) => void {
-  response.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream' }).flushHeaders()
+  // Without `x-accel-buffering`, nginx holds back the events until its buffer is full.
+  response
+    .writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
+    .flushHeaders()
   return (event) => void response.write(`data: ${JSON.stringify(event)}\n\n`)
 }
 

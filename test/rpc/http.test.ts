@@ -309,6 +309,7 @@ describe('a stream over HTTP', () => {
     const headers = { ...JSON_TYPE, accept: 'text/event-stream' }
     const response = await fetch(`${url}/s/count`, { method: 'POST', headers, body: '[2]' })
     expect(response.headers.get('content-type')).toBe('text/event-stream')
+    expect(response.headers.get('x-accel-buffering')).toBe('no')
     expect(await response.text()).toBe('data: 1\n\ndata: 2\n\nevent: end\ndata:\n\n')
   })
 

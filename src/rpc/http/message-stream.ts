@@ -66,6 +66,8 @@ export class MessageStream {
       'content-type': format.contentType,
       'cache-control': 'no-store',
       'x-content-type-options': 'nosniff',
+      // By default nginx holds back a response until its buffer is full.
+      'x-accel-buffering': 'no',
     })
     response.flushHeaders()
     this.#timers = unrefTimers
