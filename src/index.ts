@@ -8,6 +8,7 @@ export {
   type ConnectTargets,
   connect,
   type HealthOptions,
+  type ShutdownOptions,
 } from './app/index.ts'
 export { FenbuError, isFenbuError, type Outcome } from './base/index.ts'
 export { type Logger, type LogRecord, useLogger } from './telemetry/index.ts'

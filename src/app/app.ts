@@ -9,6 +9,7 @@ import type { OpenedRegistry } from '../registry/index.ts'
 import type { Certificates, MetricSource, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
 import type { Transactions } from '../transaction/index.ts'
+import type { ShutdownOptions } from './drain-time.ts'
 import type { AppHealth, HealthOptions } from './health.ts'
 import type { CloseOnSignalOptions } from './signal-shutdown.ts'
 import type { AppStatus } from './status.ts'
@@ -100,16 +101,16 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
    */
   closeOnSignal(options?: CloseOnSignalOptions): void
   /**
-   * The first two steps of `close`: stops intake and waits for the work in flight. Outgoing calls, publishing, locks and
-   * transactions keep working until `close`. Idempotent.
+   * The first two steps of `close`: stops intake and waits for the work in flight. Outgoing calls, calls to the
+   * application's own services, publishing, locks and transactions keep working until `close`. Idempotent.
    */
-  drain(): Promise<void>
+  drain(options?: ShutdownOptions): Promise<void>
   /**
-   * Shuts down in three steps. Intake stops: consumers, calls from other processes, saga recovery and outbox polling.
-   * Work in flight finishes, and can still use services, the broker, locks, ids and transactions. Then registrations,
-   * sessions and connections close. Idempotent.
+   * Shuts down in three steps. Intake stops: consumers, calls from other processes, the terms of leaders, saga recovery
+   * and outbox polling. Handlers, leaders, holders of locks and transactions finish within the drain time, and can still
+   * use every client. Then registrations, sessions and connections close. Idempotent.
    */
-  close(): Promise<void>
+  close(options?: ShutdownOptions): Promise<void>
 }
 
 /** The argument of `App.reloadTls`. */

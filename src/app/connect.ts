@@ -100,6 +100,7 @@ async function open(
     sessions: new AppSessions(targets.session, embedded, options),
     coordination,
     registry,
+    hasRegistry: targets.hasRegistry,
     registryRules,
     limitStore,
     lockTls,

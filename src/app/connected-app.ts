@@ -17,9 +17,11 @@ import {
   type RpcServer,
 } from '../rpc/index.ts'
 import { runningCall, withCertificates } from '../rpc/internal.ts'
+import { warn } from '../telemetry/index.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { App, AppCertificates } from './app.ts'
 import { closeAll } from './close-all.ts'
+import { DrainTime, drainTimeOption, type ShutdownOptions } from './drain-time.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
 import { type AppHealth, type HealthOptions, healthOf } from './health.ts'
@@ -27,6 +29,7 @@ import { idMetrics } from './id-metrics.ts'
 import { mqMetrics } from './mq-metrics.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import { untilListed } from './own-instance.ts'
+import { drainWork, finishLateWork } from './running-work.ts'
 import type { AppSessions } from './sessions.ts'
 import { type CloseOnSignalOptions, SignalShutdown } from './signal-shutdown.ts'
 import {
@@ -39,10 +42,15 @@ import {
 } from './status.ts'
 import type { AppTransactions } from './transactions.ts'
 
+/** Time for the last answers, events and confirms when the drain time is used up, in ms. */
+const LAST_STEPS_MS = 1_000
+
 /** The engines that connect() opened. */
 export interface Engines {
   readonly coordination: ZooKeeperEngine | undefined
   readonly registry: OpenedRegistry
+  /** False if `registry` is the empty one that stands in when no URL names any. */
+  readonly hasRegistry: boolean
   /** The rules in the registry's engine, if the application has no coordination. */
   readonly registryRules: RuleSource | undefined
   readonly limitStore: LimitStore | undefined
@@ -85,6 +93,7 @@ export class ConnectedApp implements App {
   #idSources: IdSources | undefined
   #server: Promise<RpcServer> | undefined
   #openServer: RpcServer | undefined
+  #drainTime: DrainTime | undefined
   #draining: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #signals: SignalShutdown | undefined
@@ -265,18 +274,20 @@ export class ConnectedApp implements App {
   }
 
   closeOnSignal(options?: CloseOnSignalOptions): void {
-    const signals = new SignalShutdown(this, options)
+    const signals = new SignalShutdown(this, this.#parts.options.drainTimeoutMs, options)
     this.#signals?.cancel()
     this.#signals = signals
   }
 
-  drain(): Promise<void> {
-    this.#draining ??= this.#drain()
+  drain(options?: ShutdownOptions): Promise<void> {
+    const time = this.#timeOf('drain', options)
+    this.#draining ??= drainWork(this.#parts, this.#openedServer(), time)
     return this.#draining
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#close()
+  close(options?: ShutdownOptions): Promise<void> {
+    const time = this.#timeOf('close', options)
+    this.#closing ??= this.#close(time)
     return this.#closing
   }
 
@@ -288,7 +299,7 @@ export class ConnectedApp implements App {
     if (consume) await this.#client.reloadTls(consume)
     if (!renewed) return
     this.#provideOptions = renewed
-    await (await this.#server?.catch(() => undefined))?.reloadTls(provide)
+    await (await this.#openedServer())?.reloadTls(provide)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -323,6 +334,7 @@ export class ConnectedApp implements App {
         metrics: [...this.#metricSources, ...(this.#parts.options.provide?.metrics ?? [])],
         registry: this.registry,
       })
+      if (!this.#parts.hasRegistry) warnOfMissingRegistry(this.#openServer)
       return this.#openServer
     } catch (error) {
       // Allow another attempt: a port that is in use now may be free later.
@@ -331,24 +343,39 @@ export class ConnectedApp implements App {
     }
   }
 
-  /** Stops every source of new work at once, and resolves when the work in flight has finished or timed out. */
-  async #drain(): Promise<void> {
-    const { mq, transactions, options } = this.#parts
-    const ownWork = Promise.all([mq?.client.stopConsuming(), transactions?.client.stopRecovery()])
-    // With a custom `consume.server`, own calls may use a socket and would be refused like any other.
-    if (options.consume.server !== undefined) await ownWork
-    const server = await this.#server?.catch(() => undefined)
-    await Promise.all([ownWork, server?.drain({ ownWork })])
+  /** Resolves with undefined if no server was opened, or if that has failed. */
+  async #openedServer(): Promise<RpcServer | undefined> {
+    return await this.#server?.catch(() => undefined)
   }
 
-  /** Closes nothing that work in flight may need (services, broker, locks, ids, transactions) before the drain ends. */
-  async #close(): Promise<void> {
-    const { embedded, transactions } = this.#parts
-    const failures = await closeAll([
-      () => this.drain(),
-      async () => transactions?.client.flush(),
-      async () => this.#parts.mq?.close(),
-      async () => transactions?.client.close(),
+  /**
+   * Starts the drain time, or continues the one that runs. Reads only `timeoutMs`: as event listeners, `drain` and
+   * `close` get other arguments, such as the name of a signal.
+   */
+  #timeOf(where: string, options: ShutdownOptions | undefined): DrainTime {
+    const timeoutMs = drainTimeOption(where, 'timeoutMs', options?.timeoutMs)
+    if (this.#drainTime === undefined || timeoutMs !== undefined)
+      this.#drainTime = new DrainTime(timeoutMs ?? this.#parts.options.drainTimeoutMs)
+    return this.#drainTime
+  }
+
+  /** Closes nothing that the application's work may use before that work has ended or exceeded the drain time. */
+  async #close(time: DrainTime): Promise<void> {
+    const { embedded, mq, transactions } = this.#parts
+    const drainFailures = await closeAll([() => this.drain()])
+
+    const lastSteps = time.extendedBy(LAST_STEPS_MS)
+    const closeFailures = await closeAll([
+      () => finishLateWork(this.#parts, time, lastSteps),
+      // With `ownWork`, calls in flight can still call the application's other services.
+      async () => this.#openServer?.drain({ timeoutMs: lastSteps.leftMs, ownWork: Promise.resolve() }),
+      async () => {
+        const { leftMs } = lastSteps
+        if (leftMs !== undefined) mq?.client.setDrainTimeout(leftMs)
+        await mq?.close()
+      },
+      // A transaction that outlasts the drain time keeps its decision log until it ends.
+      () => lastSteps.waitFor(transactions?.client.close()),
       () => this.#client.close(),
       async () => {
         if (this.#parts.options.rules !== this.#rules) await this.#rules?.close()
@@ -364,8 +391,16 @@ export class ConnectedApp implements App {
     ])
     this.#parts.releaseLogger?.()
     this.#signals?.cancel()
+    const failures = [...drainFailures, ...closeFailures]
     if (failures.length > 0) throw failures[0]
   }
+}
+
+function warnOfMissingRegistry({ address }: RpcServer): void {
+  warn(
+    `this application provides services on ${formatAddress(address)}, but has no registry, so no consumer can discover them; name one in connect({ registry: URL, … }) or FENBU_REGISTRY_URL, or name static: if the consumers know the address`,
+    { type: 'FenbuNoRegistry' },
+  )
 }
 
 function ruleSource({ options: { rules }, coordination, registryRules }: AppParts): RuleSource | undefined {

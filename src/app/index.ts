@@ -1,5 +1,6 @@
 export type { App, AppCertificates } from './app.ts'
 export { connect } from './connect.ts'
+export type { ShutdownOptions } from './drain-time.ts'
 export { APP_ERRORS, type AppErrorCode, appError } from './errors.ts'
 export type { AppHealth, HealthOptions } from './health.ts'
 export { CONNECT_DEFAULTS, type ConnectOptions } from './options.ts'

@@ -12,6 +12,7 @@ import type { MqClientOptions } from '../mq/client/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'
 import type { Logger } from '../telemetry/index.ts'
+import { drainTimeOption } from './drain-time.ts'
 import type { AppTransactionsOptions } from './transactions.ts'
 
 export interface ConnectOptions {
@@ -28,6 +29,11 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal
   /** Time for which this process's registrations and locks outlive it, in ms. Default 10 000. */
   readonly sessionTimeoutMs?: number
+  /**
+   * The drain time: how long all running work gets to finish at shutdown, in ms. By default calls get 10 000, message
+   * handlers `mq.drainTimeoutMs`, leaders their `ttlMs`, and other holders of locks 3 000.
+   */
+  readonly drainTimeoutMs?: number
   /**
    * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `amqps:` URLs, and for `rediss:` as registry or limit store:
    * `ca` verifies the server, `cert` and `key` identify the client.
@@ -73,6 +79,7 @@ export interface ResolvedConnectOptions {
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
   readonly sessionTimeoutMs: number
+  readonly drainTimeoutMs: number | undefined
   readonly tls: TlsOptions | undefined
   readonly provide: Omit<RpcServerOptions, 'registry'>
   readonly consume: Omit<RpcClientOptions, 'registry'>
@@ -90,6 +97,7 @@ export const CONNECT_DEFAULTS: ResolvedConnectOptions = {
   timeoutMs: 10_000,
   signal: undefined,
   sessionTimeoutMs: 10_000,
+  drainTimeoutMs: undefined,
   tls: undefined,
   provide: {},
   consume: {},
@@ -115,6 +123,7 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
     timeoutMs: duration('timeoutMs'),
     signal: options.signal,
     sessionTimeoutMs: duration('sessionTimeoutMs'),
+    drainTimeoutMs: drainTimeOption(where, 'drainTimeoutMs', options.drainTimeoutMs),
     tls: options.tls,
     provide: checkAdvertisedHost({ ...compression, ...objectOption('provide', options.provide) }),
     consume: { ...compression, ...objectOption('consume', options.consume) },

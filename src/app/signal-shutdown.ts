@@ -9,6 +9,7 @@ import {
   TIMER_MS_MAX,
   textsOption,
   wholeNumberOption,
+  withTimeout,
 } from '../base/index.ts'
 import { nodeTimers } from '../host/index.ts'
 import { closeAll } from './close-all.ts'
@@ -21,9 +22,12 @@ export interface CloseOnSignalOptions {
    * a load balancer can stop sending it. Default 0.
    */
   readonly delayMs?: number
-  /** Limit on the whole shutdown after the delay, in ms. Default 60 000. */
+  /**
+   * Time after the delay at which the process ends even if the shutdown has not, in ms. Default 60 000, or 10 000 more than
+   * `drainTimeoutMs` of `connect` if that is longer.
+   */
   readonly timeoutMs?: number
-  /** Runs together with the drain, while the application is still usable: close the HTTP server here. */
+  /** Runs together with the drain, within the drain time and while the application is still usable: close the HTTP server here. */
   readonly onDrain?: () => unknown
   /** Runs after the application has closed: close the database pools here. */
   readonly onClosed?: () => unknown
@@ -35,6 +39,8 @@ interface Closable {
 }
 
 const TIMEOUT_MS_DEFAULT = 60_000
+/** Time that the default timeout leaves for closing after the drain time, in ms. */
+const CLOSING_MS = 10_000
 /** A process group gets Ctrl-C, and a parent such as `node --watch` or npm forwards it: it arrives twice within this time, in ms. */
 const FORWARDED_MS = 1_000
 const WHERE = 'closeOnSignal'
@@ -49,9 +55,10 @@ export class SignalShutdown {
   readonly #signals: readonly string[]
   readonly #delayMs: number
   readonly #timeoutMs: number
+  readonly #drainTimeoutMs: number | undefined
   #first: { readonly signal: NodeJS.Signals; readonly atMs: number } | undefined
 
-  constructor(app: Closable, options: CloseOnSignalOptions = {}) {
+  constructor(app: Closable, drainTimeoutMs: number | undefined, options: CloseOnSignalOptions = {}) {
     checkKnownOptions(WHERE, options, ['signals', 'delayMs', 'timeoutMs', 'onDrain', 'onClosed'])
     for (const name of ['onDrain', 'onClosed'] as const)
       if (options[name] !== undefined) checkFunction(WHERE, name, options[name])
@@ -63,10 +70,11 @@ export class SignalShutdown {
       WHERE,
       'timeoutMs',
       options.timeoutMs,
-      TIMEOUT_MS_DEFAULT,
+      Math.min(Math.max(TIMEOUT_MS_DEFAULT, (drainTimeoutMs ?? 0) + CLOSING_MS), TIMER_MS_MAX),
       1,
       TIMER_MS_MAX,
     )
+    this.#drainTimeoutMs = drainTimeoutMs
     this.#app = app
     this.#options = options
     for (const signal of this.#signals) process.on(signal, this.#onSignal)
@@ -97,8 +105,8 @@ export class SignalShutdown {
       report(`it did not finish within ${this.#timeoutMs} ms (timeoutMs of ${WHERE})`)
       process.exit()
     })
-    const { onDrain, onClosed } = this.#options
-    const draining = [() => this.#app.drain(), async () => onDrain?.()].map((step) => closeAll([step]))
+    const { onClosed } = this.#options
+    const draining = [() => this.#app.drain(), () => this.#runOnDrain()].map((step) => closeAll([step]))
     const failures = [
       ...(await Promise.all(draining)).flat(),
       ...(await closeAll([() => this.#app.close(), async () => onClosed?.()])),
@@ -107,6 +115,17 @@ export class SignalShutdown {
     for (const failure of new Set(failures)) report(shownError(failure))
     running.delete(this)
     if (running.size === 0) process.exit()
+  }
+
+  async #runOnDrain(): Promise<void> {
+    const { onDrain } = this.#options
+    const limitMs = this.#drainTimeoutMs
+    const work = Promise.resolve(onDrain?.())
+    if (limitMs === undefined) await work
+    else
+      await withTimeout(nodeTimers, limitMs, work, () =>
+        report(`onDrain did not finish within ${limitMs} ms (drainTimeoutMs of connect)`),
+      )
   }
 }
 

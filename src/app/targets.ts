@@ -64,6 +64,8 @@ export interface ResolvedTargets extends RegistryTargets {
   readonly coordination: string | undefined
   /** The first of `registries`. */
   readonly registry: string
+  /** False if no URL names a registry, so that `registry` is an empty one. */
+  readonly hasRegistry: boolean
   readonly lock: LocksTarget | undefined
   /** True if the registry and coordination use the same engine, and so one connection and session. */
   readonly shared: boolean
@@ -122,6 +124,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
   return {
     coordination,
     registry,
+    hasRegistry: (given.registry ?? coordination) !== undefined,
     ...registryTargets(registries, coordination, given.limits),
     lock,
     shared: registry === coordination,
@@ -144,6 +147,7 @@ function targetsOfSingleUrl(url: string): ResolvedTargets {
   return {
     coordination: isCoordinator ? url : undefined,
     registry: url,
+    hasRegistry: true,
     ...registryTargets([url], isCoordinator ? url : undefined, undefined),
     lock: canServeAs(scheme, 'lock') ? url : undefined,
     shared: isCoordinator,

@@ -1,4 +1,4 @@
-export { type Address, formatAddress, isLoopback, parseAddress } from './address.ts'
+export { type Address, formatAddress, isDialable, isLoopback, parseAddress } from './address.ts'
 export { Alarm } from './alarm.ts'
 export { Connection } from './connection/connection.ts'
 export { BudgetShare, MemoryBudget } from './connection/memory-budget.ts'

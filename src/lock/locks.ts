@@ -76,6 +76,20 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   counter(name: string): SharedCounter
   /** Resolves once the engine has answered; fails with `LOCK_UNREACHABLE`. */
   ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
+  /**
+   * The first step of an application's shutdown: ends every term and campaign of `lead`, and waits for their `work` up
+   * to `timeoutMs`, by default its `ttlMs`. All other methods keep working.
+   *
+   * @internal
+   */
+  resignLeaders(timeoutMs?: number): Promise<void>
+  /**
+   * Waits up to `timeoutMs` until no request waits for a lock or holds one. Returns the names of the locks that are
+   * still in use. The leases of worker ids do not count.
+   *
+   * @internal
+   */
+  waitForUsers(timeoutMs: number): Promise<readonly string[]>
   /** Cancels all waits and ends every term of `lead`, waits up to `ttlMs` for their `work`, then releases all locks. */
   close(): Promise<void>
 }

@@ -9,6 +9,7 @@ export {
   type MetricSource,
   Metrics,
 } from './metrics.ts'
+export { isObservable, type Observable, warningOfObservables } from './observable-warning.ts'
 export { ObserverFailures } from './observer-failures.ts'
 export { expose, prometheusText } from './prometheus.ts'
 export { TaskLog } from './task-log.ts'

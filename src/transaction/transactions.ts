@@ -1,7 +1,15 @@
 import { renewed } from '../atomic-commit/index.ts'
-import { type AsyncClosable, checkFunction, invalidOption, shownError, withTimeout } from '../base/index.ts'
+import {
+  type AsyncClosable,
+  checkFunction,
+  invalidOption,
+  shownError,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+  withTimeout,
+} from '../base/index.ts'
 import type { Client } from '../rpc/index.ts'
-import type { MetricSource } from '../telemetry/index.ts'
+import { type MetricSource, warningOfObservables } from '../telemetry/index.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { isSerializationFailure, TxAborted, txError } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
@@ -39,7 +47,7 @@ import type { TransactionWorld } from './world.ts'
 /** Poll interval for outbox events that other processes have left, in ms. */
 const POLL_MS = 1_000
 const BARRIER_ATTEMPTS_MAX = 5
-/** Longest wait of `stopRecovery`, ms: a transaction may be waiting for the shutdown to cancel its call. */
+/** Default limit of `stopRecovery`, ms: a transaction may be waiting for the shutdown to cancel its call. */
 const STOP_RECOVERY_MS = 10_000
 
 type Work<Result> = (tx: Transaction) => Promise<Result>
@@ -280,6 +288,7 @@ export class Transactions implements AsyncClosable {
     handler: (message: Message, tx: Transaction, context: Context) => Promise<void>,
   ): (message: Message, context: Context) => Promise<void> {
     const barrier = this.#barrierOf('idempotent', database)
+    const handle = warningOfObservables(`the idempotent handler ${name}`, handler)
     return async (message, context) => {
       const { messageId } = context
       if (messageId === undefined)
@@ -293,7 +302,7 @@ export class Transactions implements AsyncClosable {
       await this.#behindBarrier<void>(
         barrier,
         (branch, handle) => barrier.message(branch, messageId, name, message, handle),
-        (tx) => handler(message, tx, context),
+        (tx) => handle(message, tx, context),
       )
     }
   }
@@ -393,12 +402,20 @@ export class Transactions implements AsyncClosable {
   /**
    * Stops taking over the sagas and outbox events of other processes, as the first step of a shutdown. Transactions can
    * still be run, and their own steps and events are completed. Resolves when those that are running now have ended, or
-   * after 10 s.
+   * after `timeoutMs` (default 10 000).
    */
-  async stopRecovery(): Promise<void> {
+  async stopRecovery(options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
+    const timeoutMs = wholeNumberOption(
+      'stopRecovery',
+      'timeoutMs',
+      options?.timeoutMs,
+      STOP_RECOVERY_MS,
+      0,
+      TIMER_MS_MAX,
+    )
     for (const outbox of this.#outboxes.values()) outbox.stopPolling()
     const running = Promise.allSettled([this.#steps.close(), ...this.#running.values()])
-    await withTimeout<unknown>(this.#world.timers, STOP_RECOVERY_MS, running, () => {})
+    await withTimeout<unknown>(this.#world.timers, timeoutMs, running, () => {})
   }
 
   /**

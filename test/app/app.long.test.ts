@@ -60,9 +60,10 @@ describe('an application', () => {
     const { stat } = await one.coordination.get(`/fenbu/locks/lock%3Asku%2F42/${node}`)
     expect(stat).toMatchObject({ ephemeralOwner: one.coordination.session?.id, czxid: lease.token.value })
     const next = two.locks.lock('sku/42')
-    await one.close()
+    await one.close({ timeoutMs: 0 })
     expect(lease.isHeld()).toBe(false)
-    expect(fenced(await next).token.value).toBeGreaterThan(lease.token.value)
+    await using successor = fenced(await next)
+    expect(successor.token.value).toBeGreaterThan(lease.token.value)
   })
 
   it('makes ids that no other application makes', async () => {

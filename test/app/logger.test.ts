@@ -56,7 +56,7 @@ describe('the logger of an application', () => {
     for (const engine of ['amqp', 'zookeeper'])
       for (const event of ['connection.lost', 'connection.restored']) await seen({ event, engine })
     await app.lock('held at the end')
-    await app.close()
+    await app.close({ timeoutMs: 0 })
     expect(records.filter(({ event }) => event === 'lock.lost')).toHaveLength(1)
   })
 

@@ -1,7 +1,12 @@
-import { readFileSync } from 'node:fs'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
+import { currentCall } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { openSqlite } from '../../src/transaction/index.ts'
 import { gate } from '../rpc/fixture.ts'
 
 interface Stock {
@@ -94,5 +99,137 @@ describe('an application that is closed', () => {
     expect(await post()).toBe(503)
     hold.open()
     await Promise.all([report, closed])
+  })
+})
+
+/** An application with a database, and a function that uses its broker, locks, ids and own service. */
+async function appWithClients(options = {}) {
+  const directory = mkdtempSync(join(tmpdir(), 'fenbu-shutdown-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const shop = await openSqlite(`sqlite:${join(directory, 'shop.db')}`)
+  onTestFinished(() => shop.close())
+  const server = await startServer()
+  onTestFinished(() => server.close())
+  const transactions = { log: `sqlite:${join(directory, 'log.db')}`, databases: { shop } }
+  const app = await connect(server.url, { transactions, ...options })
+  onTestFinished(() => app.close())
+  await app.provide('stock', { take: () => 1 })
+  const stock = app.service<Stock>('stock', { timeoutMs: 60_000 })
+  const ids = await app.ids('order')
+  const useClients = async (): Promise<number> => {
+    await (await app.lock('sku', { timeoutMs: 60_000 })).close()
+    await app.queue('audit').send(String(ids.next()))
+    return await stock.take()
+  }
+  return { server, app, useClients }
+}
+
+describe('the work of an application', () => {
+  const starters = {
+    'a leader': (app, work) => void app.locks.lead('job', work).catch(() => {}),
+    async 'the holder of a lock'(app, work) {
+      await using _lease = await app.lock('job')
+      await work()
+    },
+    'a transaction': (app, work) => app.transaction(work),
+  }
+
+  it.each(Object.entries(starters))(
+    'ends before the drain does, and keeps its clients: %s',
+    async (_kind, start) => {
+      const { app, useClients } = await appWithClients({ drainTimeoutMs: 600_000 })
+      const [started, hold] = [gate(), gate()]
+      const events = []
+      void start(app, async () => {
+        started.open()
+        await hold.opened
+        events.push(await useClients().catch((error) => error))
+      })
+      await started.opened
+      const drained = app.drain().then(() => events.push('drained'))
+      const closed = app.close()
+      for await (const list of app.registry.watch('stock')) if (list.instances[0]?.state !== 'up') break
+      hold.open()
+      await Promise.all([drained, closed])
+      expect(events).toEqual([1, 'drained'])
+    },
+  )
+
+  it('keeps its clients and own services between the drain and the close', async () => {
+    const { app, useClients } = await appWithClients()
+    await app.drain()
+    expect(await useClients()).toBe(1)
+  })
+
+  it('hands over its leadership in the drain, and wins no other', async () => {
+    const { app, server } = await appWithClients()
+    await using other = await connect(server.url)
+    const held = await other.lock('standby')
+    const [elected, standbyWork] = [gate(), vi.fn()]
+    const outcomes = []
+    const work = async (term) => {
+      elected.open()
+      await once(term.signal, 'abort')
+    }
+    const leading = [app.locks.lead('job', work), app.locks.lead('standby', standbyWork)].map((lead) =>
+      lead.catch(({ code }) => outcomes.push(code)),
+    )
+    await elected.opened
+
+    await app.drain()
+    await held.close()
+    for (const name of ['job', 'standby']) await (await other.lock(name, { timeoutMs: 60_000 })).close()
+    await expect(app.locks.lead('job', standbyWork, { timeoutMs: 0 })).rejects.toMatchObject({
+      code: 'LOCK_CLOSED',
+    })
+    // A rejection at the top level of a program would end it before the close.
+    expect(outcomes).toEqual([])
+
+    await app.close()
+    await Promise.all(leading)
+    expect(outcomes).toEqual(['LOCK_CLOSED', 'LOCK_CLOSED'])
+    expect(standbyWork).not.toHaveBeenCalled()
+  })
+
+  it.each([
+    ['connect', { drainTimeoutMs: 0 }, undefined],
+    ['close', { drainTimeoutMs: 600_000 }, { timeoutMs: 0 }],
+  ])('is abandoned after the drain time of %s', async (_where, options, closeOptions) => {
+    const warnings = []
+    const logger = { info() {}, error() {}, warn: (_message, { problem }) => warnings.push(problem) }
+    const { app } = await appWithClients({ ...options, logger, mq: { drainTimeoutMs: 600_000 } })
+    const hold = gate()
+    const signals = []
+    const work = ({ signal }) => {
+      signals.push(signal)
+      return hold.opened
+    }
+    await app.provide('slow', { work: () => work(currentCall()) })
+    await app.queue('slow').consume((_body, context) => work(context))
+    await app.queue('slow').send(1)
+    const running = Promise.allSettled([
+      app.service('slow', { timeoutMs: 600_000 }).work(),
+      app.locks.lead('leader', work, { ttlMs: 40_000 }),
+      app.lock('holder').then(work),
+      app.transaction(() => work({ signal: AbortSignal.abort() })),
+    ])
+    await expect.poll(() => signals).toHaveLength(5)
+
+    await app.close(closeOptions)
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true, true, true, true, true])
+    expect(warnings).toContainEqual(
+      expect.stringMatching(/waits for the locks (leader, holder|holder, leader),/),
+    )
+    hold.open()
+    await running
+    await app.transactions.close()
+  })
+
+  it('has a drain time that is validated, and a close that may be an event listener', async () => {
+    const invalid = expect.objectContaining({ code: 'OPTION_INVALID' })
+    await expect(connect('static:', { drainTimeoutMs: -1 })).rejects.toEqual(invalid)
+    const app = await connect('static:')
+    expect(() => app.close({ timeoutMs: '5s' })).toThrow(invalid)
+    await expect(app.close('SIGTERM')).resolves.toBeUndefined()
   })
 })

@@ -59,6 +59,27 @@ describe('app.closeOnSignal()', () => {
     expect(await ended).toEqual({ code: 0, output: 'closed\n' })
   })
 
+  it('lets onDrain call an own service after all other work has ended', async () => {
+    const { ended } = start(`
+      const app = await connect('embedded:', { consume: { timeoutMs: 60_000 } })
+      await app.provide('stock', { left: () => 3 })
+      const stock = app.service('stock')
+      app.closeOnSignal({ onDrain: () => app.drain().then(() => stock.left()).then(console.log) })
+      process.emit('SIGTERM', 'SIGTERM')`)
+    expect(await ended).toEqual({ code: 0, output: '3\n' })
+  })
+
+  it('closes, and exits with 1, when onDrain exceeds the drain time', async () => {
+    const { ended } = start(`
+      const app = await connect('static:', { drainTimeoutMs: 1 })
+      app.closeOnSignal({ onDrain: () => new Promise(() => {}), onClosed: () => console.error('closed') })
+      process.emit('SIGTERM', 'SIGTERM')`)
+    expect(await ended).toEqual({
+      code: 1,
+      output: expect.stringMatching(/drainTimeoutMs of connect\)\nclosed/),
+    })
+  })
+
   it('exits with 1 at its timeout', async () => {
     const { ended } = await signalled({ timeoutMs: 50 })
     expect(await ended).toEqual({ code: 1, output: expect.stringContaining('timeoutMs of closeOnSignal') })

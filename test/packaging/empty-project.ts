@@ -87,6 +87,7 @@ export const EMBEDDED_PROGRAM = `
   await queue.send({ item })
   const mail = await new Promise((resolve) => queue.consume(resolve))
   const result = [mail.item, bytes[0], at.getTime(), lease.isHeld()].join()
+  await lease.close()
   await app.close()`
 
 export const EMBEDDED_RESULT = 'HHKB键盘,7,5,true'

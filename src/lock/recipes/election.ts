@@ -26,6 +26,7 @@ export class Candidate {
   readonly #resigned = new AbortController()
   /** The work of the current or last term. */
   #working: Promise<unknown> | undefined
+  #resigning: Promise<void> | undefined
 
   constructor(leaderLock: LeaderLock, world: LockWorld) {
     this.#lock = leaderLock
@@ -61,12 +62,13 @@ export class Candidate {
 
   /**
    * Ends the term and waits for its work. Work that ignores its signal, or that itself waits for this call, gets
-   * `ttlMs`, like a paused leader.
+   * `timeoutMs`, by default `ttlMs` like a paused leader. A second call shares the wait of the first.
    */
-  async resign(reason: Error): Promise<void> {
+  resign(reason: Error, timeoutMs: number = this.#lock.ttlMs): Promise<void> {
     this.#resigned.abort(reason)
     const ended = Promise.allSettled([this.#working]).then(() => {})
-    await withTimeout(this.#world.timers, this.#lock.ttlMs, ended, () => {})
+    this.#resigning ??= withTimeout(this.#world.timers, timeoutMs, ended, () => {})
+    return this.#resigning
   }
 
   async #campaign(): Promise<FencedLease> {

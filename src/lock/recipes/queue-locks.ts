@@ -3,6 +3,7 @@ import {
   checkFunction,
   checkOptions,
   invalidOption,
+  isFenbuError,
   LinkedList,
   shownError,
   wholeNumberOption,
@@ -36,6 +37,7 @@ import { CancellationToken } from './cancellation-token.ts'
 import { Candidate } from './election.ts'
 import { Hold } from './hold.ts'
 import { jointLease } from './joint-lease.ts'
+import { LockUsers } from './lock-users.ts'
 import { type LockSpec, ReentrantHolds } from './reentrant-holds.ts'
 import { WaitLimit } from './wait-limit.ts'
 
@@ -54,6 +56,9 @@ export class QueueLocks implements Locks<FencedLease> {
   readonly #reentrant = new ReentrantHolds()
   readonly #additions: Additions = new Map()
   readonly #closed = new CancellationToken()
+  /** Cancelled before `#closed`, when the leaders resign. */
+  readonly #campaigns = new CancellationToken()
+  readonly #users = new LockUsers()
   readonly #candidates = new Set<Candidate>()
   #closing: Promise<void> | undefined
 
@@ -120,7 +125,7 @@ export class QueueLocks implements Locks<FencedLease> {
     const timeoutMs = options.timeoutMs ?? Number.POSITIVE_INFINITY
     const leaderLock = {
       ttlMs: resolved.ttlMs,
-      waitLimit: () => this.#waitLimit({ ...resolved, timeoutMs }, spec.what),
+      waitLimit: () => this.#waitLimit({ ...resolved, timeoutMs }, spec.what, this.#campaigns),
       acquire: (waitLimit: WaitLimit) => this.#leaseWithin(spec, resolved, waitLimit),
     }
     const candidate = new Candidate(leaderLock, this.#world)
@@ -129,6 +134,12 @@ export class QueueLocks implements Locks<FencedLease> {
     const stopKeepAlive = this.#world.keepAlive()
     try {
       return await candidate.lead(work, resolved.signal)
+    } catch (error) {
+      // A program that awaits `lead` at its top level ends with the rejection, which must not cut its drain short.
+      const hasResigned = this.#campaigns.isCancelled && isFenbuError(error, 'LOCK_CLOSED')
+      if (hasResigned && options.timeoutMs === undefined)
+        await this.#untilClosed({ ...resolved, timeoutMs }, spec.what)
+      throw error
     } finally {
       this.#candidates.delete(candidate)
       stopKeepAlive()
@@ -148,7 +159,8 @@ export class QueueLocks implements Locks<FencedLease> {
       const records = this.#records(what, ttlMs)
       await waitLimit.await(records.resolveStore())
       if (layout !== undefined) await waitLimit.await(agreeOnLayout(records, space, layout))
-      const tryLock = (name: string): Promise<FencedLease> => this.lock(name, { ttlMs, timeoutMs: 0 })
+      const tryLock = (name: string): Promise<FencedLease> =>
+        this.#acquire('workerNumber', name, 'exclusive', { ttlMs, timeoutMs: 0 })
       return await takeWorkerNumber({ records, tryLock }, space, numbers, waitLimit, this.#world)
     } finally {
       waitLimit.end()
@@ -170,6 +182,17 @@ export class QueueLocks implements Locks<FencedLease> {
     }
   }
 
+  async resignLeaders(timeoutMs?: number): Promise<void> {
+    const reason = closedError()
+    this.#campaigns.cancel(() => reason)
+    await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason, timeoutMs)))
+  }
+
+  async waitForUsers(timeoutMs: number): Promise<readonly string[]> {
+    await this.#users.idle(this.#world.timers, timeoutMs)
+    return [...new Set(this.#users.names.values())]
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -180,13 +203,22 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   async #close(): Promise<void> {
-    const reason = lockError('LOCK_CLOSED', 'the locks were closed')
-    this.#closed.cancel(() => reason)
+    this.#closed.cancel(closedError)
     // Leaders resign before any lock is released, because their work may hold other locks.
-    await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason)))
+    await this.resignLeaders()
     await Promise.all(this.#holds.values().map((hold) => hold.close()))
     await this.#sessions.close()
     await this.#engine.close()
+  }
+
+  /** Rejects when the locks close, or when a signal of the caller aborts. */
+  async #untilClosed(options: ResolvedLockOptions, what: string): Promise<void> {
+    const waitLimit = this.#waitLimit(options, what)
+    try {
+      await waitLimit.await(new Promise(() => {}))
+    } finally {
+      waitLimit.end()
+    }
   }
 
   async #acquire(
@@ -225,12 +257,16 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   /** Inside an RPC handler, the wait also ends with the deadline or cancellation of the call. */
-  #waitLimit({ timeoutMs, signal }: ResolvedLockOptions, what: string): WaitLimit {
+  #waitLimit(
+    { timeoutMs, signal }: ResolvedLockOptions,
+    what: string,
+    closed: CancellationToken = this.#closed,
+  ): WaitLimit {
     const call = runningCall()
     const signals = [signal, call?.signal].filter((each) => each !== undefined)
     const leftMs = Math.max(1, call?.remainingMs() ?? timeoutMs)
     const limitMs = Math.min(timeoutMs, leftMs)
-    return new WaitLimit(this.#world, limitMs, this.#closed, signals, ({ queued, lastFailure: cause }) => {
+    return new WaitLimit(this.#world, limitMs, closed, signals, ({ queued, lastFailure: cause }) => {
       if (queued) return lockError('LOCK_TIMEOUT', `${what}: others held it for ${limitMs} ms`)
       if (cause === undefined)
         return lockError(
@@ -252,27 +288,36 @@ export class QueueLocks implements Locks<FencedLease> {
 
   /** Acquires the lock, and retries with a new entry if the current one expires meanwhile. */
   async #hold(
-    { what, queue, kind, permits }: LockSpec,
+    { what, name, queue, kind, permits, isWorkerId }: LockSpec,
     ttlMs: number,
     waitLimit: WaitLimit,
     onQueued: (() => void) | undefined,
   ): Promise<Hold> {
-    for (;;) {
-      waitLimit.cancellation.throwIfCancelled()
-      const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
-      const entry = { id: newEntryId(), kind, permits }
-      const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
-      if (granted === undefined) continue
-      const { expiry } = granted
-      if (!expiry.alive || waitLimit.cancellation.isCancelled) {
-        void session.dequeue(queue, entry)
-        continue
+    const removeUser = isWorkerId ? undefined : this.#users.add(name)
+    try {
+      for (;;) {
+        waitLimit.cancellation.throwIfCancelled()
+        const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
+        const entry = { id: newEntryId(), kind, permits }
+        const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
+        if (granted === undefined) continue
+        const { expiry } = granted
+        if (!expiry.alive || waitLimit.cancellation.isCancelled) {
+          void session.dequeue(queue, entry)
+          continue
+        }
+        const token = kind === 'exclusive' ? granted.token : undefined
+        const hold = new Hold({ session, queue, entry, token, expiry })
+        const node = this.#holds.add(hold)
+        hold.onReleased(() => {
+          this.#holds.remove(node)
+          removeUser?.()
+        })
+        return hold
       }
-      const token = kind === 'exclusive' ? granted.token : undefined
-      const hold = new Hold({ session, queue, entry, token, expiry })
-      const node = this.#holds.add(hold)
-      hold.onReleased(() => this.#holds.remove(node))
-      return hold
+    } catch (error) {
+      removeUser?.()
+      throw error
     }
   }
 }
@@ -285,7 +330,12 @@ function lockSpec(method: string, name: string, kind: LockMode, permits?: number
     queue: `${kind === 'permit' ? 'permit' : 'lock'}:${checked}`,
     kind,
     permits,
+    isWorkerId: method === 'workerNumber',
   }
+}
+
+function closedError(): Error {
+  return lockError('LOCK_CLOSED', 'the locks were closed')
 }
 
 /** 64 random bits in hex. `randomUUID` is cheaper than `randomBytes`, because Node caches its entropy. */

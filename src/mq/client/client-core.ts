@@ -96,6 +96,8 @@ export class ClientCore {
   readonly #replyConsumers = new Set<BaseConsumer>()
   readonly #batchers = new Map<BaseConsumer, ConsumerSetup['batcher']>()
   readonly #isolation = new IsolationMutex()
+  /** Replaces the option of this name, in ms. */
+  drainTimeoutMs: number | undefined
   #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #takesReplies = true
@@ -329,7 +331,7 @@ export class ClientCore {
 
   async #end(consumer: BaseConsumer): Promise<void> {
     this.#batchers.get(consumer)?.setFlushing(true)
-    await consumer.close(this.#options.drainTimeoutMs)
+    await consumer.close(this.drainTimeoutMs ?? this.#options.drainTimeoutMs)
     this.#batchers.delete(consumer)
     this.consumers.delete(consumer)
     this.#replyConsumers.delete(consumer)
@@ -343,7 +345,7 @@ export class ClientCore {
     await this.stopConsuming()
     this.#takesReplies = false
     await this.#endAll(this.#replyConsumers)
-    await this.publisher.close(this.#options.drainTimeoutMs)
+    await this.publisher.close(this.drainTimeoutMs ?? this.#options.drainTimeoutMs)
     await Promise.all([this.publishing, this.consuming, this.raw].map((connection) => connection.close()))
   }
 }

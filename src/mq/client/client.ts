@@ -79,6 +79,12 @@ export interface MqClient extends AsyncClosable {
    * handlers have finished, or after `drainTimeoutMs`. Sending and requests keep working until `close`.
    */
   stopConsuming(): Promise<void>
+  /**
+   * Replaces `drainTimeoutMs` for the waits that begin from now on, so that they end with the application's drain time.
+   *
+   * @internal
+   */
+  setDrainTimeout(timeoutMs: number): void
   /** Waits for running handlers and then for outstanding confirms, and closes the connections. Idempotent. */
   close(): Promise<void>
 }

@@ -100,6 +100,10 @@ class Client implements MqClient {
     await this.#core.publishing.whenOpen(this.#limits(options))
   }
 
+  setDrainTimeout(timeoutMs: number): void {
+    this.#core.drainTimeoutMs = timeoutMs
+  }
+
   stopConsuming(): Promise<void> {
     return this.#core.stopConsuming()
   }

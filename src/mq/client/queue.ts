@@ -1,6 +1,7 @@
-import { booleanOption, checkFunction, checkKnownOptions, invalidOption } from '../../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption } from '../../base/index.ts'
 import type { FieldValue } from '../core/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
+import { checkedHandler } from './checked-handler.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import { DelayLadder } from './delay-ladder.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
@@ -128,12 +129,16 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   }
 
   async consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer> {
-    checkFunction(this.#target.name, 'handler', handler)
-    return await this.#consume(handler, options)
+    return await this.#consume(checkedHandler(this.#target.name, handler), options)
   }
 
   async consumeBatches(handler: BatchHandler<Body>, options: BatchOptions = {}): Promise<Consumer> {
-    const batcher = new Batcher(this.#target.name, handler, options, this.#core.world)
+    const batcher = new Batcher(
+      this.#target.name,
+      checkedHandler(this.#target.name, handler),
+      options,
+      this.#core.world,
+    )
     return await this.#consume(batcher.handle, batcher.consumeOptions, batcher)
   }
 

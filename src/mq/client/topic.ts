@@ -1,6 +1,5 @@
 import {
   booleanOption,
-  checkFunction,
   checkKnownOptions,
   checkOptions,
   invalidOption,
@@ -8,6 +7,7 @@ import {
   wholeNumberOption,
 } from '../../base/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
+import { checkedHandler } from './checked-handler.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import { DelayLadder } from './delay-ladder.ts'
 import { type DeliveryHandler, MessageFormat } from './message-format.ts'
@@ -166,8 +166,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     handler: MessageHandler<Event>,
     options: SubscribeOptions = {},
   ): Promise<Consumer> {
-    checkFunction(this.#where, 'handler', handler)
-    return await this.#subscribe(subscriber, handler, options)
+    return await this.#subscribe(subscriber, checkedHandler(this.#where, handler), options)
   }
 
   async subscribeBatches(
@@ -175,7 +174,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     handler: BatchHandler<Event>,
     options: SubscribeOptions & BatchOptions = {},
   ): Promise<Consumer> {
-    const batcher = new Batcher(this.#where, handler, options, this.#core.world)
+    const batcher = new Batcher(this.#where, checkedHandler(this.#where, handler), options, this.#core.world)
     return await this.#subscribe(subscriber, batcher.handle, batcher.consumeOptions, batcher)
   }
 

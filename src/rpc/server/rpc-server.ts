@@ -22,6 +22,7 @@ import type { ConnectInProcess, LocalServer } from '../in-process.ts'
 import { type ProviderCertificates, withCertificates } from '../provider-tls.ts'
 import { rpcProtocol } from '../transport/protocol.ts'
 import { nodeRpcWorld } from '../world.ts'
+import { warnOfAdvertisedAddress } from './advertised-address.ts'
 import { Announcer } from './announcer.ts'
 import { listenerLimits } from './connection/connection-limits.ts'
 import type { ResolvedServerLimits } from './limits.ts'
@@ -47,7 +48,7 @@ const LAST_ANSWERS_MS = 1_000
 /** Options of `RpcServer.drain`. */
 export interface DrainOptions {
   /** Time that calls in flight get to finish, in ms. Default 10 000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /**
    * Other work of this process that may call its own services, such as message handlers. Until it has settled and the
    * calls in flight have ended, calls from this process are still accepted; other callers are refused from the start.
@@ -94,8 +95,15 @@ export interface RpcServer extends LocalServer {
    * flight, deregisters and closes.
    */
   drain(options?: DrainOptions): Promise<void>
-  /** The same as `drain()`; idempotent. */
-  close(): Promise<void>
+  /**
+   * The first half of `drain`: refuses other callers, and waits for `ownWork` and then for the calls in flight. Calls
+   * from this process are accepted until `drain`. Calls that exceed `timeoutMs` make it drain at once.
+   *
+   * @internal
+   */
+  finishCalls(timeoutMs: number | undefined, ownWork: Promise<unknown>): Promise<void>
+  /** The same as `drain`; idempotent. */
+  close(options?: Pick<DrainOptions, 'timeoutMs'>): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 
@@ -159,6 +167,7 @@ class ListeningServer implements RpcServer {
   readonly #stop = new AbortController()
   /** Undefined without a registry. */
   readonly #announcer: Announcer | undefined
+  #announcingDrain: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #awaitsOwnWork = false
 
@@ -176,6 +185,7 @@ class ListeningServer implements RpcServer {
     this.#options = options
     const { registry, zone } = options
     this.#announcer = registry && new Announcer(registry, zone, this.#stop.signal)
+    if (registry) warnOfAdvertisedAddress(listener.address, options)
   }
 
   get address(): Address {
@@ -218,7 +228,7 @@ class ListeningServer implements RpcServer {
     implementation: object,
     given: AnyProvideOptions = {},
   ): Promise<ServiceRegistration> {
-    if (this.#closing) throw closed()
+    if (this.#stop.signal.aborted) throw closed()
     const wait = this.#waitOptions(`provide(${shownService(service)})`, given)
     const options = this.#foreign?.provideOptions(given) ?? given
     const provided = this.#provider.provide(service, implementation, options)
@@ -262,8 +272,16 @@ class ListeningServer implements RpcServer {
     return this.#closing
   }
 
-  close(): Promise<void> {
-    return this.drain()
+  async finishCalls(givenMs: number | undefined, ownWork: Promise<unknown>): Promise<void> {
+    const timeoutMs = givenMs ?? DRAIN_TIMEOUT_MS_DEFAULT
+    const leftMs = await this.#serveOwnWork(ownWork, timeoutMs)
+    if (leftMs === 0 && this.inFlight > 0)
+      await this.drain({ timeoutMs: Math.min(timeoutMs, LAST_ANSWERS_MS) })
+  }
+
+  close(options?: Pick<DrainOptions, 'timeoutMs'>): Promise<void> {
+    // As an event listener, `close` gets other arguments, such as the name of a signal.
+    return this.drain({ timeoutMs: options?.timeoutMs })
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -271,18 +289,16 @@ class ListeningServer implements RpcServer {
   }
 
   async #drain(timeoutMs: number, ownWork: Promise<unknown> | undefined): Promise<void> {
-    this.#awaitsOwnWork = ownWork !== undefined
-    const workDone = ownWork && Promise.allSettled([ownWork])
-    this.#stop.abort(closed())
-    this.#provider.announceDrain()
     const services = [...this.#services]
-    // The wait is limited, so that a registry outage cannot block shutdown. GOAWAY reaches consumers that miss the
-    // update.
-    await settledWithin(
-      ANNOUNCE_MS_MAX,
-      services.map((handle) => handle.registration?.update({ state: 'draining' })),
-    )
-    const leftMs = workDone ? await this.#serveOwnWork(workDone, timeoutMs) : timeoutMs
+    let leftMs = timeoutMs
+    if (ownWork === undefined) {
+      this.#awaitsOwnWork = false
+      await this.#announceDrain()
+    } else {
+      leftMs = Math.max(await this.#serveOwnWork(ownWork, timeoutMs), Math.min(timeoutMs, LAST_ANSWERS_MS))
+      this.#awaitsOwnWork = false
+    }
+
     this.#provider.drain(leftMs)
     await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
     await settledWithin(ANNOUNCE_MS_MAX, [
@@ -291,17 +307,32 @@ class ListeningServer implements RpcServer {
     ])
   }
 
-  /** First phase of a drain: only this process may call. Returns the time that is left for the second, ms. */
-  async #serveOwnWork(workDone: Promise<unknown>, timeoutMs: number): Promise<number> {
+  /** Marks the services as draining, once. */
+  #announceDrain(): Promise<void> {
+    this.#stop.abort(closed())
+    this.#provider.announceDrain()
+    // The wait is limited, so that a registry outage cannot block shutdown. GOAWAY reaches consumers that miss the
+    // update.
+    this.#announcingDrain ??= settledWithin(
+      ANNOUNCE_MS_MAX,
+      [...this.#services].map((handle) => handle.registration?.update({ state: 'draining' })),
+    )
+    return this.#announcingDrain
+  }
+
+  /** First phase of a drain: only this process may call. Returns the part of `timeoutMs` that is left, ms. */
+  async #serveOwnWork(ownWork: Promise<unknown>, timeoutMs: number): Promise<number> {
     const { clock } = nodeRpcWorld
     const dueMs = clock.monotonicMs() + timeoutMs
     const leftMs = (): number => Math.max(Math.ceil(dueMs - clock.monotonicMs()), 0)
+    const workDone = Promise.allSettled([ownWork])
+    this.#awaitsOwnWork = true
+    await this.#announceDrain()
+
     // Over sockets, own calls cannot be identified, so only the registry sends other callers away.
     this.#provider.drain(timeoutMs, ({ remoteHost }) => this.#needsSocket || remoteHost === IN_PROCESS)
     await workDone
-    await settledWithin(leftMs(), [this.#provider.idle()])
-    this.#awaitsOwnWork = false
-    return Math.max(leftMs(), Math.min(timeoutMs, LAST_ANSWERS_MS))
+    return await withTimeout(nodeTimers, leftMs(), this.#provider.idle().then(leftMs), () => 0)
   }
 
   /** A client certificate can be verified only by a TLS handshake. */

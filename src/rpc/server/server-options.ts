@@ -12,6 +12,7 @@ import type { MetricSource } from '../../telemetry/index.ts'
 import type { HttpOptions } from '../http/index.ts'
 import { interceptorsOption } from '../interceptor-chain.ts'
 import { type CompressionOptions, resolveCompressionOptions } from '../transport/compression-options.ts'
+import { WILDCARD } from './advertised-address.ts'
 import type { Authenticate, PrincipalOf } from './auth/authentication.ts'
 import type { Authorize } from './auth/authorization.ts'
 import type { HandlerFailure } from './call/failure.ts'
@@ -37,7 +38,7 @@ export interface RpcServerOptions
    * `insecure`.
    */
   readonly host?: string
-  /** Default 0, a free port. */
+  /** Default 0, a free port. Each worker of `node:cluster` gets its own; they share any other port. */
   readonly port?: number
   /** The registry in which services are registered. Without one, callers must know the address. */
   readonly registry?: Registry
@@ -155,9 +156,6 @@ function hooksOf(
     ...(onHandlerFailure !== undefined && { onHandlerFailure }),
   }
 }
-
-/** Matches the wildcard address in every form that a resolver accepts. */
-const WILDCARD = /^(?:0+(?:\.0+){0,3}|[0:]*:[0:]*|::ffff:0\.0\.0\.0)$/i
 
 /** Consumers cannot connect to `0.0.0.0`, so a server that listens there needs `advertiseHost`. */
 function checkAdvertisable(where: string, host: unknown): void {

@@ -1,3 +1,4 @@
+import { warningOfObservables } from '../../telemetry/index.ts'
 import type { StepOperation } from '../core/index.ts'
 
 /**
@@ -32,6 +33,22 @@ export interface Step<Input, Result> {
 
 // biome-ignore lint/suspicious/noExplicitAny: each step has an input and a result of its own.
 export type AnyStep = Step<any, any>
+
+/** The functions of a step, each of which causes a warning if it returns an Observable. */
+export function watchedFunctions<Input, Result>(
+  name: string,
+  functions: StepFunctions<Input, Result>,
+): StepFunctions<Input, Result> {
+  const watched = <Value>(operation: string, run: (input: Input, call: StepCall) => Value) =>
+    warningOfObservables(`${operation} of the step ${name}`, run)
+  return {
+    action: watched('action', (input, call) => functions.action(input, call)),
+    cancel: watched('cancel', (input, call) => functions.cancel(input, call)),
+    ...(functions.confirm && {
+      confirm: watched('confirm', (input, call) => functions.confirm!(input, call)),
+    }),
+  }
+}
 
 /** Metadata key that propagates a step. */
 export const STEP_KEY = 'fenbu-step'

@@ -28,7 +28,7 @@ import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'
 import { runStep } from './running-step.ts'
 import { sagaResource } from './saga-resource.ts'
-import type { AnyStep, Step, StepFunctions } from './step.ts'
+import { type AnyStep, type Step, type StepFunctions, watchedFunctions } from './step.ts'
 import type { StepCalls } from './step-calls.ts'
 
 /** A failed confirm or cancel, as published on `STUCK_CHANNEL`. */
@@ -111,7 +111,7 @@ export class Steps {
     checkFunction(`step ${name}`, 'action', functions.action)
     checkFunction(`step ${name}`, 'cancel', functions.cancel)
     if (functions.confirm !== undefined) checkFunction(`step ${name}`, 'confirm', functions.confirm)
-    const step = { name, functions, ...traits }
+    const step = { name, functions: watchedFunctions(name, functions), ...traits }
     this.#known.set(name, step)
     // Recovery starts with the first definition.
     if (this.#known.size === 1) {

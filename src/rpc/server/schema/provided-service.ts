@@ -6,6 +6,7 @@ import {
   stringOption,
   textsOption,
 } from '../../../base/index.ts'
+import { warningOfObservables } from '../../../telemetry/index.ts'
 import {
   checkVersion,
   isLocalName,
@@ -126,7 +127,8 @@ function makeMethod(
   const member: unknown = (implementation as Record<string, unknown>)[name]
   if (typeof member !== 'function')
     throw methodsInvalid(where, `methods names ${shown(name)}, which is not a method of the implementation`)
-  const run = member.bind(implementation) as (...args: unknown[]) => unknown
+  const bound = member.bind(implementation) as (...args: unknown[]) => unknown
+  const run = warningOfObservables(`the handler of ${service.service}.${name}`, bound)
   return {
     name,
     service,

@@ -1,0 +1,108 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { defer } from 'rxjs'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import { connect } from '../../src/index.ts'
+import { defineService } from '../../src/rpc/index.ts'
+import { warnOfAdvertisedAddress } from '../../src/rpc/server/advertised-address.ts'
+import { startServer } from '../../src/testing/index.ts'
+import { openSqlite } from '../../src/transaction/index.ts'
+
+function warningsOf(type) {
+  const problems = []
+  const record = (warning) => warning.name === type && problems.push(warning.message)
+  const spy = vi
+    .spyOn(process, 'emitWarning')
+    .mockImplementation((message, options) => record({ name: options?.type, message }))
+  onTestFinished(() => spy.mockRestore())
+  return problems
+}
+
+describe('a provider', () => {
+  it('without a registry causes one warning, and serves', async () => {
+    const problems = warningsOf('FenbuNoRegistry')
+    await using server = await startServer({ only: ['mq'] })
+    await using app = await connect({ mq: server.amqpUrl })
+    expect(problems).toEqual([])
+    await app.provide('stock', { left: () => 3 })
+    await app.provide('price', { of: () => 1 })
+    const { address } = app.status.provider
+    expect(problems).toEqual([expect.stringContaining(`on ${address}, but has no registry`)])
+
+    await using direct = await connect({ mq: server.amqpUrl, registry: `static:stock=${address}` })
+    await direct.provide('order', { buy() {} })
+    expect(await direct.service('stock', { timeoutMs: 60_000 }).left()).toBe(3)
+    expect(problems).toHaveLength(1)
+  })
+
+  it('with an address that contradicts its listener causes a warning, and registers it', async () => {
+    const problems = warningsOf('FenbuAdvertisedAddress')
+    await using app = await connect('static:', { provide: { advertiseHost: 'stock.invalid' } })
+    const { registration } = await app.provide('stock', { left: () => 3 })
+    expect(registration.instance.host).toBe('stock.invalid')
+    expect(problems).toEqual([expect.stringContaining('the listener accepts only loopback')])
+  })
+
+  it.each([
+    ['127.0.0.1', { advertiseHost: '192.0.2.1' }, 'accepts only loopback'],
+    ['localhost', { advertiseHost: 'stock.invalid' }, 'accepts only loopback'],
+    ['0.0.0.0', { advertiseHost: '0.0.0.0' }, 'is a wildcard'],
+    ['::', { advertiseHost: '::' }, 'is a wildcard'],
+    ['0.0.0.0', { advertiseHost: '192.0.2.1:7001' }, 'not a host name'],
+    ['0.0.0.0', { advertiseHost: 'http://stock.invalid' }, 'not a host name'],
+    ['::', { advertiseHost: '[2001:db8::1]' }, 'not a host name'],
+    ['192.0.2.1', { advertiseHost: 'localhost' }, 'does not accept loopback'],
+    ['0.0.0.0', { advertiseHost: '2001:db8::1' }, 'only IPv4'],
+    ['127.0.0.1', { advertiseHost: '::1' }, 'only IPv4'],
+    ['::1', { advertiseHost: '127.0.0.1' }, 'another loopback address'],
+    ['0.0.0.0', { advertiseHost: '192.0.2.1', advertisePort: 7001 }, 'another port at each start'],
+    ['127.0.0.1', {}, undefined],
+    ['127.0.0.1', { advertiseHost: 'stock.localhost' }, undefined],
+    ['0.0.0.0', { advertiseHost: '127.0.0.1' }, undefined],
+    ['::', { advertiseHost: '192.0.2.1' }, undefined],
+    ['192.0.2.1', { advertiseHost: '198.51.100.1', port: 7001, advertisePort: 17_001 }, undefined],
+  ])('that listens on %s with %j has the problem: %s', (host, options, problem) => {
+    const problems = warningsOf('FenbuAdvertisedAddress')
+    warnOfAdvertisedAddress({ host, port: 7001 }, options)
+    expect(problems).toEqual(problem === undefined ? [] : [expect.stringContaining(problem)])
+  })
+})
+
+it('each handler and step that returns an Observable causes one warning', async () => {
+  const problems = warningsOf('FenbuObservable')
+  const directory = mkdtempSync(join(tmpdir(), 'fenbu-observables-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  await using shop = await openSqlite(`sqlite:${join(directory, 'shop.db')}`)
+  const transactions = { log: `sqlite:${join(directory, 'log.db')}`, databases: { shop } }
+  await using app = await connect('embedded:', { transactions, consume: { timeoutMs: 60_000 } })
+  const cold = () => defer(async () => {})
+
+  await app.provide(defineService('mail', { methods: { send: { input: [z.string()] } } }), { send: cold })
+  await app.provide('stock', { left: async () => ({ subscribe: 'weekly' }) })
+  for (const to of ['ann', 'bob']) await app.service('mail').send(to)
+  await app.service('stock').left()
+
+  await app.queue('single').consume(async () => cold())
+  await app.queue('batch').consumeBatches(cold, { batchSize: 1 })
+  await app.queue('once').consume(app.transactions.idempotent('once', shop, cold))
+  await app.topic('placed').subscribe('delivery', cold)
+  for (const queue of ['single', 'single', 'batch', 'once']) await app.queue(queue).send(1)
+  await app.topic('placed').publish(1)
+
+  const step = app.transactions.step('reserve', { action: cold, cancel: cold, confirm: async () => cold() })
+  await app.transaction((tx) => tx.call(step, 1))
+
+  await expect
+    .poll(() => problems.map((problem) => problem.split(' returned an Observable')[0]).toSorted())
+    .toEqual([
+      'action of the step reserve',
+      'confirm of the step reserve',
+      'the handler of mail.send',
+      'the handler of queue "batch"',
+      'the handler of queue "single"',
+      'the handler of topic "placed"',
+      'the idempotent handler once',
+    ])
+})
