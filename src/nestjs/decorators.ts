@@ -53,6 +53,15 @@ export function declarationsOf(instance: object): readonly Declaration[] {
   return [...(declared.get(instance) ?? []), ...(parent === null ? [] : declarationsOf(parent))]
 }
 
+/** The names of the methods that a declaration makes callable. `provide` reports a list that is missing or invalid. */
+export function methodsOf(declaration: Declaration): readonly PropertyKey[] {
+  if (declaration.type !== 'service') return [declaration.method]
+  const { service, options } = declaration
+  if (typeof service !== 'string') return Object.keys(service.methods)
+  const { methods } = options as { readonly methods?: unknown }
+  return Array.isArray(methods) ? methods : []
+}
+
 function declare(prototype: object, declaration: Declaration): void {
   declared.set(prototype, [...(declared.get(prototype) ?? []), declaration])
 }

@@ -1,25 +1,28 @@
 import type { OnApplicationBootstrap, OnApplicationShutdown, OnModuleDestroy } from '@nestjs/common'
-import type { DiscoveryService } from '@nestjs/core'
+import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
 import { type AsyncClosable, optionError } from '../base/index.ts'
-import type { MessageHandler, Queue, Topic } from '../mq/client/index.ts'
-import { type Declaration, declarationsOf } from './decorators.ts'
+import type { Queue, Topic } from '../mq/client/index.ts'
+import { declarationsOf } from './decorators.ts'
+import { messageHandler, serviceImplementation } from './handlers.ts'
 import { queueToken, topicToken } from './injection.ts'
-
-type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]
+import { handleFor, type Wrapper } from './listed-handles.ts'
+import { warnOfSkippedGuards } from './skipped-guards.ts'
 
 /** Starts the decorated services and consumers, and shuts the application down with Nest. */
 export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
   readonly #app: App
   readonly #discovery: DiscoveryService
+  readonly #config: ApplicationConfig
   readonly #databaseUsers: AsyncClosable[] = []
   /** The tables whose metrics the application has. */
   readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
   #stopping: Promise<void> | undefined
 
-  constructor(app: App, discovery: DiscoveryService) {
+  constructor(app: App, discovery: DiscoveryService, config: ApplicationConfig) {
     this.#app = app
     this.#discovery = discovery
+    this.#config = config
   }
 
   /**
@@ -45,11 +48,13 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   async onApplicationBootstrap(): Promise<void> {
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     try {
-      // A set, because an alias shares the instance of its provider.
-      for (const instance of new Set(wrappers.flatMap(singletonOf))) {
-        this.#drainBeforeDestroying(instance)
-        for (const declaration of declarationsOf(instance)) await this.#start(instance, declaration, wrappers)
-      }
+      const singletons = singletonsOf(wrappers)
+      for (const instance of singletons.keys()) this.#drainBeforeDestroying(instance)
+      warnOfSkippedGuards([...singletons.keys()], this.#config)
+
+      // Services start first, because the first message may make a consumer call one of them.
+      for (const instance of singletons.keys()) await this.#provide(instance)
+      for (const [instance, wrapper] of singletons) await this.#consume(instance, wrapper, wrappers)
     } catch (error) {
       // Nest runs no shutdown hook after a failed start, and open connections would keep the process alive.
       await this.#stop()
@@ -84,19 +89,39 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     })
   }
 
-  #start(instance: object, declaration: Declaration, wrappers: readonly Wrapper[]): Promise<unknown> {
-    const app = this.#app
-    if (declaration.type === 'service')
-      return app.provide(declaration.service as string, instance, declaration.options)
-    const { name, method, options } = declaration
-    const handler: MessageHandler<unknown> = (...args) => Reflect.get(instance, method).apply(instance, args)
-    // A handle of `forFeature` has the options, such as the schema.
-    const registered = (token: string): unknown => wrappers.find((each) => each.token === token)?.instance
-    if (declaration.type === 'queue')
-      return ((registered(queueToken(name)) as Queue<unknown>) ?? app.queue(name)).consume(handler, options)
-    const topic = (registered(topicToken(name)) as Topic<unknown>) ?? app.topic(name)
-    return topic.subscribe(declaration.subscriber, handler, options)
+  async #provide(instance: object): Promise<void> {
+    for (const declaration of declarationsOf(instance)) {
+      if (declaration.type !== 'service') continue
+      const implementation = serviceImplementation(instance, declaration)
+      await this.#app.provide(declaration.service as string, implementation, declaration.options)
+    }
   }
+
+  async #consume(instance: object, wrapper: Wrapper, wrappers: readonly Wrapper[]): Promise<void> {
+    for (const declaration of declarationsOf(instance)) {
+      if (declaration.type === 'service') continue
+      const { name, method, options } = declaration
+      const handler = messageHandler(instance, method)
+
+      // A handle of `forFeature` has the options, such as the schema.
+      if (declaration.type === 'queue') {
+        const listed = handleFor(wrapper, queueToken(name), wrappers) as Queue<unknown> | undefined
+        await (listed ?? this.#app.queue(name)).consume(handler, options)
+      } else {
+        const listed = handleFor(wrapper, topicToken(name), wrappers) as Topic<unknown> | undefined
+        await (listed ?? this.#app.topic(name)).subscribe(declaration.subscriber, handler, options)
+      }
+    }
+  }
+}
+
+/** Each singleton with its provider. An alias shares the instance, but may belong to another module. */
+function singletonsOf(wrappers: readonly Wrapper[]): ReadonlyMap<object, Wrapper> {
+  const singletons = new Map<object, Wrapper>()
+  for (const wrapper of wrappers)
+    for (const instance of singletonOf(wrapper))
+      if (!singletons.has(instance) || singletons.get(instance)?.isAlias) singletons.set(instance, wrapper)
+  return singletons
 }
 
 function singletonOf(wrapper: Wrapper): object[] {

@@ -1,16 +1,9 @@
-import {
-  type DynamicModule,
-  type FactoryProvider,
-  type InjectionToken,
-  type ModuleMetadata,
-  Logger as NestLogger,
-} from '@nestjs/common'
-import { DiscoveryModule, DiscoveryService } from '@nestjs/core'
+import type { DynamicModule, FactoryProvider, InjectionToken, ModuleMetadata } from '@nestjs/common'
+import { ApplicationConfig, DiscoveryModule, DiscoveryService } from '@nestjs/core'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../app/index.ts'
 import { checkKnownOptions, optionError } from '../base/index.ts'
 import type { QueueOptions, Topic, TopicOptions } from '../mq/client/index.ts'
 import type { AnyServiceDefinition, ServiceOptions } from '../rpc/index.ts'
-import type { Logger } from '../telemetry/index.ts'
 import type { InboxOptions, OutboxOptions } from '../transaction/index.ts'
 import { FenbuHealthIndicator } from './health-indicator.ts'
 import {
@@ -23,6 +16,8 @@ import {
   topicToken,
 } from './injection.ts'
 import { Lifecycle } from './lifecycle.ts'
+import { listedWith } from './listed-handles.ts'
+import { NEST_LOGGER } from './logger.ts'
 
 /** The options of `connect`. The default `logger` is Nest's, with the context `fenbu`. */
 export interface FenbuModuleOptions extends ConnectOptions {
@@ -55,13 +50,6 @@ export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
   readonly inbox?: { readonly client: InjectionToken } & InboxOptions
 }
 
-const nestLogger = new NestLogger('fenbu')
-const NEST_LOGGER: Logger = {
-  info: (message, fields: object) => nestLogger.log({ message, ...fields }),
-  warn: (message, fields: object) => nestLogger.warn({ message, ...fields }),
-  error: (message, fields: object) => nestLogger.error({ message, ...fields }),
-}
-
 /** Connects a NestJS application. Call `enableShutdownHooks()` on the application, so that SIGTERM drains it. */
 // biome-ignore lint/complexity/noStaticOnlyClass: Nest identifies a module by its class.
 export class FenbuModule {
@@ -84,8 +72,9 @@ export class FenbuModule {
     }
     const lifecycle: FactoryProvider = {
       provide: Lifecycle,
-      inject: [FENBU_APP, DiscoveryService],
-      useFactory: (connected: App, discovery: DiscoveryService) => new Lifecycle(connected, discovery),
+      inject: [FENBU_APP, DiscoveryService, ApplicationConfig],
+      useFactory: (connected: App, discovery: DiscoveryService, config: ApplicationConfig) =>
+        new Lifecycle(connected, discovery, config),
     }
     return {
       module: FenbuModule,
@@ -124,13 +113,13 @@ export class FenbuModule {
       }),
       ...queues.map((entry) => {
         const { name, ...more } = typeof entry === 'string' ? { name: entry } : entry
-        return fromApp(queueToken(name), (app) => app.queue(name, more))
+        return fromApp(queueToken(name), (app) => listedWith(more, app.queue(name, more)))
       }),
       ...topics.map((entry) => {
         // Without options, `app.topic` returns the handle of `transactions.topics`.
         if (typeof entry === 'string') return fromApp(topicToken(entry), (app) => app.topic(entry))
         const { name, ...more } = entry
-        return fromApp(topicToken(name), (app) => app.topic(name, more))
+        return fromApp(topicToken(name), (app) => listedWith(more, app.topic(name, more)))
       }),
       ...(locks ? [fromApp(FENBU_LOCKS, (app) => app.locks)] : []),
       ...(outbox ? [outboxProvider(outbox, topicTokens)] : []),

@@ -1,13 +1,14 @@
 import { isFenbuError } from '../base/index.ts'
 import { DefinedError, declaredOutcome, type RemoteFailure } from './core/index.ts'
+import { httpExceptionFailure } from './http-exception.ts'
 
 /**
- * Returns the wire form of a `FenbuError` thrown by application code, or undefined for anything else, which must stay
- * hidden. Safe even for values whose getters throw.
+ * Returns the wire form of a `FenbuError` or a NestJS `HttpException` below 500 that application code has thrown, or
+ * undefined for anything else, which must stay hidden. Safe even for values whose getters throw.
  */
 export function publicFailureOf(error: unknown): RemoteFailure | undefined {
   try {
-    if (!isFenbuError(error)) return undefined
+    if (!isFenbuError(error)) return httpExceptionFailure(error)
     const details =
       error instanceof DefinedError ? error.data : 'details' in error ? error.details : undefined
     return { code: error.code, outcome: declaredOutcome(error), message: String(error.message), details }

@@ -63,21 +63,24 @@ it('passes its Jest test on PostgreSQL', async () => {
   expectJestToPass(url)
 })
 
-it.each([10, 12])('NestJS %i provides and calls a service', { timeout: INSTALL_MS }, (major) => {
+it.each([10, 12])('the conventions hold on NestJS %i', { timeout: INSTALL_MS }, (major) => {
   const other = mkdtempSync(join(folder, 'nest-'))
-  writeFileSync(join(other, 'package.json'), '{ "private": true }')
+  writeFileSync(join(other, 'package.json'), '{ "private": true, "type": "module" }')
   run('npm', [...INSTALL, tarball, `@nestjs/core@${major}`, `@nestjs/common@${major}`], other)
+  cpSync('test/nestjs/conventions.js', join(other, 'conventions.js'))
   const program = `
-    import { Module } from '@nestjs/common'
-    import { NestFactory } from '@nestjs/core'
-    import { FenbuModule, Provide, serviceToken } from 'fenbu/nestjs'
-    class Stock { left() { return 3 } }
-    Provide('stock', { methods: ['left'] })(Stock)
-    class Root {}
-    const feature = FenbuModule.forFeature({ services: [{ service: 'stock', timeoutMs: 60000 }] })
-    Module({ imports: [FenbuModule.forRoot({ url: 'embedded:' }), feature], providers: [Stock] })(Root)
-    const nest = await NestFactory.createApplicationContext(Root, { logger: ['error'] })
-    console.log(await nest.get(serviceToken('stock')).left())
-    await nest.close()`
-  expect(run('node', ['--input-type=module', '--eval', program], other)).toBe('3\n')
+    import * as common from '@nestjs/common'
+    import * as core from '@nestjs/core'
+    import * as fenbu from 'fenbu'
+    import * as fenbuNest from 'fenbu/nestjs'
+    import * as fenbuRpc from 'fenbu/rpc'
+    import { startServer } from 'fenbu/testing'
+    import * as rxjs from 'rxjs'
+    import { conventions } from './conventions.js'
+    const server = await startServer()
+    const tests = conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, serverUrl: () => server.url })
+    for (const test of Object.values(tests)) await test()
+    await server.close()
+    console.log('passed')`
+  expect(run('node', ['--input-type=module', '--eval', program], other)).toBe('passed\n')
 })

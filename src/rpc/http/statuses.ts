@@ -29,9 +29,18 @@ const STATUS_OF_OUTCOME: Readonly<Record<Outcome, number>> = {
   unknown: 500,
 }
 
-/** Returns the HTTP status of an error. A call that ran never gets a 4xx status. */
-export function statusOf(code: string, outcome: Outcome): number {
+/** Returns the HTTP status of an error. A call that ran gets a 4xx status only if its handler chose one. */
+export function statusOf(code: string, outcome: Outcome, details?: unknown): number {
+  if (code === 'RPC_HTTP_EXCEPTION') return clientErrorStatus(details) ?? STATUS_OF_OUTCOME[outcome]
   const known = Object.hasOwn(STATUSES, code) ? STATUSES[code] : undefined
   if (known === undefined || (outcome === 'executed' && known < 500)) return STATUS_OF_OUTCOME[outcome]
   return known
+}
+
+/** The status that the application chose, if it is 4xx. A client would take a lower one for success or a redirect. */
+function clientErrorStatus(details: unknown): number | undefined {
+  const { status } = Object(details) as { readonly status?: number }
+  return status !== undefined && Number.isInteger(status) && status >= 400 && status < 500
+    ? status
+    : undefined
 }

@@ -30,6 +30,7 @@ export type RpcErrorCode =
   | 'RPC_METADATA_INVALID'
   | 'RPC_REQUEST_INVALID'
   | 'RPC_INTERNAL'
+  | 'RPC_HTTP_EXCEPTION'
   | 'RPC_STREAMS_UNSUPPORTED'
   | 'RPC_NOT_A_STREAM'
   | 'RPC_IS_A_STREAM'
@@ -208,6 +209,11 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
     meaning: 'The handler threw an error other than a FenbuError, which is hidden from callers.',
     remedy:
       "Search the provider's log for the id in the message. Throw a FenbuError to send callers a code and message.",
+  },
+  RPC_HTTP_EXCEPTION: {
+    outcome: 'unknown',
+    meaning: 'The handler threw an HttpException of NestJS with a status below 500.',
+    remedy: 'Handle it as that HTTP response: details.status is its status, and details.response its body.',
   },
   RPC_STREAMS_UNSUPPORTED: {
     outcome: 'executed',

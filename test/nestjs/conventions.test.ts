@@ -1,0 +1,21 @@
+import 'reflect-metadata'
+import * as common from '@nestjs/common'
+import * as core from '@nestjs/core'
+import * as rxjs from 'rxjs'
+import { afterAll, beforeAll, describe, it } from 'vitest'
+import * as fenbu from '../../src/index.ts'
+import * as fenbuNest from '../../src/nestjs/index.ts'
+import * as fenbuRpc from '../../src/rpc/index.ts'
+import { startServer } from '../../src/testing/index.ts'
+import { conventions } from './conventions.js'
+
+describe('FenbuModule', () => {
+  let server
+  beforeAll(async () => {
+    server = await startServer()
+  })
+  afterAll(() => server.close())
+
+  const tests = conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, serverUrl: () => server.url })
+  for (const [title, test] of Object.entries(tests)) it(title, test)
+})
