@@ -55,6 +55,7 @@ export {
   textsOption,
   wholeNumberOption,
 } from './options.ts'
+export { isNotExecuted, withOverallOutcome } from './overall-outcome.ts'
 export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { Semaphore } from './semaphore.ts'

@@ -1,4 +1,5 @@
 import { checkFunction, invalidOption } from '../base/index.ts'
+import { ChainOutcome, type Layer, type OutcomeRules } from './chain-outcome.ts'
 import { currentScope, OwnedStream } from './transport/owned-stream.ts'
 
 /** The response of a call, as interceptors receive and return it. A failure is thrown instead. */
@@ -41,11 +42,13 @@ export function interceptorsOption<One>(where: string, given: readonly One[] = [
  * dropped it or wrapped it in a generator that is suspended.
  */
 export class InterceptorChain<Call, Changes> {
+  readonly outcome: ChainOutcome
   readonly #interceptors: readonly Interceptor<Call, Changes>[]
   readonly #streams: OwnedStream[] = []
   #closed = false
 
-  constructor(interceptors: readonly Interceptor<Call, Changes>[]) {
+  constructor(interceptors: readonly Interceptor<Call, Changes>[], rules: OutcomeRules) {
+    this.outcome = new ChainOutcome(rules)
     this.#interceptors = interceptors
   }
 
@@ -56,13 +59,14 @@ export class InterceptorChain<Call, Changes> {
       return this.close()
     }
     try {
-      const result = await this.#enter(0, step)
-      if (result.type === 'stream') return { type: 'stream', messages: closingWith(result.messages, close) }
+      const result = await this.#enter(0, step, undefined)
+      if (result.type === 'stream')
+        return { type: 'stream', messages: closingWith(result.messages, close, this.outcome) }
       void close()
       return result
     } catch (error) {
       void close()
-      throw error
+      throw this.outcome.errorOfCall(error)
     }
   }
 
@@ -82,13 +86,28 @@ export class InterceptorChain<Call, Changes> {
     return Promise.all(this.#streams.map((stream) => stream.close()))
   }
 
-  async #enter(at: number, step: ChainStep<Call, Changes>): Promise<CallResult> {
+  #enter(at: number, step: ChainStep<Call, Changes>, outer: Layer | undefined): Promise<CallResult> {
     step.entered?.()
-    const interceptor = this.#interceptors[at]
-    if (interceptor === undefined) return await step.run()
-    const result = await interceptor(step.call, async (changes) =>
-      this.#enter(at + 1, changes === undefined ? step : step.with(changes)),
-    )
+    return at < this.#interceptors.length ? this.#intercept(at, step, outer) : this.#attempt(step, outer)
+  }
+
+  async #intercept(
+    at: number,
+    step: ChainStep<Call, Changes>,
+    outer: Layer | undefined,
+  ): Promise<CallResult> {
+    const interceptor = this.#interceptors[at]!
+    const layer: Layer = { outer }
+    let result: CallResult
+    try {
+      result = await interceptor(step.call, async (changes) =>
+        this.#enter(at + 1, changes === undefined ? step : step.with(changes), layer),
+      )
+    } catch (error) {
+      this.outcome.interceptorFailed(layer, error)
+      throw error
+    }
+
     if (result?.type === 'value') return result
     if (result?.type === 'stream' && typeof result.messages?.[Symbol.asyncIterator] === 'function')
       return this.own(result.messages)
@@ -99,12 +118,25 @@ export class InterceptorChain<Call, Changes> {
       "the result of next(), { type: 'value', value } or { type: 'stream', messages }",
     )
   }
+
+  async #attempt(step: ChainStep<Call, Changes>, layer: Layer | undefined): Promise<CallResult> {
+    const attempt = this.outcome.begin(layer)
+    try {
+      const result = await step.run()
+      this.outcome.succeeded(attempt, result.type === 'stream' ? result.messages : undefined)
+      return result
+    } catch (error) {
+      this.outcome.failed(attempt, error)
+      throw error
+    }
+  }
 }
 
 /** Reads the outermost stream, and calls `close` when it ends, fails or is left. */
 function closingWith(
   source: AsyncIterable<unknown>,
   close: () => Promise<unknown>,
+  outcome: ChainOutcome,
 ): AsyncIterableIterator<unknown> {
   const messages = source[Symbol.asyncIterator]()
   let isLeft = false
@@ -120,7 +152,7 @@ function closingWith(
       } catch (error) {
         if (isLeft) return DONE
         void close()
-        throw error
+        throw outcome.errorOfCall(error)
       }
     },
     async return() {

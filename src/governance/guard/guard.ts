@@ -25,6 +25,7 @@ import { type GuardCounters, type GuardEvent, type GuardStatus, newCounters } fr
 import { type GuardOptions, type ResolvedGuardOptions, resolveGuardOptions } from './guard-options.ts'
 import { type GuardWorld, nodeGuardWorld } from './guard-world.ts'
 import { GuardedCall } from './guarded-call.ts'
+import { GuardedRun } from './guarded-run.ts'
 import { hedgedRace } from './hedged-race.ts'
 import { BreakerHooks } from './hooks/breaker-hooks.ts'
 import { BulkheadHook } from './hooks/bulkhead-hook.ts'
@@ -57,7 +58,8 @@ export interface Guard<Answer = never> {
   /**
    * Runs the function if it is admitted, and returns its result. Rejects with the function's error, with
    * `GOVERNANCE_TIMEOUT`, or with a `GovernanceRefusal` if it did not run: `GOVERNANCE_LIMITED`,
-   * `GOVERNANCE_BREAKER_OPEN`, `GOVERNANCE_BULKHEAD_FULL` or `GOVERNANCE_OVERLOADED`.
+   * `GOVERNANCE_BREAKER_OPEN`, `GOVERNANCE_BULKHEAD_FULL` or `GOVERNANCE_OVERLOADED`. If an earlier attempt may have
+   * run, a refusal is a plain `FenbuError` with the same code, the outcome `unknown` and that attempt's error as its cause.
    */
   run<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
@@ -139,13 +141,17 @@ class HookedGuard<Answer> implements Guard<Answer> {
     const { key = '' } = options
     this.#counters.calls++
     if (this.#options.mock) return await this.#mock(key)
+    const run = new GuardedRun(options)
     try {
-      const result = await this.#attempts(fn, options)
+      const result = await this.#attempts(fn, run)
       if (this.#fallback) this.#fallback.keep(this.#now(), key, result as Answer)
       return result
-    } catch (error) {
+    } catch (last) {
+      const error = run.withOverallOutcome(last)
       if (!this.#fallback || options.signal?.aborted || !this.#options.fallbackWhen(error)) throw error
-      const answer = await this.#fallback.answer(this.#now(), key, error)
+      const answer = await this.#fallback.answer(this.#now(), key, error).catch((failure: unknown) => {
+        throw run.withOverallOutcome(failure)
+      })
       this.#counters.fallbacks++
       this.#emit({ type: 'fallback', key, error })
       return answer
@@ -165,30 +171,29 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
   }
 
-  #call({ key = '', priority = 'normal', permits = 1 }: RunOptions, attempt: number): GuardedCall {
+  #call(run: GuardedRun, attempt: number): GuardedCall {
+    const { key = '', priority = 'normal', permits = 1 } = run.options
     const where = `${this.#options.name}.run`
     if (typeof key !== 'string') throw invalidOption(where, 'key', key, 'a text')
     if (!PRIORITIES.includes(priority))
       throw invalidOption(where, 'priority', priority, PRIORITIES.join(', '))
     if (!Number.isSafeInteger(permits) || permits < 1)
       throw invalidOption(where, 'permits', permits, 'a whole number from 1')
-    return new GuardedCall(key, permits, priority, attempt, this.#now())
+    return new GuardedCall(run, key, permits, priority, attempt, this.#now())
   }
 
   async #attempts<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
-    options: RunOptions,
+    run: GuardedRun,
   ): Promise<Awaited<Result>> {
-    const { signal } = options
+    const { signal } = run.options
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#options.policy
-    let call = this.#call(options, 1)
+    let call = this.#call(run, 1)
     const endMs = call.startMs + timeoutMs
     this.#budget?.onCall(call.startMs)
     for (let attempt = 1; ; attempt++) {
       try {
-        return await (this.#hedge
-          ? this.#hedged(fn, call, options, endMs)
-          : this.#governed(fn, call, signal, endMs))
+        return await (this.#hedge ? this.#hedged(fn, call, endMs) : this.#governed(fn, call, signal, endMs))
       } catch (error) {
         const afterMs = signal?.aborted ? undefined : this.#retryAfterMs(call, attempt, error, endMs)
         if (afterMs === undefined) throw error
@@ -196,7 +201,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
         this.#counters.retries++
         this.#emit({ type: 'retry', key: call.key, attempt: next, afterMs, error })
         await sleep(this.#world.timers, afterMs, signal)
-        call = this.#call(options, next)
+        call = this.#call(run, next)
       }
     }
   }
@@ -204,20 +209,19 @@ class HookedGuard<Answer> implements Guard<Answer> {
   #hedged<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
     call: GuardedCall,
-    options: RunOptions,
     endMs: number,
   ): Promise<Awaited<Result>> {
     return hedgedRace(
       call,
-      (one) => this.#governed(fn, one, options.signal, endMs),
-      () => this.#newHedge(call, options, endMs),
+      (one) => this.#governed(fn, one, call.run.options.signal, endMs),
+      () => this.#newHedge(call, endMs),
     )
   }
 
   /** Creates the hedge of a slow attempt; undefined if the deadline or the budget forbids it. */
-  #newHedge(slow: GuardedCall, options: RunOptions, endMs: number): GuardedCall | undefined {
+  #newHedge(slow: GuardedCall, endMs: number): GuardedCall | undefined {
     if (!mayHedge(1, true, this.#now(), endMs, this.#budget)) return undefined
-    const hedge = this.#call(options, slow.attempt + 1)
+    const hedge = this.#call(slow.run, slow.attempt + 1)
     slow.sibling = hedge
     hedge.sibling = slow
     this.#counters.hedges++
@@ -283,6 +287,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     call: GuardedCall,
   ): Promise<Awaited<Result>> {
     call.began = true
+    call.run.began()
     call.startMs = this.#now()
     const running = started(fn, call)
     if (this.#settling.length > 0) {
@@ -300,6 +305,8 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 
   #failed(call: GuardedCall, error: unknown, signal: AbortSignal | undefined, endMs: number): void {
+    // The function of an aborted attempt may still be running.
+    if (!call.abortedWith(error)) call.run.failed(error)
     if (call.superseded) {
       this.#ended(call, 'ignored', false)
       return

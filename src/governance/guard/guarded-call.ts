@@ -1,9 +1,11 @@
 import type { Timer } from '../../base/index.ts'
 import type { BreakerTicket, Priority } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
+import type { GuardedRun } from './guarded-run.ts'
 
 /** The state of one attempt, shared by the guard and its hooks. */
 export class GuardedCall {
+  readonly run: GuardedRun
   readonly key: string
   readonly permits: number
   readonly priority: Priority
@@ -30,7 +32,15 @@ export class GuardedCall {
   /** Created on demand, because a signal costs more than the rest of a call. */
   #controller: AbortController | undefined
 
-  constructor(key: string, permits: number, priority: Priority, attempt: number, startMs: number) {
+  constructor(
+    run: GuardedRun,
+    key: string,
+    permits: number,
+    priority: Priority,
+    attempt: number,
+    startMs: number,
+  ) {
+    this.run = run
     this.key = key
     this.permits = permits
     this.priority = priority

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isNotExecuted } from '../../base/index.ts'
 import { Race } from '../core/index.ts'
 import type { GuardedCall } from './guarded-call.ts'
 
@@ -15,7 +15,8 @@ export function hedgedRace<Result>(
     const race = new Race()
     let failure: { readonly error: unknown } | undefined
     const failed = (call: GuardedCall, error: unknown): void => {
-      const isMoreInformative = failure === undefined || (surelyNotRun(failure.error) && !surelyNotRun(error))
+      const isMoreInformative =
+        failure === undefined || (isNotExecuted(failure.error) && !isNotExecuted(error))
       if (!call.superseded && isMoreInformative) failure = { error }
       if (race.onFailure().type === 'fail') reject(failure?.error)
     }
@@ -35,8 +36,4 @@ export function hedgedRace<Result>(
     }
     enter(first)
   })
-}
-
-export function surelyNotRun(error: unknown): boolean {
-  return isFenbuError(error) && error.outcome === 'not-executed'
 }

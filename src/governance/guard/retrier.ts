@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/index.ts'
+import { backoffMs, isNotExecuted } from '../../base/index.ts'
 import {
   callerCauseOf,
   Fields,
@@ -11,7 +11,6 @@ import {
   resolveRetryBudgetOptions,
 } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
-import { surelyNotRun } from './hedged-race.ts'
 
 /** Retry options of a guard. */
 export interface RetryOptions {
@@ -42,7 +41,7 @@ export function resolveRetryOptions(path: string, input: RetryOptions): Resolved
   if (input.when !== undefined && typeof input.when !== 'function') throw fields.invalid('when', 'a function')
   return {
     retries: fields.wholeNumber('retries', RETRIES_DEFAULT, 0, RETRIES_MAX),
-    when: input.when ?? surelyNotRun,
+    when: input.when ?? isNotExecuted,
     delayMs: fields.durationMs('delayMs', DELAY_MS_DEFAULT),
     budget: resolveRetryBudgetOptions(`${path}.budget`, input.budget),
   }

@@ -134,14 +134,18 @@ export function createRpcClient(options: RpcClientOptions): RpcClient {
 }
 
 /** Creates a client on an injected clock, timers and network, for simulations. */
-export function createRpcClientIn(world: RpcWorld, options: RpcClientOptions): RpcClient {
+export function createRpcClientIn(
+  world: RpcWorld,
+  options: RpcClientOptions,
+  foreign?: ForeignProtocol,
+): RpcClient {
   const resolved = resolveClientOptions(options)
-  return new CallingClient(world, options.registry, resolved)
+  return new CallingClient(world, options.registry, resolved, foreign)
 }
 
 /** Creates a client that speaks another protocol, with the same discovery, governance and telemetry. */
 export function createForeignClient(foreign: ForeignProtocol, options: RpcClientOptions): RpcClient {
-  return new CallingClient(nodeRpcWorld, options.registry, resolveClientOptions(options), foreign)
+  return createRpcClientIn(nodeRpcWorld, options, foreign)
 }
 
 class CallingClient implements RpcClient {

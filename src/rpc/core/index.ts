@@ -33,7 +33,7 @@ export type { HostTypes } from './codec/host-types.ts'
 export { fromJson, jsonCodec, toJson } from './codec/json.ts'
 export { messagePackCodec } from './codec/messagepack.ts'
 export { unencodableIn } from './codec/plain-value.ts'
-export { declaredOutcome, declareOutcome } from './errors/declared-outcome.ts'
+export { declarationOf, declaredOutcome, declareOutcome } from './errors/declared-outcome.ts'
 export { RPC_ERRORS, type RpcErrorCode, rpcError } from './errors/errors.ts'
 export { asExecuted } from './errors/executed-error.ts'
 export {

@@ -29,7 +29,7 @@ import { Invoker } from './call/invoker.ts'
 import { KEEPALIVE_DEFAULTS, type ResolvedKeepaliveOptions } from './connection/connection-limits.ts'
 import { ServerConnection } from './connection/server-connection.ts'
 import { deduplicated } from './deduplication/deduplicator.ts'
-import { resolveDedupeStore } from './deduplication/options.ts'
+import { resolveDeduplicateOptions } from './deduplication/options.ts'
 import { HttpBackend } from './http-backend.ts'
 import type { ResolvedServerLimits } from './limits.ts'
 import {
@@ -170,7 +170,11 @@ export class Provider {
     const provided = deduplicated(
       this.#state.world,
       providedService(service, implementation, options),
-      resolveDedupeStore(`provide(${shownService(service)})`, this.#state.world.clock, options.deduplicate),
+      resolveDeduplicateOptions(
+        `provide(${shownService(service)})`,
+        this.#state.world.clock,
+        options.deduplicate,
+      ),
       this.#report,
     )
     this.#governance.provided(provided, options)

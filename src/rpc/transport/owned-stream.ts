@@ -1,7 +1,14 @@
 import { AsyncContext } from '../../async-context/index.ts'
 import type { FenbuError } from '../../base/index.ts'
 import { rpcError } from '../core/index.ts'
-import { destroyNodeStream, ignore, iteratorOf, watchFailure } from './stream-kinds.ts'
+import {
+  alreadyRead,
+  destroyNodeStream,
+  ignore,
+  isReadOnce,
+  iteratorOf,
+  watchFailure,
+} from './stream-kinds.ts'
 import { StreamReader } from './stream-reader.ts'
 
 /** Runs the code of a source in the async context that it belongs to. */
@@ -9,6 +16,9 @@ export type StreamScope = <Result>(action: () => Result) => Result
 
 /** Sources that can be read only once and were closed unread. Another call must not take one for an empty stream. */
 const closedUnread = new WeakSet<object>()
+
+/** Sources that can be read only once and that an upload has begun to read. */
+const uploaded = new WeakSet<object>()
 
 /** Returns a scope that runs code in the current async context. */
 export function currentScope(): StreamScope {
@@ -24,6 +34,8 @@ export function currentScope(): StreamScope {
 export class OwnedStream implements AsyncIterableIterator<unknown> {
   /** Called when a Node stream fails, which it can do while nothing reads it. */
   onFailure: (error: unknown) => void = ignore
+  /** The error with which the source has ended, if any. */
+  thrown: { readonly error: unknown } | undefined
   readonly #source: AsyncIterable<unknown>
   readonly #scope: StreamScope
   /** Rejects the pending calls of `next`. */
@@ -31,6 +43,7 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
   #iterator: AsyncIterator<unknown> | undefined
   #failure: { readonly error: unknown } | undefined
   #claimed = false
+  #isUpload = false
   /** True once the source has reported its end or thrown. It needs no `return` then. */
   #exhausted = false
   #closing: Promise<void> | undefined
@@ -46,9 +59,16 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
     }
   }
 
+  /** Owns the upload of a call in the caller's async context. Reading fails if another upload has read the source. */
+  static ofUpload(source: AsyncIterable<unknown>): OwnedStream {
+    const stream = new OwnedStream(source, currentScope())
+    stream.#isUpload = true
+    return stream
+  }
+
   /** Claims the stream for one reader. A second one would silently miss messages, so it is refused. */
   [Symbol.asyncIterator](): this {
-    if (this.#claimed) throw closed('this stream has already been read; it can be sent only once')
+    if (this.#claimed) throw alreadyRead()
     this.#claimed = true
     return this
   }
@@ -57,6 +77,7 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
   pull(ok: (result: IteratorResult<unknown>) => void, failed: (error: unknown) => void): void {
     const threw = (error: unknown): void => {
       this.#exhausted = true
+      this.thrown = { error }
       failed(error)
     }
     const pulled = (result: IteratorResult<unknown>): void => {
@@ -119,8 +140,16 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
   readonly #read = (): Promise<IteratorResult<unknown>> => {
     if (this.#failure !== undefined) throw this.#failure.error
     if (this.#closing !== undefined) throw cutOff()
-    this.#iterator ??= iteratorOf(this.#source)
+    this.#iterator ??= this.#open()
     return this.#iterator.next()
+  }
+
+  #open(): AsyncIterator<unknown> {
+    if (this.#isUpload && isReadOnce(this.#source)) {
+      if (uploaded.has(this.#source)) throw alreadyRead()
+      uploaded.add(this.#source)
+    }
+    return iteratorOf(this.#source)
   }
 
   #failed(error: unknown): void {

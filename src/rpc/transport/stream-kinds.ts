@@ -1,6 +1,9 @@
 // What differs between the kinds of stream that application code hands to a call: how each reports an error, and how it
 // is stopped while a read is pending. Kinds are recognised by their members, because libraries bring their own classes.
 
+import type { FenbuError } from '../../base/index.ts'
+import { rpcError } from '../core/index.ts'
+
 interface NodeStream {
   on(event: 'error', listener: (error: unknown) => void): unknown
   destroy(): unknown
@@ -38,6 +41,16 @@ export function destroyNodeStream(source: object): void {
   if (!isNodeStream(source)) return
   const isServerRequest = 'httpVersion' in source && 'method' in source && typeof source.method === 'string'
   if (!isServerRequest) source.destroy()
+}
+
+/** True for a source that continues where its last reader stopped. Any other iterable starts again for each reader. */
+export function isReadOnce(source: object): boolean {
+  return hasMethod(source, 'next') || isNodeStream(source) || isWebStream(source) || source instanceof Promise
+}
+
+/** The error for a second reader, which would otherwise miss messages without noticing. */
+export function alreadyRead(): FenbuError {
+  return rpcError('RPC_CANCELLED', 'this stream has already been read; it can be read or sent only once')
 }
 
 /** Destroys the Node and web streams within arguments or a result that will not be sent. Never throws. */

@@ -1,5 +1,6 @@
 import { asExecuted, FRAMES, IncomingStream, type ReceivedMessage } from '../core/index.ts'
 import type { CreditHolder, Multiplexer } from './multiplexer.ts'
+import { alreadyRead } from './stream-kinds.ts'
 
 /** The call that a stream reader belongs to. */
 export interface ReaderOwner {
@@ -28,6 +29,8 @@ const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value:
 export class StreamReader implements AsyncIterableIterator<unknown, undefined>, CreditHolder {
   /** Number of complete messages received. */
   received = 0
+  /** True once a consumer has asked for a message, or has left. */
+  wasRead = false
   readonly #multiplexer: Multiplexer
   readonly #callId: number
   readonly #owner: ReaderOwner
@@ -37,6 +40,8 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   #head = 0
   #failure: { readonly error: unknown } | undefined
   #stopped = false
+  /** True once a new consumer would miss messages. */
+  #sealed = false
   #credited = true
   /** True while the multiplexer is due to call `flushCredit`. */
   #holdsCredit = false
@@ -52,8 +57,15 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     if (before !== undefined) this.#waiters.push(...before.#waiters.splice(0))
   }
 
+  /** A consumer may take a header with `next` and then iterate the rest, but not iterate again after the end. */
   [Symbol.asyncIterator](): this {
+    if (this.#sealed || this.#stopped) throw alreadyRead()
     return this
+  }
+
+  /** Refuses new consumers. The current one can read on. */
+  seal(): void {
+    this.#sealed = true
   }
 
   /** Handles a DATA frame that has been charged to the connection. Throws `RPC_PROTOCOL_VIOLATION`. */
@@ -112,6 +124,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   }
 
   next(): Promise<IteratorResult<unknown, undefined>> {
+    this.wasRead = true
     return new Promise((resolve, reject) => {
       const message = this.#unpacking === undefined ? this.#take() : undefined
       if (message !== undefined) this.#deliver({ resolve, reject }, message)
@@ -123,6 +136,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
   }
 
   return(): Promise<IteratorResult<unknown, undefined>> {
+    this.wasRead = true
     this.#stop()
     return Promise.resolve(DONE)
   }
@@ -218,6 +232,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined>, 
     const more = this.#unpacking !== undefined || this.#head < this.#queue.length
     if (!this.#stopped && (!this.#stream.ended || more)) return
     for (const waiter of this.#waiters.splice(0)) {
+      if (this.received > 0) this.#sealed = true
       const failure = this.#failure
       this.#failure = undefined
       if (failure === undefined) waiter.resolve(DONE)

@@ -26,7 +26,7 @@ export interface AttemptedCall {
   answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void
   /** The server rejected the call before the handler ran, so another instance may take it. */
   refused(attempt: Attempt, error: FenbuError): void
-  failed(attempt: Attempt, error: FenbuError, surelyNotRun: boolean, outcome: AttemptOutcome): void
+  failed(attempt: Attempt, error: FenbuError, outcome: AttemptOutcome): void
 }
 
 /**
@@ -64,6 +64,8 @@ export class Attempt implements ChannelCall {
   /** True if the response has arrived and is being decompressed. */
   arrived = false
   finished = false
+  /** True from the writing of the request, until there is proof that the method had no effect. */
+  mayHaveRun = false
   readonly record: AttemptRecord | undefined
   readonly #call: AttemptedCall
   readonly #method: InstanceMethod
@@ -156,13 +158,14 @@ export class Attempt implements ChannelCall {
     } catch (error) {
       this.#sending = false
       if (!isFenbuError(error)) throw error
-      if (error.code === 'RPC_QUEUE_FULL') this.#call.failed(this, error, true, 'refused')
+      if (error.code === 'RPC_QUEUE_FULL') this.#call.failed(this, error, 'refused')
       else this.answeredError(error, undefined)
     }
   }
 
   resend(nowMs: number, refusal: FenbuError): void {
     if (this.finished) return
+    this.mayHaveRun = false
     if (this.#resends === RESENDS_MAX) {
       this.refused(refusal)
       return
@@ -176,6 +179,7 @@ export class Attempt implements ChannelCall {
   sent(connection: CallConnection, callId: number, nowMs: number): void {
     this.#connection = connection
     this.#callId = callId
+    this.mayHaveRun = true
     if (!this.#sending) this.#startMs = nowMs
     this.record?.sent()
   }
@@ -213,21 +217,29 @@ export class Attempt implements ChannelCall {
   }
 
   answeredError(error: FenbuError, handlerMicros: number | undefined): void {
-    if (!this.finished) this.#call.answeredError(this, error, handlerMicros)
+    if (this.finished) return
+    if (error.outcome === 'not-executed') this.mayHaveRun = false
+    this.#call.answeredError(this, error, handlerMicros)
   }
 
   refused(error: FenbuError): void {
-    if (!this.finished) this.#call.refused(this, error)
+    if (this.finished) return
+    this.mayHaveRun = false
+    this.#call.refused(this, error)
   }
 
   unsent(error: FenbuError, unreachable: boolean): void {
+    if (this.finished) return
+    this.mayHaveRun = false
     // Credentials that one instance rejected are not tried on another.
     if (error.code === 'RPC_UNAUTHENTICATED') this.answeredError(error, undefined)
-    else if (!this.finished) this.#call.failed(this, error, true, unreachable ? 'failed' : 'withdrawn')
+    else this.#call.failed(this, error, unreachable ? 'failed' : 'withdrawn')
   }
 
   lost(error: FenbuError): void {
-    if (!this.finished) this.#call.failed(this, error, false, 'failed')
+    if (this.finished) return
+    this.mayHaveRun = true
+    this.#call.failed(this, error, 'failed')
   }
 
   /** Cancels the attempt, whether it is queued or already written. */
@@ -342,15 +354,6 @@ export class Attempt implements ChannelCall {
         openMs: breaker?.retryAfterMs(nowMs),
       })
   }
-}
-
-/**
- * Classifies a final error for governance. Without a handler time, the request never reached a handler or never left
- * this process.
- */
-export function outcomeOf(error: FenbuError, handlerMicros: number | undefined): AttemptOutcome {
-  if (error.code === 'RPC_INTERNAL') return 'error'
-  return handlerMicros === undefined ? 'withdrawn' : 'ok'
 }
 
 /** The breaker ignores connection failures and rejections: health tracking and push-back handle those. */

@@ -19,6 +19,7 @@ export class Attempts {
   #newest: Attempt | undefined
   #parallel: readonly Attempt[] = NONE
   #tried: readonly Instance[] = NOTHING_TRIED
+  #endedMayHaveRun = false
 
   constructor(call: AttemptedCall, recorder: CallTraceRecorder | undefined) {
     this.#call = call
@@ -43,6 +44,11 @@ export class Attempts {
 
   get running(): readonly Attempt[] {
     return this.#newest === undefined ? NONE : [this.#newest, ...this.#parallel]
+  }
+
+  /** True if any attempt, ended or in flight, may have had an effect. The outcome of the call derives from this alone. */
+  get mayHaveRun(): boolean {
+    return this.#endedMayHaveRun || this.running.some(({ mayHaveRun }) => mayHaveRun)
   }
 
   get tried(): readonly Instance[] {
@@ -115,6 +121,7 @@ export class Attempts {
     handlerMicros: number | undefined,
     nowMs: number,
   ): number {
+    this.#endedMayHaveRun ||= attempt.mayHaveRun
     const { policy, sticky } = this.#call.request
     if (sticky !== undefined && outcome !== 'withdrawn')
       sticky.instanceId = outcome === 'ok' || outcome === 'error' ? attempt.instance.id : undefined

@@ -14,9 +14,10 @@ export function callTimedOut(request: Request, last: Attempt | undefined, mayHav
   return deadlineExceeded(`${nameOf(request)} was not answered${where} ${limit}`, mayHaveRun)
 }
 
-export function interceptorTimedOut(called: CalledMethod, waitMs: number, mayHaveRun: boolean): FenbuError {
+/** The wait itself ran nothing. The interceptor chain corrects the outcome if it has made a call. */
+export function interceptorTimedOut(called: CalledMethod, waitMs: number): FenbuError {
   const message = `${nameOf(called)}: an interceptor neither called next() nor returned within the call's timeout of ${waitMs} ms`
-  return deadlineExceeded(message, mayHaveRun)
+  return rpcError('RPC_DEADLINE_EXCEEDED', message, { outcome: 'not-executed' })
 }
 
 export function streamTimedOut(request: Request, mayHaveRun: boolean): FenbuError {

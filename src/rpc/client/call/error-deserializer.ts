@@ -1,4 +1,4 @@
-import { type FenbuError, isFenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../base/index.ts'
 import { type AnyErrorDefinition, DefinedError, definitionsByCode, RemoteError } from '../../core/index.ts'
 import { andThen, validate } from '../../validation.ts'
 
@@ -22,22 +22,15 @@ export class ErrorDeserializer {
   }
 
   #typed(error: unknown): unknown {
-    const remote = remoteOf(error)
-    const definition = remote && this.#definitions.get(remote.code)
+    if (!(error instanceof RemoteError)) return error
+    const definition = this.#definitions.get(error.code)
     if (definition === undefined) return error
     try {
-      return typedError(definition, error as FenbuError, remote!.details)
+      return typedError(definition, error, error.details)
     } catch {
       return error
     }
   }
-}
-
-/** Returns the provider's error, also if it was wrapped because an earlier attempt made the outcome unknown. */
-function remoteOf(error: unknown): RemoteError | undefined {
-  if (error instanceof RemoteError) return error
-  if (!isFenbuError(error) || !(error.cause instanceof RemoteError)) return undefined
-  return error.cause.code === error.code ? error.cause : undefined
 }
 
 function typedError(definition: AnyErrorDefinition, error: FenbuError, data: unknown): unknown {

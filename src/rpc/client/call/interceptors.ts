@@ -1,9 +1,17 @@
-import { checkKnownOptions, type FenbuError, invalidOption, isFenbuError } from '../../../base/index.ts'
+import {
+  checkKnownOptions,
+  type FenbuError,
+  invalidOption,
+  isFenbuError,
+  isNotExecuted,
+  withOverallOutcome,
+} from '../../../base/index.ts'
 import { ambientCall, asCurrentCall, type DependentCall, outsideCalls } from '../../call-context.ts'
-import { type Deadline, rpcError } from '../../core/index.ts'
+import type { OutcomeRules } from '../../chain-outcome.ts'
+import type { Deadline } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
 import { type CallResult, type ChainStep, InterceptorChain } from '../../interceptor-chain.ts'
-import { currentScope, OwnedStream } from '../../transport/owned-stream.ts'
+import { OwnedStream } from '../../transport/owned-stream.ts'
 import { destroyStreamsIn, watchStreamsIn } from '../../transport/stream-kinds.ts'
 import type { RpcWorld } from '../../world.ts'
 import {
@@ -30,6 +38,13 @@ interface PlainClient {
 
 const CHANGES: readonly string[] = [...CALL_OPTIONS.filter((name) => name !== 'signal'), 'args']
 
+/** A client's interceptor cannot undo a call, so none of its declarations counts. */
+const OUTCOME_RULES: OutcomeRules = {
+  isNotExecuted,
+  withUnknownOutcome: (error) => withOverallOutcome(error, true),
+  declarationOf: () => undefined,
+}
+
 /** The interceptors of a client, and the calls that are passing through them. */
 export class ClientInterceptors {
   readonly list: readonly ClientInterceptor[]
@@ -54,7 +69,7 @@ export class ClientInterceptors {
 
   /** Fails the queued calls. */
   close(reason: FenbuError): void {
-    for (const call of this.queued) call.clientClosed(reason)
+    for (const call of this.queued) call.abort(reason)
   }
 }
 
@@ -84,14 +99,13 @@ class InterceptedCall implements StreamSource, DependentCall, Deadline {
   #settled = false
   /** Number of started calls without a response. */
   #pending = 0
-  #mayHaveRun = false
   /** Start and limit of the current wait, in ms. */
   #waitStartMs: number
   #waitMs: number
 
   constructor(owner: ClientInterceptors, called: CalledMethod) {
     this.#owner = owner
-    this.#chain = new InterceptorChain(owner.list)
+    this.#chain = new InterceptorChain(owner.list, OUTCOME_RULES)
     this.#called = called
     this.#waitStartMs = owner.clock.monotonicMs()
     this.#waitMs = timeoutMsOf(called)
@@ -139,7 +153,7 @@ class InterceptedCall implements StreamSource, DependentCall, Deadline {
     // An open stream reports the reason to its reader.
     if (this.messages !== undefined) return
     this.#settle()
-    this.#reject(reason)
+    this.#reject(this.#chain.outcome.errorOfCall(reason))
     // After the started calls have handled the same signal, so that their handlers see a cancellation.
     queueMicrotask(() => {
       this.#release()
@@ -148,12 +162,7 @@ class InterceptedCall implements StreamSource, DependentCall, Deadline {
   }
 
   timeOut(): void {
-    if (!this.#settled && this.#pending === 0)
-      this.abort(interceptorTimedOut(this.#called, this.#waitMs, this.#mayHaveRun))
-  }
-
-  clientClosed(reason: FenbuError): void {
-    this.abort(this.#mayHaveRun ? rpcError('RPC_CLOSED', reason.message, { outcome: 'unknown' }) : reason)
+    if (!this.#settled && this.#pending === 0) this.abort(interceptorTimedOut(this.#called, this.#waitMs))
   }
 
   #followCancellation(): void {
@@ -200,7 +209,7 @@ class InterceptedCall implements StreamSource, DependentCall, Deadline {
   #ownUpload(args: readonly unknown[]): readonly unknown[] {
     const source = uploadOf(args)
     if (source === undefined || source instanceof OwnedStream) return args
-    this.#upload = new OwnedStream(source, currentScope())
+    this.#upload = OwnedStream.ofUpload(source)
     return [...args.slice(0, -1), this.#upload]
   }
 
@@ -257,7 +266,7 @@ class InterceptedCall implements StreamSource, DependentCall, Deadline {
       return { type: 'value', value }
     } catch (error) {
       if (source?.messages === undefined || !isFenbuError(error, 'RPC_IS_A_STREAM')) {
-        this.#responded(timeoutMsOf(called), { error })
+        this.#responded(timeoutMsOf(called), true)
         throw error
       }
       // An interceptor may read the stream before it returns.
@@ -267,12 +276,11 @@ class InterceptedCall implements StreamSource, DependentCall, Deadline {
   }
 
   /** A started call has its response or error, and the next wait begins. */
-  #responded(waitMs: number, failure?: { readonly error: unknown }): void {
+  #responded(waitMs: number, hasFailed = false): void {
     this.#pending--
-    this.#mayHaveRun ||= !isFenbuError(failure?.error) || failure.error.outcome !== 'not-executed'
     this.#waitStartMs = this.#owner.clock.monotonicMs()
     this.#waitMs = waitMs
-    this.#wait(failure !== undefined)
+    this.#wait(hasFailed)
   }
 
   /** An interceptor may call `next` from a queue, in another request's context. The call keeps its own parent. */

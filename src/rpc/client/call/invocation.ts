@@ -1,4 +1,10 @@
-import { copyOf, type FenbuError, isFenbuError, type Outcome } from '../../../base/index.ts'
+import {
+  copyOf,
+  type FenbuError,
+  isFenbuError,
+  type Outcome,
+  withOverallOutcome,
+} from '../../../base/index.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
 import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
 import type { DependentCall } from '../../call-context.ts'
@@ -16,7 +22,7 @@ import type { MethodPolicy } from '../policies.ts'
 import { pushBackOf, refusalOf } from '../retry/refusal.ts'
 import { RetryState } from '../retry/retry-state.ts'
 import { unwatchSignal, watchSignal } from './abort-watch.ts'
-import { type Attempt, type AttemptedCall, outcomeOf } from './attempt.ts'
+import type { Attempt, AttemptedCall } from './attempt.ts'
 import { Attempts } from './attempts.ts'
 import { type StreamSource, suppressUnhandledRejection } from './call.ts'
 import {
@@ -27,9 +33,10 @@ import {
   streamTimedOut,
   streamUnread,
 } from './call-errors.ts'
+import { evidenceOf } from './error-evidence.ts'
 import { OpenStream } from './open-stream.ts'
 import { hasLiveArguments, nameOf, type Request, shortenedToMs } from './request.ts'
-import { Upload, type UploadingCall } from './upload.ts'
+import { Upload, type UploadingCall, withSentUpload } from './upload.ts'
 
 /** Time by which the timers of two processes may differ on one deadline, in ms. */
 const DEADLINE_SLACK_MS = 3
@@ -182,8 +189,7 @@ export class Invocation
   uploadFailed(error: unknown): void {
     if (this.#settled) return
     this.#attempts.withdrawAll('producerFailed', 'aborted', 'withdrawn', this.#now())
-    this.messages?.abort(error)
-    this.#fail(error)
+    this.#cutOff(error)
   }
 
   answered(attempt: Attempt, value: unknown, handlerMicros: number): void {
@@ -201,26 +207,24 @@ export class Invocation
   }
 
   answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void {
-    const outcome = outcomeOf(error, handlerMicros)
+    const outcome = evidenceOf(error, handlerMicros, attempt.streaming)
+    // Any other error is the method's own response, which no fallback replaces.
+    const isHidden = error.code === 'RPC_INTERNAL'
     const nowMs = this.#now()
     // The provider got the same deadline, and its error for it can arrive before the timer here fires.
-    if (outcome === 'error' && this.#isExpiring(nowMs)) {
+    if (isHidden && this.#isExpiring(nowMs)) {
       this.#timeOut()
       return
     }
-    const isCutShort = this.request.shortened && outcome === 'ok' && this.#isExpiring(nowMs)
+    const isCutShort = this.request.shortened && outcome !== 'withdrawn' && this.#isExpiring(nowMs)
     const cause = isCutShort ? 'deadline' : remoteCallerCause(error, this.request.shortened)
     if (cause !== undefined) causedByCaller(error, cause)
     const counted = cause === undefined ? outcome : isCutShort ? attempt.timedOut(nowMs) : 'withdrawn'
     this.#attempts.ended(attempt, error.code, counted, handlerMicros, nowMs)
-    if (outcome === 'error') this.#retry().ran()
-    if (outcome === 'ok') {
-      if (this.#attempts.running.some(({ written }) => written)) this.#retry().ran()
-      this.#attempts.withdrawOthers(undefined, nowMs)
-    }
+    if (outcome === 'ok') this.#attempts.withdrawOthers(undefined, nowMs)
     // This error is not retried, but a parallel attempt may still succeed.
     if (this.#attempts.newest !== undefined) return
-    if (outcome === 'error') this.#giveUp(error)
+    if (isHidden) this.#giveUp(error)
     else this.#fail(error)
   }
 
@@ -234,12 +238,12 @@ export class Invocation
     if (cause !== undefined) causedByCaller(refusal, cause)
     // A retry would spend the retry budget and hold a bulkhead permit, which other callers need.
     const worthwhile = cause === undefined && (pushBackMs !== undefined || retryState.untried)
-    this.#continue(attempt, refusal, true, worthwhile, pushBackMs)
+    this.#continue(attempt, refusal, worthwhile, pushBackMs)
   }
 
-  failed(attempt: Attempt, error: FenbuError, surelyNotRun: boolean, outcome: AttemptOutcome): void {
+  failed(attempt: Attempt, error: FenbuError, outcome: AttemptOutcome): void {
     this.#attempts.ended(attempt, error.code, outcome, undefined, this.#now())
-    this.#continue(attempt, error, surelyNotRun, true, undefined)
+    this.#continue(attempt, error, true, undefined)
   }
 
   /** The caller cancelled, or the parent call was aborted. */
@@ -258,8 +262,7 @@ export class Invocation
         nowMs,
       )
     }
-    this.messages?.abort(reason)
-    this.#fail(reason)
+    this.#cutOff(reason)
   }
 
   /** The timer of this call has fired. */
@@ -389,19 +392,13 @@ export class Invocation
   }
 
   /** An attempt has failed. Once no parallel attempt is in flight, the call mode decides the next step. */
-  #continue(
-    attempt: Attempt,
-    error: FenbuError,
-    surelyNotRun: boolean,
-    worthwhile: boolean,
-    pushBackMs: number | undefined,
-  ): void {
+  #continue(attempt: Attempt, error: FenbuError, worthwhile: boolean, pushBackMs: number | undefined): void {
     const retryState = this.#retry()
-    retryState.failed(attempt, error, surelyNotRun)
+    retryState.failed(attempt, error)
     if (this.#attempts.newest !== undefined) return
     const nowMs = this.#now()
     const again = worthwhile && !this.#irrevocable && retryState.possible
-    this.#follow(retryState.stepAfter(attempt, surelyNotRun, again, pushBackMs, nowMs), error, nowMs)
+    this.#follow(retryState.stepAfter(attempt, again, pushBackMs, nowMs), error, nowMs)
   }
 
   /** Fails the call outside any attempt: not admitted, no list, no instance, or out of time. */
@@ -433,31 +430,35 @@ export class Invocation
 
   #checkAttempt(attempt: Attempt, nowMs: number): void {
     if (attempt.finished || nowMs < attempt.checkAtMs || !attempt.checkUnresponsive(nowMs)) return
-    const { written } = attempt
     if (this.#irrevocable || !this.#retry().mayAbandon(attempt, nowMs)) return
     attempt.withdraw('silent')
     const [error, outcome] = [attempt.unresponsiveError(nowMs), attempt.timedOut(nowMs)]
     if (this.request.shortened && outcome === 'withdrawn') causedByCaller(error)
-    this.failed(attempt, error, !written, outcome)
+    this.failed(attempt, error, outcome)
   }
 
   #timeOut(): void {
     const nowMs = this.#now()
-    const retryState = this.#retry()
-    const { running } = this.#attempts
+    const { running, mayHaveRun } = this.#attempts
     const open = this.#stream?.open === true
     for (const attempt of running) {
-      if (attempt.written) retryState.ran()
       attempt.withdraw('deadline')
       const outcome = open ? 'withdrawn' : attempt.timedOut(nowMs)
       this.#attempts.ended(attempt, 'RPC_DEADLINE_EXCEEDED', outcome, undefined, nowMs)
     }
     const error = open
-      ? streamTimedOut(this.request, retryState.mayHaveRun)
-      : callTimedOut(this.request, running[0], retryState.mayHaveRun)
+      ? streamTimedOut(this.request, mayHaveRun)
+      : callTimedOut(this.request, running[0], mayHaveRun)
     if (this.request.shortened) causedByCaller(error)
     this.messages?.abort(error)
     this.#giveUp(error)
+  }
+
+  /** Fails the call at once, without delivering the messages that its stream has buffered. */
+  #cutOff(reason: unknown): void {
+    const error = this.#withOverallOutcome(reason)
+    this.messages?.abort(error)
+    this.#fail(error)
   }
 
   #fail(reason: unknown): void {
@@ -484,15 +485,16 @@ export class Invocation
     // The fallback receives the arguments, and may read an upload that was never sent.
     const upload = this.#upload
     upload?.stop()
+    const request = upload?.started ? withSentUpload(this.request) : this.request
     this.#upload = undefined
     this.#settle()
     this.#recorder?.degraded('fallback')
     this.request.policy.counters.countDegraded('fallback')
     this.#recordFailure(error)
     this.request.context
-      .run(() => fallback.answer(this.#now(), this.request, error))
+      .run(() => fallback.answer(this.#now(), request, error))
       .finally(() => upload?.release())
-      .then(this.#resolve, this.#reject)
+      .then(this.#resolve, (failure: unknown) => this.#reject(this.#withOverallOutcome(failure)))
   }
 
   #succeeded(nowMs: number, outcome: Outcome): void {
@@ -534,8 +536,9 @@ export class Invocation
     this.#succeeded(nowMs, 'executed')
   }
 
+  /** Every error passes this before it reaches the caller, a fallback or the call trace. */
   #withOverallOutcome(error: unknown): unknown {
-    return this.#retryState === undefined ? error : this.#retryState.withOverallOutcome(error)
+    return withOverallOutcome(error, this.#attempts.mayHaveRun)
   }
 
   #settle(): void {

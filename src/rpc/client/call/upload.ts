@@ -1,7 +1,8 @@
 import type { Multiplexer } from '../../transport/multiplexer.ts'
-import { currentScope, OwnedStream } from '../../transport/owned-stream.ts'
+import { OwnedStream } from '../../transport/owned-stream.ts'
 import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import { StreamWriter, type WriterOwner } from '../../transport/stream-writer.ts'
+import type { Request } from './request.ts'
 
 /** The events that an upload reports to its call. */
 export interface UploadingCall {
@@ -23,7 +24,7 @@ export class Upload implements WriterOwner {
   constructor(source: AsyncIterable<unknown>, call: UploadingCall) {
     this.#isBorrowed = source instanceof OwnedStream
     // The source runs in the caller's async context, not in that of the connection.
-    this.#source = source instanceof OwnedStream ? source : new OwnedStream(source, currentScope())
+    this.#source = source instanceof OwnedStream ? source : OwnedStream.ofUpload(source)
     this.#source.onFailure = (error) => call.uploadFailed(error)
     this.#call = call
   }
@@ -74,6 +75,12 @@ export function uploadOf(args: readonly unknown[]): AsyncIterable<unknown> | und
   return typeof last === 'object' && last !== null && Symbol.asyncIterator in last
     ? (last as AsyncIterable<unknown>)
     : undefined
+}
+
+/** Returns the request for a fallback, after its upload was read. Reading it again fails instead of missing messages. */
+export function withSentUpload(request: Request): Request {
+  const values = request.originalArgs.slice(0, -1)
+  return { ...request, originalArgs: [...values, OwnedStream.ofUpload(request.upload!)] }
 }
 
 /** Closes the streams among the arguments of a call that was refused before it started. */

@@ -52,7 +52,7 @@ export interface LinkRequest {
 /** Receives the end of one request. Only the first report counts. */
 export interface LinkReply {
   answered(value: unknown): void
-  /** The request failed, and is not retried. The circuit breaker counts only `RPC_INTERNAL` as a failure. */
+  /** The request failed, and is not retried. `evidenceOf` decides by the code whether it counts against the instance. */
   failed(error: FenbuError): void
   /** The peer did not run the request, so another instance may. */
   refused(error: FenbuError): void

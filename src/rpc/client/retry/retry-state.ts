@@ -1,4 +1,4 @@
-import { FenbuError, isFenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../base/index.ts'
 import {
   type FailedAttempt,
   mayRetry,
@@ -16,7 +16,7 @@ const UNTRIED = new RetrySafety()
 const NO_PUSH_BACK: ReadonlyMap<Instance, number> = new Map()
 
 /**
- * The retry state of a failed call: whether it may have run, and which instances sent a retry-after period. From that
+ * The retry state of a failed call: where it may run again, and which instances sent a retry-after period. From that
  * it derives the eligible instances and the next step. Successful calls never allocate one.
  */
 export class RetryState {
@@ -24,7 +24,6 @@ export class RetryState {
   readonly #attempts: Attempts
   /** True if the response is a stream, which providers do not deduplicate. */
   readonly #isStream: () => boolean
-  #mayHaveRun = false
   #safety = UNTRIED
   /** End of the retry-after period of each instance that rejected the call, in monotonic ms. */
   #notBefore: ReadonlyMap<Instance, number> = NO_PUSH_BACK
@@ -36,24 +35,12 @@ export class RetryState {
     this.#isStream = isStream
   }
 
-  get mayHaveRun(): boolean {
-    return this.#mayHaveRun
-  }
-
   get lastError(): FenbuError | undefined {
     return this.#lastError
   }
 
-  /** Records that an attempt that will not be retried may have run. */
-  ran(): void {
-    this.#mayHaveRun = true
-  }
-
-  failed(attempt: Attempt, error: FenbuError, surelyNotRun: boolean): void {
-    if (!surelyNotRun) {
-      this.#mayHaveRun = true
-      this.#safety = this.#afterRun(attempt)
-    }
+  failed(attempt: Attempt, error: FenbuError): void {
+    if (attempt.mayHaveRun) this.#safety = this.#afterRun(attempt)
     this.#lastError = error
   }
 
@@ -75,7 +62,7 @@ export class RetryState {
    * qualify.
    */
   candidates(nowMs: number): ((member: Instance) => boolean) | undefined {
-    const fits = this.#mayHaveRun ? (member: Instance) => this.#mayGoTo(member) : undefined
+    const fits = this.#attempts.mayHaveRun ? (member: Instance) => this.#mayGoTo(member) : undefined
     if (this.#notBefore.size === 0) return fits
     const waits = (member: Instance): boolean => (this.#notBefore.get(member) ?? 0) > nowMs
     return (member) => (fits === undefined || fits(member)) && !waits(member)
@@ -98,20 +85,14 @@ export class RetryState {
   }
 
   /** Returns the mode's next step after a failed attempt, when no parallel attempt is in flight. */
-  stepAfter(
-    attempt: Attempt,
-    surelyNotRun: boolean,
-    again: boolean,
-    pushBackMs: number | undefined,
-    nowMs: number,
-  ): NextStep {
-    const failed = { attempt: this.#attempts.count, surelyNotRun, pushBackMs }
+  stepAfter(attempt: Attempt, again: boolean, pushBackMs: number | undefined, nowMs: number): NextStep {
+    const failed = { attempt: this.#attempts.count, surelyNotRun: !attempt.mayHaveRun, pushBackMs }
     return this.#step(failed, this.#isRetrySafe(attempt), again, nowMs)
   }
 
   /** Returns the mode's next step after a failure outside any attempt. */
   stepAtEnd(nowMs: number): NextStep {
-    const failed = { attempt: Math.max(1, this.#attempts.count), surelyNotRun: !this.#mayHaveRun }
+    const failed = { attempt: Math.max(1, this.#attempts.count), surelyNotRun: !this.#attempts.mayHaveRun }
     return this.#step(failed, this.#request.idempotent, false, nowMs)
   }
 
@@ -125,14 +106,6 @@ export class RetryState {
       return false
     const after = written ? this.#afterRun(attempt) : this.#safety
     return this.#possibleAfter(after) && (budget === undefined || budget.balance(nowMs) > 0)
-  }
-
-  /** Changes the outcome `not-executed` to `unknown` if an earlier attempt may have run. */
-  withOverallOutcome(error: unknown): unknown {
-    if (!this.#mayHaveRun || !isFenbuError(error) || error.outcome !== 'not-executed') return error
-    return new FenbuError(error.code, 'unknown', `${error.message} (another attempt may have run)`, {
-      cause: error,
-    })
   }
 
   #step(failed: FailedAttempt, idempotent: boolean, again: boolean, nowMs: number): NextStep {

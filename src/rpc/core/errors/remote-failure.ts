@@ -27,9 +27,14 @@ export class RemoteError extends FenbuError {
 
   readonly details: unknown
 
-  constructor(failure: RemoteFailure) {
-    super(failure.code, failure.outcome, failure.message)
+  constructor(failure: RemoteFailure, options: { readonly cause?: unknown } = {}) {
+    super(failure.code, failure.outcome, failure.message, options)
     this.details = failure.details
+  }
+
+  /** @internal For `withOverallOutcome`. */
+  withUnknownOutcome(message: string, cause: unknown): RemoteError {
+    return new RemoteError({ code: this.code, outcome: 'unknown', message, details: this.details }, { cause })
   }
 }
 

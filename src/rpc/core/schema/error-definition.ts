@@ -10,7 +10,7 @@ import {
   type StandardSchema,
   shown,
 } from '../../../base/index.ts'
-import { declareOutcome } from '../errors/declared-outcome.ts'
+import { withDefinedOutcome } from '../errors/declared-outcome.ts'
 import { ERROR_CODE, OUTCOMES } from '../errors/remote-failure.ts'
 
 /**
@@ -41,6 +41,11 @@ export class DefinedError<Code extends string = string, Data = unknown> extends 
   /** The definition that made this error. */
   get definition(): AnyErrorDefinition {
     return this.#definition
+  }
+
+  /** @internal For `withOverallOutcome`. */
+  withUnknownOutcome(message: string, cause: unknown): DefinedError {
+    return new DefinedError(this.#definition, 'unknown', message, this.data, { cause })
   }
 }
 
@@ -143,7 +148,7 @@ function makeDefinition(
   const make = (message: string, data?: unknown, options: DefinedErrorOptions = {}): DefinedError => {
     const declared = oneOfOption(code, 'outcome', options.outcome, outcome, OUTCOMES)
     const cause = 'cause' in options ? { cause: options.cause } : {}
-    return declareOutcome(new DefinedError(definition, declared, message, data, cause), declared)
+    return withDefinedOutcome(new DefinedError(definition, declared, message, data, cause))
   }
   const is = (error: unknown): error is DefinedError =>
     error instanceof DefinedError && error.definition === definition

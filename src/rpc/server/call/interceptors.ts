@@ -1,13 +1,17 @@
 import { AsyncContext } from '../../../async-context/index.ts'
 import { checkKnownOptions, invalidOption, isFenbuError } from '../../../base/index.ts'
 import type { CurrentCall } from '../../call-context.ts'
-import { BUILT_IN_PREFIX } from '../../core/index.ts'
+import type { OutcomeRules } from '../../chain-outcome.ts'
+import { declarationOf, RemoteError } from '../../core/index.ts'
 import {
   type CallResult,
   type ChainStep,
   type Interceptor,
   InterceptorChain,
 } from '../../interceptor-chain.ts'
+import { publicFailureOf } from '../../public-failure.ts'
+import { alreadyRead, isReadOnce } from '../../transport/stream-kinds.ts'
+import { StreamReader } from '../../transport/stream-reader.ts'
 import type { ServerCall } from './server-call.ts'
 import { isAsyncIterable, isThenable } from './thenable.ts'
 
@@ -23,39 +27,38 @@ export interface IncomingCallChanges {
 }
 
 /**
- * Runs around every handler, on every transport: after authorization and admission, and before deduplication and
- * validation. An error that it throws is treated like one of the handler. The handler and its stream run in the async
- * context in which `next` is called.
+ * Runs around every handler, on every transport: after authorization and admission, and before validation. It also runs
+ * for the replay of an idempotency key, which it can refuse. An error that it throws is treated like one of the handler, but
+ * once the handler has run, only `declareOutcome` makes it `not-executed`. The handler and its stream run in the async context
+ * in which `next` is called.
  */
 export type ProviderInterceptor = Interceptor<IncomingCall, IncomingCallChanges>
 
 type Chain = InterceptorChain<IncomingCall, IncomingCallChanges>
 
-/** Returns the function that runs a call's handler. Built-in services bypass the interceptors, as health checks carry no user. */
-export function handlerRunner(interceptors: readonly ProviderInterceptor[]): (call: ServerCall) => unknown {
-  if (interceptors.length === 0) return runHandler
-  return (call) =>
-    call.service.startsWith(BUILT_IN_PREFIX)
-      ? runHandler(call)
-      : runIntercepted(new InterceptorChain(interceptors), call)
+/** A function between the last interceptor and the handler, which `run` calls with these arguments. */
+export type AroundHandler = (args: readonly unknown[], run: () => Promise<CallResult>) => Promise<CallResult>
+
+/** On a provider, an error has the outcome that was declared for it, and not that of the operation that it came from. */
+const OUTCOME_RULES: OutcomeRules = {
+  isNotExecuted: (error) => publicFailureOf(error)?.outcome === 'not-executed',
+  withUnknownOutcome: (error) =>
+    new RemoteError({ ...publicFailureOf(error)!, outcome: 'unknown' }, { cause: error }),
+  declarationOf,
 }
 
-function runHandler(call: ServerCall): unknown {
-  return call.provided.run(...call.args)
-}
-
-async function runIntercepted(chain: Chain, call: ServerCall): Promise<unknown> {
-  const result = await chain.run(stepOf(chain, call, call.args))
-  return result.type === 'stream' ? result.messages : result.value
-}
-
-function stepOf(
-  chain: Chain,
+/** Runs a call through the interceptors and its handler. Resolves with the value or the stream. */
+export async function runIntercepted(
+  interceptors: readonly ProviderInterceptor[],
   call: ServerCall,
-  args: readonly unknown[],
-): ChainStep<IncomingCall, IncomingCallChanges> {
-  return {
-    call: describe(call, args),
+  around: AroundHandler = (_args, run) => run(),
+): Promise<unknown> {
+  const chain: Chain = new InterceptorChain(interceptors, OUTCOME_RULES)
+  const upload = call.args.at(-1)
+  const checkUpload = upload instanceof StreamReader ? rereadCheck(upload) : undefined
+
+  const stepOf = (args: readonly unknown[]): ChainStep<IncomingCall, IncomingCallChanges> => ({
+    call: describeCall(call, args),
     entered() {
       // So that `onHandlerFailure` sees the stores of the interceptors.
       call.context = AsyncContext.current()
@@ -64,15 +67,37 @@ function stepOf(
       checkKnownOptions('next', changes, ['args'])
       const { args: changed = args } = changes
       if (!Array.isArray(changed)) throw invalidOption('next', 'args', changed, 'an array of arguments')
-      return stepOf(chain, call, changed)
+      return stepOf(changed)
     },
-    run: () => resultOf(chain, call, args),
+    run() {
+      // The caller may have cancelled while an interceptor was waiting.
+      if (call.aborted) call.signal.throwIfAborted()
+      checkUpload?.(args.at(-1))
+      return around(args, () => resultOf(chain, call, args))
+    },
+  })
+
+  const result = await chain.run(stepOf(call.args))
+  return result.type === 'stream' ? result.messages : result.value
+}
+
+/**
+ * Returns the check before each run of a handler with an upload. `given` is the upload as that run receives it, which an
+ * interceptor may have wrapped. A later run must not take what an earlier one has left for the whole upload.
+ */
+function rereadCheck(upload: StreamReader): (given: unknown) => void {
+  const earlier: unknown[] = []
+  return (given) => {
+    if (earlier.length > 0 && upload.wasRead) {
+      // An interceptor may pass a new stream of the messages that it has kept, but not a new wrapper of the upload.
+      upload.seal()
+      if (earlier.includes(given) && isAsyncIterable(given) && isReadOnce(given)) throw alreadyRead()
+    }
+    earlier.push(given)
   }
 }
 
 async function resultOf(chain: Chain, call: ServerCall, args: readonly unknown[]): Promise<CallResult> {
-  // The caller may have cancelled while an interceptor was waiting.
-  if (call.aborted) call.signal.throwIfAborted()
   let result = call.provided.run(...args)
   try {
     if (isThenable(result)) result = await result
@@ -83,7 +108,8 @@ async function resultOf(chain: Chain, call: ServerCall, args: readonly unknown[]
   return isAsyncIterable(result) ? chain.own(result) : { type: 'value', value: result }
 }
 
-function describe(call: ServerCall, args: readonly unknown[]): IncomingCall {
+/** Returns the call as application code receives it. */
+export function describeCall(call: ServerCall, args: readonly unknown[]): IncomingCall {
   const { service, method, group, version, attempt, idempotent, metadata, idempotencyKey, principal, peer } =
     call
   return Object.freeze({

@@ -83,8 +83,10 @@ export class ServerCall implements AmbientCall, Deadline {
   /** True once the handler has been called. The handler then ends the call. */
   running = false
   readonly #clock: Clock
-  #abortReason: unknown
+  #abortReason: FenbuError | undefined
   #aborted = false
+  /** True while an abort is withheld from the handler. */
+  #shielded = false
   #controller: AbortController | undefined
   #dependents: Set<DependentCall> | undefined
 
@@ -167,7 +169,7 @@ export class ServerCall implements AmbientCall, Deadline {
 
   /** Records an error of the handler or its stream. An aborted call keeps its abort reason. */
   failed(error: unknown): void {
-    if (this.#aborted) return
+    if (this.#abortReason !== undefined) return
     this.code = codeOf(error)
     this.span?.failed(error)
   }
@@ -183,18 +185,33 @@ export class ServerCall implements AmbientCall, Deadline {
 
   /** Aborts the handler's signal and its outgoing calls. Its result will be discarded. */
   abort(reason: FenbuError): void {
-    if (this.#aborted) return
-    this.#aborted = true
+    if (this.#abortReason !== undefined) return
     // Keep an earlier error code, which is the one that the caller received.
     if (this.code === OK_CODE) {
       this.code = reason.code
       this.span?.failed(reason)
     }
     this.#abortReason = causedByCaller(reason)
+    if (this.#shielded) return
+
+    this.#aborted = true
     const dependents = [...(this.#dependents ?? [])]
     this.#dependents = undefined
     for (const dependent of dependents) dependent.abort(reason)
     this.#controller?.abort(reason)
+  }
+
+  /** Withholds an abort from the handler, whose result another caller may want. */
+  shield(): void {
+    this.#shielded = true
+  }
+
+  /** Ends `shield`. The handler is aborted with `reason`, by default that of a withheld abort. */
+  unshield(reason: FenbuError | undefined = this.#abortReason): void {
+    this.#shielded = false
+    if (reason === undefined || this.#aborted) return
+    this.#abortReason = undefined
+    this.abort(reason)
   }
 
   attach(call: DependentCall): void {

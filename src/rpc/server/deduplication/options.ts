@@ -1,4 +1,11 @@
-import { type Clock, checkKnownOptions, invalidOption, wholeNumberOption } from '../../../base/index.ts'
+import {
+  type Clock,
+  checkFunction,
+  checkKnownOptions,
+  invalidOption,
+  wholeNumberOption,
+} from '../../../base/index.ts'
+import type { IncomingCall } from '../call/interceptors.ts'
 import type { DedupeStore } from './dedupe-store.ts'
 import { MemoryDedupeStore } from './memory-store.ts'
 
@@ -11,12 +18,18 @@ export interface DeduplicateOptions {
   /** Maximum size of keys and results, in bytes; above it the oldest are evicted. Default 16 MiB. */
   readonly maxBytes?: number
   /**
-   * A store to use instead of memory, such as `openDedupeLog(folder)` or a shared one. It excludes the other options.
+   * A store to use instead of memory, such as `openDedupeLog(folder)` or a shared one. It excludes the limits above.
    */
   readonly store?: DedupeStore
+  /**
+   * Returns the user or tenant to whom the call's key belongs, such as `(call) => call.metadata.user`. Equal keys of different
+   * scopes are different keys. It runs before the interceptors. By default, and for `undefined`, all callers of one principal
+   * share their keys.
+   */
+  readonly scope?: (call: IncomingCall) => string | undefined | PromiseLike<string | undefined>
 }
 
-export const DEDUPLICATE_DEFAULTS: Required<Omit<DeduplicateOptions, 'store'>> = {
+export const DEDUPLICATE_DEFAULTS: Required<Omit<DeduplicateOptions, 'store' | 'scope'>> = {
   ttlMs: 600_000,
   maxEntries: 10_000,
   maxBytes: 16 * 1024 * 1024,
@@ -24,19 +37,32 @@ export const DEDUPLICATE_DEFAULTS: Required<Omit<DeduplicateOptions, 'store'>> =
 
 const STORE_ID = /^[A-Za-z0-9_-]{1,64}$/
 
+export interface ResolvedDeduplicateOptions {
+  readonly store: DedupeStore
+  readonly scope: DeduplicateOptions['scope']
+}
+
 /** Returns undefined for `false`: keys are then only passed to the handler. */
-export function resolveDedupeStore(
+export function resolveDeduplicateOptions(
   where: string,
   clock: Clock,
   options: DeduplicateOptions | false | undefined = {},
-): DedupeStore | undefined {
+): ResolvedDeduplicateOptions | undefined {
   if (options === false) return undefined
   if (typeof options !== 'object' || options === null)
     throw invalidOption(where, 'deduplicate', options, 'an object, or false')
+  checkKnownOptions(`${where}.deduplicate`, options, [...Object.keys(DEDUPLICATE_DEFAULTS), 'store', 'scope'])
+
+  const { store, scope, ...limits } = options
+  if (scope !== undefined) checkFunction(where, 'deduplicate.scope', scope)
+  return {
+    scope,
+    store: store === undefined ? memoryStore(where, clock, limits) : checkedStore(where, limits, store),
+  }
+}
+
+function memoryStore(where: string, clock: Clock, options: DeduplicateOptions): DedupeStore {
   const d = DEDUPLICATE_DEFAULTS
-  checkKnownOptions(`${where}.deduplicate`, options, [...Object.keys(d), 'store'])
-  const { store } = options
-  if (store !== undefined) return checkedStore(where, options, store)
   const number = (name: keyof typeof d, min: number, max: number): number =>
     wholeNumberOption(where, `deduplicate.${name}`, options[name], d[name], min, max)
   return new MemoryDedupeStore(clock, {
@@ -46,9 +72,14 @@ export function resolveDedupeStore(
   })
 }
 
-function checkedStore(where: string, options: DeduplicateOptions, store: DedupeStore): DedupeStore {
-  if (Object.keys(options).length > 1)
-    throw invalidOption(where, 'deduplicate', Object.keys(options), 'a store alone: it has its own limits')
+function checkedStore(where: string, limits: DeduplicateOptions, store: DedupeStore): DedupeStore {
+  if (Object.keys(limits).length > 0)
+    throw invalidOption(
+      where,
+      'deduplicate',
+      ['store', ...Object.keys(limits)],
+      'a store alone: it has its own limits',
+    )
   if (typeof store?.begin !== 'function' || typeof store.answer !== 'function')
     throw invalidOption(
       where,

@@ -1,32 +1,84 @@
+// The bytes that a store keeps for an idempotency key, in MessagePack:
+//
+//   form  content                                    written for
+//   1     [value]                                    a value that the interceptors left as it was
+//   1     [code, outcome, message, details]          an error, without interceptors
+//   2     { length: 1, 0: value, final }             a value that the interceptors changed
+//   2     [code, outcome, message, details, final]   an error with interceptors, or one that they changed to a value
+//   2     [RPC_KEY_UNANSWERED, …, final]             a final value, where the handler's answer cannot be stored
+//
+// Form 1 is the handler's answer, and `final` holds the caller's as the bytes of form 1. Release 0.2.0 knows only form 1. It
+// reads `length` and the first four indexes, so form 2 gives it the answer that its interceptors expect.
+
+import { createHash } from 'node:crypto'
 import { ByteWriter } from '../../../bytes/index.ts'
-import { type Codec, declareOutcome, RemoteError, type RemoteFailure, rpcError } from '../../core/index.ts'
+import { type Codec, declareOutcome, RemoteError, type RemoteFailure } from '../../core/index.ts'
 import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../transport/codecs.ts'
 
-/** The result or error of a method, as stored for duplicates. */
-export type StoredAnswer =
+/** The result or error of a handler, or of the whole interceptor chain. */
+export type Answer =
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'failure'; readonly failure: RemoteFailure }
+
+/** The answers for a replay. */
+export interface StoredAnswers {
+  /** The answer of `next` to the last interceptor. */
+  readonly handler: Answer
+  /** The answer to the caller. Undefined if that is the handler's. */
+  readonly final: Answer | undefined
+}
+
+type Fields = ArrayLike<unknown> & { readonly final?: unknown }
 
 const codec: Codec = codecNamed('messagepack')
 const scratch = new ByteWriter(1024)
 
-/** Throws `RPC_VALUE_UNENCODABLE`. */
-export function encodeAnswer(answer: StoredAnswer): Uint8Array {
-  scratch.reset()
-  if (answer.type === 'value') codec.encode(scratch, [answer.value])
-  else {
-    const { code, outcome, message, details } = answer.failure
-    codec.encode(scratch, [code, outcome, message, details])
-  }
-  return scratch.copyAndReset()
+/** Encodes an answer in form 1. Returns undefined if it cannot be serialized. */
+export function encodeAnswer(answer: Answer): Uint8Array | undefined {
+  return encode(answer.type === 'value' ? [answer.value] : fieldsOf(answer.failure))
 }
 
-/** Decodes a new copy of a stored result, or throws the stored error. */
-export function replayAnswer(bytes: Uint8Array): unknown {
-  const kept = codec.decode(bytes, 0, bytes.length) as unknown[]
-  if (kept.length === 1) return kept[0]
-  const [code, outcome, message, details] = kept as [string, RemoteFailure['outcome'], string, unknown]
-  throw failureError({ code, outcome, message, details })
+/**
+ * Combines two results of `encodeAnswer`. If both do not fit, the final one is kept. If that is missing or does not fit
+ * either, an error records that the method ran.
+ */
+export function encodeStored(
+  name: string,
+  handler: Uint8Array | undefined,
+  final: Uint8Array | undefined,
+  maxBytes: number,
+): Uint8Array {
+  if (final === undefined) return encode(unanswered(name, 'cannot be serialized'))!
+
+  if (handler !== undefined) {
+    const both = Buffer.compare(handler, final) === 0 ? final : withFinal(decode(handler), final)
+    if (both !== undefined && both.length <= maxBytes) return both
+  }
+
+  const fields = decode(final)
+  const alone = withFinal(
+    fields.length > 1 ? fields : unanswered(name, 'was stored by a newer release'),
+    final,
+  )
+  if (alone !== undefined && alone.length <= maxBytes) return alone
+  return encode(unanswered(name, `is too large to store: ${final.length} bytes, at most ${maxBytes}`))!
+}
+
+/** Decodes new copies of the stored answers. */
+export function decodeStored(bytes: Uint8Array): StoredAnswers {
+  const fields = decode(bytes)
+  const finalBytes = fields.length === 1 ? fields.final : fields[4]
+  if (!(finalBytes instanceof Uint8Array)) return { handler: answerOf(fields), final: undefined }
+
+  const final = answerOf(decode(finalBytes))
+  const isAlone = fields.length > 1 && fields[0] === 'RPC_KEY_UNANSWERED'
+  return { handler: isAlone ? final : answerOf(fields), final }
+}
+
+/** Returns the value of an answer, or throws its error. */
+export function settleWith(answer: Answer): unknown {
+  if (answer.type === 'failure') throw failureError(answer.failure)
+  return answer.value
 }
 
 /** Creates an error that is sent as exactly this failure. */
@@ -34,21 +86,42 @@ export function failureError(failure: RemoteFailure): RemoteError {
   return declareOutcome(new RemoteError(failure), failure.outcome)
 }
 
-/** Encodes the error that is stored in place of a result that cannot be. */
-export function placeholderAnswer(name: string, why: string): Uint8Array {
-  const error = rpcError('RPC_KEY_UNANSWERED', `${name} ran under this key, and its result ${why}`, {
-    outcome: 'executed',
-  })
-  const { code, outcome, message } = error
-  return encodeAnswer({ type: 'failure', failure: { code, outcome, message, details: undefined } })
+/** Returns the digest that detects a key reused with other arguments. Throws `RPC_VALUE_UNENCODABLE`. */
+export function digestOf(args: readonly unknown[]): string {
+  scratch.reset()
+  UNTAGGED_MESSAGEPACK.encode(scratch, args)
+  return createHash('sha256').update(scratch.view()).digest('hex')
 }
 
-/** Encodes the arguments for the digest. Functions are encoded as null. */
-export function encodeArguments(args: readonly unknown[]): Uint8Array {
-  scratch.reset()
-  UNTAGGED_MESSAGEPACK.encode(
-    scratch,
-    args.map((arg) => (typeof arg === 'function' ? null : arg)),
-  )
-  return scratch.view()
+function withFinal(fields: Fields, final: Uint8Array): Uint8Array | undefined {
+  return encode(fields.length === 1 ? { length: 1, 0: fields[0], final } : [...Array.from(fields), final])
+}
+
+function unanswered(name: string, why: string): Fields {
+  const message = `${name} ran under this key, and its result ${why}`
+  return fieldsOf({ code: 'RPC_KEY_UNANSWERED', outcome: 'executed', message, details: undefined })
+}
+
+function fieldsOf({ code, outcome, message, details }: RemoteFailure): Fields {
+  return [code, outcome, message, details]
+}
+
+function answerOf(fields: Fields): Answer {
+  if (fields.length === 1) return { type: 'value', value: fields[0] }
+  const [code, outcome, message, details] = fields as [string, RemoteFailure['outcome'], string, unknown]
+  return { type: 'failure', failure: { code, outcome, message, details } }
+}
+
+function encode(fields: Fields): Uint8Array | undefined {
+  try {
+    scratch.reset()
+    codec.encode(scratch, fields)
+    return scratch.copyAndReset()
+  } catch {
+    return undefined
+  }
+}
+
+function decode(bytes: Uint8Array): Fields {
+  return codec.decode(bytes, 0, bytes.length) as Fields
 }

@@ -1,0 +1,34 @@
+import { isNotExecuted, withOverallOutcome } from '../../base/index.ts'
+import { callerCauseOf, causedByCaller } from '../core/index.ts'
+import type { RunOptions } from './guard.ts'
+
+/** One call of `guard.run`, with all its retries and hedges. It knows whether the function may have had an effect. */
+export class GuardedRun {
+  readonly options: RunOptions
+  /** Number of attempts that have begun, less those that failed as `not-executed`. */
+  #mayHaveRun = 0
+  /** The latest error of an attempt that may have run. */
+  #failure: unknown
+
+  constructor(options: RunOptions) {
+    this.options = options
+  }
+
+  began(): void {
+    this.#mayHaveRun++
+  }
+
+  /** Records an error that the function has thrown. */
+  failed(error: unknown): void {
+    if (isNotExecuted(error)) this.#mayHaveRun--
+    else this.#failure = error
+  }
+
+  /** Every error passes this before it reaches the caller or a fallback. */
+  withOverallOutcome(error: unknown): unknown {
+    // A refused retry would otherwise hide why the function failed.
+    const overall = withOverallOutcome(error, this.#mayHaveRun > 0, this.#failure)
+    const callerCause = overall === error ? undefined : callerCauseOf(error)
+    return callerCause === undefined ? overall : causedByCaller(overall as Error, callerCause)
+  }
+}
