@@ -36,7 +36,9 @@ export async function drainWork(
   const calls = opening.then((server) => server?.finishCalls(time.leftMs, ownWork))
   await Promise.all([ownWork, calls])
 
-  // The application may close its databases after the drain, and the events of its transactions wait there.
+  // The application may close its databases after the drain. Locks may have been taken meanwhile, and the events of
+  // its transactions wait in those databases.
+  await locks?.waitForUsers(time.leftOf(LOCK_HOLDERS_MS))
   await time.waitFor(transactions?.client.flush())
 }
 

@@ -155,6 +155,24 @@ describe('the work of an application', () => {
     },
   )
 
+  it('includes a lock that is taken during the drain', async () => {
+    const { app, useClients } = await appWithClients({ drainTimeoutMs: 600_000 })
+    const [started, hold] = [gate(), gate()]
+    const transaction = app.transaction(() => {
+      started.open()
+      return hold.opened
+    })
+    await started.opened
+    const events = []
+    const drained = app.drain().then(() => events.push('drained'))
+    const lease = await app.lock('job')
+    hold.open()
+    await transaction
+    for (let step = 0; step < 3; step++) events.push(await useClients())
+    await Promise.all([lease.close(), drained])
+    expect(events).toEqual([1, 1, 1, 'drained'])
+  })
+
   it('keeps its clients and own services between the drain and the close', async () => {
     const { app, useClients } = await appWithClients()
     await app.drain()

@@ -293,6 +293,13 @@ describe('a view', () => {
     })
   })
 
+  it('tells nginx not to buffer its events', async () => {
+    const { page } = await openOnServer()
+    const response = await page.request('events/locks')
+    expect(response.headers.get('x-accel-buffering')).toBe('no')
+    await response.body.cancel()
+  })
+
   it('pages and searches services, locks and problems', async () => {
     const { page, app } = await openOnServer()
     for (const name of ['one-x', 'two-x', 'three']) {

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, it } from 'vitest'
 import * as fenbu from '../../src/index.ts'
 import * as fenbuNest from '../../src/nestjs/index.ts'
 import * as fenbuRpc from '../../src/rpc/index.ts'
-import { startServer } from '../../src/testing/index.ts'
+import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { conventions } from './conventions.js'
 
 describe('FenbuModule', () => {
-  let server
+  let server: TestServer
   beforeAll(async () => {
     server = await startServer()
   })
