@@ -349,6 +349,8 @@ export interface TransactionDetail extends TransactionRow {
     readonly tables: readonly string[]
     readonly owner: string
   }[]
+  /** The arguments of its pending steps, as JSON. */
+  readonly inputs: readonly { readonly number: number; readonly step: string; readonly input: Value }[]
 }
 
 export interface ResolveRequest {

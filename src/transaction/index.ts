@@ -12,6 +12,7 @@ export {
   listInDoubt,
   markRepaired,
   rollBackUnknown,
+  type StepInput,
 } from './coordinator/in-doubt.ts'
 export * from './deprecated.ts'
 export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } from './errors.ts'

@@ -60,6 +60,18 @@ export class InDoubtBranches {
     this.#prepared.set(database, new Map(entries))
   }
 
+  /** The transaction of a database's oldest branch in doubt, if that was prepared more than `ageMs` ago. */
+  oldestAbove(database: string, ageMs: number): string | undefined {
+    let oldest: string | undefined
+    let oldestMs = this.#clock.monotonicMs() - ageMs
+    for (const [transaction, { sinceMs, isInDoubt }] of this.#prepared.get(database) ?? []) {
+      if (!isInDoubt || sinceMs >= oldestMs) continue
+      oldest = transaction
+      oldestMs = sinceMs
+    }
+    return oldest
+  }
+
   metrics(databases: readonly string[]): readonly MetricFamily[] {
     const nowMs = this.#clock.monotonicMs()
     const samplesOf = (measure: (agesMs: readonly number[]) => number): readonly Sample[] =>

@@ -10,6 +10,7 @@ import {
 } from '../base/index.ts'
 import type { Client } from '../rpc/index.ts'
 import { type MetricSource, warningOfObservables } from '../telemetry/index.ts'
+import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { isSerializationFailure, TxAborted, txError } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
@@ -63,6 +64,7 @@ export class Transactions implements AsyncClosable {
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
   readonly #inDoubt: InDoubtBranches
+  readonly #overdue: OverdueWork
   readonly #runner: Runner
   readonly #barriers: ReadonlyMap<ResourceManager, Barrier<ResourceManager>>
   readonly #pivots: Pivots
@@ -78,7 +80,7 @@ export class Transactions implements AsyncClosable {
   #closing: Promise<void> | undefined
 
   constructor(
-    decisionLog: DecisionLog,
+    decisionLog: DecisionLog & WatchedLog,
     databases: ReadonlyMap<DatabaseHandle, ResourceManager>,
     options: ResolvedTransactionsOptions,
     world: TransactionWorld,
@@ -100,7 +102,18 @@ export class Transactions implements AsyncClosable {
     this.#inDoubt = new InDoubtBranches(world.clock)
     this.#recovery.onPrepared = (database, branches) => this.#inDoubt.scanned(database, branches)
     this.#recovery.onTick = stuckWorkLogger(() => this.#problems(), world.clock, options.leaseMs / 4)
-    const { keys, timeoutMs } = options
+    const { keys, timeoutMs, leaseMs } = options
+    this.#overdue = new OverdueWork(
+      {
+        log: decisionLog,
+        branches: this.#inDoubt,
+        databases: all.map(({ name }) => name),
+        leaseMs,
+        timeoutMs,
+        canSettle: (step) => this.#steps.canSettle(step),
+      },
+      world,
+    )
     this.#keys =
       keys && new IdempotencyKeys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world)
     this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
@@ -129,6 +142,7 @@ export class Transactions implements AsyncClosable {
     await this.#recovery.open()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.open()))
     for (const outbox of this.#outboxes.values()) outbox.startPolling()
+    this.#overdue.start()
     return this
   }
 
@@ -181,7 +195,13 @@ export class Transactions implements AsyncClosable {
 
   #problems(): ReadonlyMap<string, unknown> {
     const sweeps = this.#expiringTables.flatMap(({ problems }) => problems)
-    const problems = new Map([...this.#recovery.problems, ...this.#steps.problems, ...sweeps])
+    // For a saga that is in both lists, the error of this process's own attempt says more.
+    const problems = new Map([
+      ...this.#overdue.problems,
+      ...this.#recovery.problems,
+      ...this.#steps.problems,
+      ...sweeps,
+    ])
     for (const [name, { problem, sweepProblem }] of this.#outboxes) {
       if (problem !== undefined) problems.set(`events in ${name} wait`, problem)
       if (sweepProblem !== undefined)
@@ -445,6 +465,7 @@ export class Transactions implements AsyncClosable {
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.finish()))
     await this.#steps.close()
     await Promise.all(this.#expiringTables.map((table) => table.close()))
+    await this.#overdue.close()
     await this.#recovery.close()
     await this.#log.close()
   }

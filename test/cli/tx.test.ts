@@ -85,6 +85,53 @@ describe('fenbu tx', () => {
     expect(await books()).toEqual([100, balance, 0])
   })
 
+  it('shows the input of a stuck step as text, but not the secret of a remote branch', async () => {
+    const { left, log, start } = await openFileBank()
+    await (await start({ databases: { left } })).close()
+    const input = JSON.stringify({ seat: '17C \u009b2J\u202e' })
+    const steps = [
+      { number: 1, name: 'service stock', input: '{"secret":"s3cret"}', hasConfirm: true, holdsLocks: true },
+      { number: 2, name: 'reserve', input, hasConfirm: false },
+    ]
+    const file = await openSqlite(log)
+    await file.query(
+      `insert into fenbu_saga (gid, begun_ms, steps, decision, due_ms) values ($1, 0, $2, 'cancel', 0)`,
+      [GID, JSON.stringify(steps)],
+    )
+    await file.close()
+    const tx = async (...words: string[]) =>
+      (await fenbu('tx', ...words, '--url', log, '--database', `left=sqlite:${left.path}`)).stdout
+
+    expect((await tx('show', GID)).match(/^input.*/gm)).toEqual([
+      'input 2      reserve: {"seat":"17C \\u009b2J\\u202e"}',
+    ])
+    const listed = await tx('list', '--json')
+    expect(JSON.parse(listed)).toMatchObject([{ inputs: [{ number: 2, step: 'reserve', input }] }])
+    expect(listed).not.toContain('s3cret')
+  })
+
+  it('recovers the coordinator of a database that is gone, with an empty one in its place', async () => {
+    const { log, start, left, right } = await openFileBank()
+    await (await start({ databases: { left } })).close()
+    const file = await openSqlite(log)
+    onTestFinished(() => file.close())
+    await file.query('update fenbu_coordinator set lease_ends_ms = 0')
+
+    await fenbu(
+      'tx',
+      'resolve',
+      '--url',
+      log,
+      '--database',
+      `left=sqlite:${right.path}`,
+      '--replaced',
+      'left',
+    )
+    expect(
+      (await file.query('select name from fenbu_coordinator where lease_ends_ms is not null')).rows,
+    ).toEqual([])
+  })
+
   it('lists one page', async () => {
     const { right } = await openFileBank()
     const { part, targets } = await openTrade(right)

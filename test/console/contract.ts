@@ -155,6 +155,9 @@ export function consoleContract(kind: situations.WorldKind): void {
       error: expect.stringContaining('warehouse'),
       resolutions: ['steps-resolved'],
     })
+    expect((await page.view('transaction', { id: step.id })).inputs).toMatchObject([
+      { step: 'reserve', input: { text: '{"sku":"<b>HHKB</b>","password":"***"}', hasHidden: true } },
+    ])
     expect(await page.problems()).toMatchObject([{ code: 'transaction-in-doubt', id: step.id }])
     expect(
       await page.act('resolve', { id: step.id, resolution: 'commit-unknown', dryRun: false }),

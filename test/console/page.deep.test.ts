@@ -144,6 +144,7 @@ describe.each([
     await situations.stuckStep(world)
     await followProblem(page, 'Transaction in doubt', 'not compensated')
     await page.getByText('the warehouse is closed').waitFor()
+    await page.getByRole('region', { name: 'Inputs of the pending steps' }).getByText('<b>HHKB</b>').waitFor()
     await finish('Mark steps as resolved', '--steps-resolved')
     await page.getByText('Not found', { exact: true }).waitFor()
 

@@ -177,7 +177,7 @@ export async function stuckStep({ urls, databases }: World) {
     cancel: () => Promise.reject(new Error('the warehouse is closed')),
   })
   const saga = transactions.run(async (tx) => {
-    await tx.call(step, {})
+    await tx.call(step, { sku: '<b>HHKB</b>', password: 'hunter2' })
     throw new Error('regret')
   })
   await expect(saga).rejects.toThrow('regret')

@@ -41,6 +41,16 @@ export class SimpleDecisions implements DecisionLog {
     return names.filter((name) => this.leases.has(name))
   }
 
+  async coordinators() {
+    return [...this.leases].map(([name, { epoch, isHeld, commits }]) => ({
+      name,
+      epoch,
+      lives: isHeld,
+      isFinished: !isHeld && commits.size === 0,
+      missing: [],
+    }))
+  }
+
   async close(): Promise<void> {}
   async [Symbol.asyncDispose](): Promise<void> {}
 

@@ -94,7 +94,7 @@ export function txCommand(): Command {
     .addCommand(
       withTargets(new Command('show'))
         .description(
-          'Show one in-doubt transaction, the tables in which it locks rows, and how to resolve it.',
+          'Show one in-doubt transaction, the tables in which it locks rows, the inputs of its pending steps, and how to resolve it.',
         )
         .argument('<transaction>', 'transaction id, as shown by fenbu tx list or by the database')
         .action((gid: string, flags: Flags) => withPools(flags, (targets) => show(targets, gid))),
@@ -220,6 +220,7 @@ async function show(targets: Targets, name: string): Promise<void> {
       `locks rows of ${tables.join()} as user ${owner}`,
     ]),
     ...(found.steps.length > 0 ? [['steps', found.steps.join()]] : []),
+    ...(found.inputs ?? []).map(({ number, step, input }) => [`input ${number}`, `${step}: ${input}`]),
     ['action', adviceFor(found)],
   ]
   print(...lines.map(([what, text]) => `${what!.padEnd(11)}  ${text}`))

@@ -1,7 +1,7 @@
 // The state of an in-doubt transaction, in words for the terminal and as codes for the console.
 import type { InDoubt } from '../../transaction/index.ts'
 import type { Resolution, TransactionDetail, TransactionReason, TransactionRow } from '../types.ts'
-import { shortText } from '../values.ts'
+import { shortText, shownValue } from '../values.ts'
 import type { Targets } from './targets.ts'
 
 const STATES: Readonly<Record<InDoubt['state'], string>> = {
@@ -66,6 +66,11 @@ export async function describeTransaction(
   return {
     ...transactionRow(found),
     locks: held.map(([database, { tables, owner }]) => ({ database, tables, owner })),
+    inputs: (found.inputs ?? []).map(({ number, step, input }) => ({
+      number,
+      step,
+      input: shownValue(input),
+    })),
   }
 }
 

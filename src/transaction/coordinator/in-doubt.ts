@@ -6,7 +6,7 @@ import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
 import { viewDecisionLog } from '../log/open.ts'
-import type { WaitingSaga } from '../log/saga-log.ts'
+import { pendingSteps, type WaitingSaga } from '../log/saga-log.ts'
 import type { TransactionsOptions } from '../options.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { Branch } from '../resource/branch.ts'
@@ -31,6 +31,11 @@ export interface InDoubt {
   readonly forgotten: readonly string[]
   /** Names of the steps that still need their confirm or cancel. */
   readonly steps: readonly string[]
+  /**
+   * The inputs of those steps, for an operator who finishes them by hand. They are the application's data, so keep them out of
+   * logs. Absent if there are none. A remote branch has no entry.
+   */
+  readonly inputs?: readonly StepInput[]
   /** Error of the last attempt to confirm or cancel the steps. */
   readonly problem: string | undefined
   /** Time of the earliest prepare by that database's clock, in ms since 1970. Undefined if no database records it. */
@@ -50,6 +55,15 @@ export interface InDoubt {
   readonly pivot?: string
   /** The coordinator's databases that were not passed here. Only a process that has them too can recover it. */
   readonly missing: readonly string[]
+}
+
+/** The argument with which a saga or TCC step was called. */
+export interface StepInput {
+  /** Position of the step in its transaction, from 1. */
+  readonly number: number
+  readonly step: string
+  /** As JSON. */
+  readonly input: string
 }
 
 /** Longest retry of a manual commit or rollback, in ms. MariaDB must wait until the branch's connection has gone. */
@@ -84,7 +98,7 @@ export async function listInDoubt(targets: Targets, named?: string): Promise<rea
     for (const saga of sagas.values()) {
       const gid = saga.gid as TransactionId
       // A saga without pending steps is merely not deleted yet.
-      if (!found.has(gid) && stepsOf(saga).steps.length > 0)
+      if (!found.has(gid) && pendingSteps(saga).length > 0)
         found.set(gid, { databases: [], sinceMs: Date.now() - saga.ageMs })
     }
     const forgotten = await heuristicBranches(view, all)
@@ -196,9 +210,17 @@ async function withPivotRead(saga: WaitingSaga, databases: readonly ResourceMana
 
 const ABORTED = { state: 'aborted', missing: [] } as const
 
-function stepsOf(saga: WaitingSaga | undefined): Pick<InDoubt, 'steps' | 'problem'> {
-  const steps = saga?.steps.filter(({ hasConfirm }) => hasConfirm || saga.decision !== 'confirm') ?? []
-  return { steps: steps.map(({ name }) => name), problem: saga?.problem }
+function stepsOf(saga: WaitingSaga | undefined): Pick<InDoubt, 'steps' | 'inputs' | 'problem'> {
+  const steps = saga ? pendingSteps(saga) : []
+  // The input of a remote branch is the secret that lets its holder commit the branch.
+  const inputs = steps
+    .filter((step) => !step.holdsLocks && !isPivot(step))
+    .map(({ number, name, input }) => ({ number, step: name, input }))
+  return {
+    steps: steps.map(({ name }) => name),
+    ...(inputs.length > 0 && { inputs }),
+    problem: saga?.problem,
+  }
 }
 
 /**

@@ -8,6 +8,11 @@ export interface WaitingSaga extends Omit<Saga, 'decision'> {
   readonly problem: string | undefined
 }
 
+/** The steps that still need a call. After a commit, those are the steps with a confirm. */
+export function pendingSteps({ steps, decision }: WaitingSaga): readonly SagaStep[] {
+  return steps.filter(({ hasConfirm }) => hasConfirm || decision !== 'confirm')
+}
+
 /**
  * The durable log of saga and TCC steps, stored beside the decisions. A write is durable when its method resolves. The
  * simulator has an in-memory equivalent in `sim/models/saga`.

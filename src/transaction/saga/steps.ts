@@ -125,6 +125,11 @@ export class Steps {
     return this.#known.get(step.name) === step
   }
 
+  /** Whether this process can settle a logged step of this name. */
+  canSettle(name: string): boolean {
+    return this.#known.has(name) || this.#pivots.names.includes(name)
+  }
+
   /** The steps that this process can settle. */
   get #names(): readonly string[] {
     return [...this.#known.keys(), ...this.#pivots.names]
@@ -178,7 +183,7 @@ export class Steps {
   #settle(saga: Saga, context: AsyncContext = AsyncContext.empty(), calls?: StepCalls): void {
     const { gid, steps } = saga
     const attempt = Math.max(saga.attempt, 1)
-    const missing = steps.find(({ name }) => !this.#known.has(name) && !this.#pivots.names.includes(name))
+    const missing = steps.find(({ name }) => !this.canSettle(name))
     const obstacle = missing && `it waits for a process that has defined the step ${missing.name}`
     // A resolved pivot lets processes without its database settle the steps.
     if (obstacle && !(isPivot(steps[0]!) && missing !== steps[0])) {

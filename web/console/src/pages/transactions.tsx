@@ -3,7 +3,19 @@ import type { OutboxEvent, Resolution, RetryRequest, TransactionRow } from '../.
 import { useView } from '../client.ts'
 import { Action, dialogButton } from '../parts/action.tsx'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
-import { ago, badge, count, detail, FailureNotice, link, NONE, Notice, names, prose } from '../parts/text.tsx'
+import {
+  ago,
+  badge,
+  count,
+  detail,
+  FailureNotice,
+  link,
+  NONE,
+  Notice,
+  names,
+  prose,
+  ValueText,
+} from '../parts/text.tsx'
 import { listQuery } from '../route.ts'
 import { duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -62,6 +74,18 @@ export function TransactionView({ subject: id }: { readonly subject: string }): 
               ]}
             />
           </Card>
+          {transaction.inputs.length > 0 && (
+            <Card title={words.inputs}>
+              <Table
+                rows={transaction.inputs}
+                keyOf={(row) => String(row.number)}
+                columns={[
+                  [words.step, (row) => names(`${row.number}. ${row.step}`)],
+                  [words.input, ({ input }) => <ValueText value={input} />, 'text'],
+                ]}
+              />
+            </Card>
+          )}
           <Card title={words.resolutions}>
             <Table
               rows={transaction.resolutions}
