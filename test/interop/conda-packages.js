@@ -7,6 +7,7 @@ import { join } from 'node:path'
 /** Programs that Debian lacks, or has only in an older version, with the versions that the tests use. */
 const VERSIONS = {
   actionlint: '1.7.12',
+  celery: '5.5.3',
   consul: '1.7.3',
   'mysql-server': '9.6.0',
   'rabbitmq-server': '4.2.5',

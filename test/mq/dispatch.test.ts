@@ -58,17 +58,3 @@ it('has no delivery limit if x-delivery-limit is negative', async () => {
   channel.send('basic.reject', { deliveryTag: 1, requeue: true })
   expect(await channel.count('q')).toBe(1)
 })
-
-it('continues the x-death count of a message that a client publishes again', async () => {
-  const channel = await (await new MemoryBroker().connect()).channel()
-  const args = table({ 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' })
-  await channel.call('queue.declare', { queue: 'dead' })
-  await channel.call('queue.declare', { queue: 'q', arguments: args })
-  const earlier = table({ queue: 'q', reason: 'rejected', count: 4 })
-  channel.publish('', 'q', 'x', { headers: table({ 'x-death': [earlier] }) })
-  await channel.get('q', false)
-  channel.send('basic.reject', { deliveryTag: 1 })
-  expect((await channel.get('dead'))?.properties.headers?.get('x-death')).toEqual([
-    new Map(earlier).set('count', 5),
-  ])
-})

@@ -1,3 +1,4 @@
+import { isDeadLettered, markDeadLettered } from './message.ts'
 import { envelopeOf, expirationOf, headersOf, rewrittenMessage } from './message-writer.ts'
 import type { Queue } from './queue/queue.ts'
 import type { Removal } from './queue/queue-context.ts'
@@ -22,7 +23,10 @@ export interface DeadLetter {
   readonly cycle: ReadonlySet<string>
 }
 
-/** Builds the dead letter for the message at `start`, with RabbitMQ's `x-death` headers. */
+/**
+ * Builds the dead letter for the message at `start`, with RabbitMQ's `x-death` headers. As in RabbitMQ 4.2, those that a client
+ * has published are replaced: a message that a consumer sends through the same delay queues again is not in a cycle.
+ */
 export function deadLetterOf(
   queue: Queue,
   why: Removal,
@@ -44,10 +48,11 @@ export function deadLetterOf(
     ['routing-keys', [from.routingKey, ...routesIn(before)]],
   ])
   if (expiration !== undefined) death.set('original-expiration', expiration)
-  const changes = new Map<string, FieldValue | undefined>([
-    ['x-death', deathsWith(death, before.get('x-death'))],
-  ])
-  if (!before.has('x-first-death-reason')) {
+
+  const isFirst = !isDeadLettered(bytes, start)
+  const deaths = isFirst ? [death] : deathsWith(death, before.get('x-death'))
+  const changes = new Map<string, FieldValue | undefined>([['x-death', deaths]])
+  if (isFirst) {
     changes.set('x-first-death-exchange', from.exchange)
     changes.set('x-first-death-queue', queue.name)
     changes.set('x-first-death-reason', reason)
@@ -56,13 +61,15 @@ export function deadLetterOf(
   changes.set('x-last-death-queue', queue.name)
   changes.set('x-last-death-reason', reason)
   if (deadLetterRoutingKey !== undefined) changes.set('CC', undefined)
+
   const to = { exchange, routingKey: deadLetterRoutingKey ?? from.routingKey }
   const message = rewrittenMessage(bytes, start, to, { headers: changes, expiration: undefined })
+  markDeadLettered(message, 0)
   return {
     message,
     ...to,
     headers: headersOf(message, 0),
-    cycle: reason === 'rejected' ? new Set() : cycleOf(changes.get('x-death')),
+    cycle: reason === 'rejected' ? new Set() : cycleOf(deaths),
   }
 }
 
@@ -81,9 +88,9 @@ function deathsWith(death: Map<string, FieldValue>, known: FieldValue | undefine
 }
 
 /** Returns the queues in `x-death` since the last rejection. */
-function cycleOf(deaths: FieldValue | undefined): ReadonlySet<string> {
+function cycleOf(deaths: readonly FieldValue[]): ReadonlySet<string> {
   const queues = new Set<string>()
-  for (const death of deaths as readonly FieldValue[]) {
+  for (const death of deaths) {
     if (!(death instanceof Map) || death.get('reason') === 'rejected') break
     queues.add(String(death.get('queue')))
   }

@@ -19,7 +19,19 @@ const FLAGS_AT = 4
 const PRIORITY_AT = 5
 const TIME_AT = 6
 
-export const MESSAGE_FLAG = { PERSISTENT: 1 } as const
+export const MESSAGE_FLAG = {
+  PERSISTENT: 1,
+  /** The broker wrote the message's `x-death` header. Releases up to 0.2.0 neither set nor read this flag. */
+  DEAD_LETTERED: 2,
+} as const
+
+export function isDeadLettered(bytes: Uint8Array, at: number): boolean {
+  return (bytes[at + FLAGS_AT]! & MESSAGE_FLAG.DEAD_LETTERED) !== 0
+}
+
+export function markDeadLettered(bytes: Uint8Array, at: number): void {
+  bytes[at + FLAGS_AT] = bytes[at + FLAGS_AT]! | MESSAGE_FLAG.DEAD_LETTERED
+}
 
 export function messageBytes(bytes: Uint8Array, at: number): number {
   return uint32(bytes, at)

@@ -92,6 +92,43 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       ])
     })
 
+    // RabbitMQ 3.10 continues the history, and drops the message.
+    if (!scene.isRabbitMq3)
+      it('starts a new x-death when a client publishes it again, and so is not in a cycle', async () => {
+        const channel = await open()
+        const waitsFor = (queue: string): Promise<string> =>
+          queueOf(
+            channel,
+            { 'x-message-ttl': 1, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': queue },
+            { durable: true },
+          )
+        const work = await queueOf(channel)
+        const second = await waitsFor(work)
+        const first = await waitsFor(second)
+        await consume(channel, work, { noAck: true })
+        let headers = table({
+          'x-first-death-queue': 'other',
+          'x-first-death-reason': 'rejected',
+          'x-death': 'invalid',
+        })
+        for (let round = 0; round < 3; round++) {
+          channel.publish('', first, 'task', { ...PERSISTENT, headers })
+          headers = (await channel.message()).properties.headers!
+          const deaths = headers.get('x-death') as ReadonlyMap<string, unknown>[]
+          expect(deaths.map((death) => [death.get('queue'), death.get('count')])).toEqual([
+            [second, 1],
+            [first, 1],
+          ])
+          expect(Object.fromEntries(headers)).toMatchObject({
+            'x-first-death-queue': first,
+            'x-first-death-reason': 'expired',
+            'x-last-death-queue': second,
+          })
+        }
+        channel.publish('', work, 'not dead-lettered', { headers })
+        expect((await channel.message()).properties.headers?.get('x-death')).toEqual(headers.get('x-death'))
+      })
+
     it('is dropped from a dead-letter cycle', async () => {
       const channel = await open()
       const queue = fresh()
