@@ -10,6 +10,7 @@ import {
   Queue,
   type QueueDeclaration,
   readQueueSettings,
+  settingOf,
   VirtualHost,
 } from '../mq/core/index.ts'
 import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
@@ -198,7 +199,7 @@ class ImportPlan {
     const { maxObjects } = this.#call.broker.options
     if (host.size + exchanges.size + queues.size + bindings.length > maxObjects)
       throw invalid(
-        `vhost '${host.name}' would exceed ${maxObjects} queues, exchanges and bindings (maxObjects)`,
+        `vhost '${host.name}' would exceed ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,
       )
   }
 

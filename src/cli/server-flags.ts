@@ -31,6 +31,8 @@ export interface ServerFlags extends TlsFlags, LogFlags {
   readonly zookeeper?: number
   readonly words?: string
   readonly maxTreeBytes?: number
+  readonly maxSessions?: number
+  readonly maxWatchBytes?: number
   readonly maxDataBytes?: number
   readonly readyWithoutMajority?: boolean
   readonly superDigest?: string
@@ -38,6 +40,13 @@ export interface ServerFlags extends TlsFlags, LogFlags {
   readonly amqp?: number
   readonly amqpUsers?: string
   readonly amqpMemoryBytes?: number
+  readonly amqpMaxMessageBytes?: number
+  readonly amqpMaxObjects?: number
+  readonly amqpMaxClientObjects?: number
+  readonly amqpMaxUnacknowledged?: number
+  readonly amqpMaxChannels?: number
+  readonly amqpConsumerTimeout?: number
+  readonly amqpHeartbeatSeconds?: number
   readonly amqpStrict?: boolean
   readonly management?: number
   readonly managementHost?: string
@@ -155,9 +164,55 @@ export function withServerFlags(verb: Command): Command {
       size(1),
     )
     .option(
+      '--max-sessions <count>',
+      'limit of coordination sessions, above which new ones are refused (default: 100000)',
+      wholeNumber(1, 2 ** 31 - 1),
+    )
+    .option(
+      '--max-watch-bytes <bytes>',
+      'memory limit for the watches of one connection, above which it is closed (default: 16 MiB)',
+      size(1),
+    )
+    .option(
       '--max-data-bytes <bytes>',
       'memory limit for data sets and sessions, above which writes are rejected (default: 1 GiB)',
       size(1),
+    )
+    .optionsGroup('Limits of the message broker:')
+    .option(
+      '--amqp-consumer-timeout <duration>',
+      'time to acknowledge a delivery, unless its queue has x-consumer-timeout; 0 for no limit (default: 30min)',
+      duration(0, Number.MAX_SAFE_INTEGER),
+    )
+    .option(
+      '--amqp-heartbeat-seconds <seconds>',
+      'heartbeat interval proposed to clients, most of which accept no longer one; 0 for none (default: 60)',
+      wholeNumber(0, 65_535),
+    )
+    .option(
+      '--amqp-max-message-bytes <bytes>',
+      'size limit of a message body, up to 512 MiB (default: 16 MiB)',
+      size(1),
+    )
+    .option(
+      '--amqp-max-channels <count>',
+      'channel limit per connection (default: 2047)',
+      wholeNumber(1, 65_535),
+    )
+    .option(
+      '--amqp-max-objects <count>',
+      'limit of queues, exchanges and bindings per virtual host (default: 500000)',
+      wholeNumber(16, 2 ** 31 - 1),
+    )
+    .option(
+      '--amqp-max-client-objects <count>',
+      'limit of channels and consumers of all connections (default: 250000)',
+      wholeNumber(16, 2 ** 31 - 1),
+    )
+    .option(
+      '--amqp-max-unacknowledged <count>',
+      'limit of slots for the unacknowledged deliveries of all connections (default: 8000000)',
+      wholeNumber(1_000, 2 ** 31 - 1),
     )
     .option(
       '--amqp-memory-bytes <bytes>',

@@ -61,6 +61,15 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     title: 'belongs to its connection',
   },
   {
+    id: 'mq trusts the x-death of a published message',
+    file: 'src/mq/core/dead-letter.ts',
+    find: '!isDeadLettered(bytes, start)',
+    replace: "!before.has('x-death')",
+    why: 'A task that Celery retries twice is dropped as a cycle.',
+    tests: BEHAVIOUR,
+    title: 'starts a new x-death',
+  },
+  {
     id: 'mq does not increment the x-death count',
     file: 'src/mq/core/dead-letter.ts',
     find: "Number(same.get('count') ?? 0) + 1",
@@ -218,8 +227,8 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq ignores the consumer timeout',
     file: 'src/mq/core/channel/consumer-timeout.ts',
-    find: 'if (isOverdue) this.#onTimeout()',
-    replace: 'if (isOverdue) this.#broker.schedule()',
+    find: 'if (overdue) this.#onTimeout(overdue)',
+    replace: 'if (overdue) this.#broker.schedule()',
     why: 'A hung consumer keeps its messages from all others.',
     tests: BROKER,
     title: 'never acknowledges',

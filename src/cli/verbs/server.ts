@@ -8,6 +8,7 @@ import { mainModule } from '../../installation/index.ts'
 import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
 import type { ClusterOptions, FenbuServer, ServerOptions } from '../../server/index.ts'
 import { log } from '../../telemetry/index.ts'
+import { brokerOptionsOf } from '../broker-options.ts'
 import { cliError } from '../errors.ts'
 import { EXIT } from '../exit.ts'
 import { tuneHeapGrowth } from '../heap-growth.ts'
@@ -114,19 +115,21 @@ async function reloadCertificates(created: Promise<StartingServer>, flags: Serve
 }
 
 function coordinationOptions(flags: ServerFlags): CoordinationServerOptions {
-  const { tickMs, words, maxTreeBytes, superDigest, requireAuth } = flags
+  const { tickMs, words, maxTreeBytes, maxSessions, maxWatchBytes, superDigest, requireAuth } = flags
   return {
     tickMs,
     ...(words !== undefined && { fourLetterWords: words.split(/\s*,\s*/) }),
     ...(maxTreeBytes !== undefined && { maxTreeBytes }),
+    ...(maxSessions !== undefined && { maxSessions }),
+    ...(maxWatchBytes !== undefined && { maxWatchBytes }),
     ...(superDigest !== undefined && { superDigest }),
     ...(requireAuth !== undefined && { requireAuth: requireAuth.split(/\s*,\s*/) }),
   }
 }
 
 async function mqOptions(flags: ServerFlags): Promise<MqServerOptions | undefined> {
-  const { amqpUsers, amqpMemoryBytes: memoryBytes, amqpStrict: strict } = flags
-  const options = { ...(memoryBytes !== undefined && { memoryBytes }), ...(strict && { strict }) }
+  const { amqpUsers } = flags
+  const options = brokerOptionsOf(flags)
   if (amqpUsers === undefined) return Object.keys(options).length > 0 ? options : undefined
   const users = await readUsers(amqpUsers)
   const named = Array.isArray(users) ? users.flatMap((user) => Object.keys(user?.permissions ?? {})) : []

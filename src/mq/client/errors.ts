@@ -80,7 +80,8 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_CONSUMER_TIMEOUT: {
     outcome: 'unknown',
     meaning: "A handler ran for longer than the broker's consumer timeout. This counts as a failed attempt.",
-    remedy: "Split the work into shorter messages, or raise the timeout (RabbitMQ's `consumer_timeout`).",
+    remedy:
+      "Split the work into shorter messages, or raise the timeout: the queue argument `x-consumer-timeout`, `--amqp-consumer-timeout` of `fenbu server`, or RabbitMQ's `consumer_timeout`.",
   },
   MQ_HANDLER_TIMEOUT: {
     outcome: 'unknown',

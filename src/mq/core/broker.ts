@@ -6,6 +6,7 @@ import { RetainedBuffers } from './channel/retained-buffers.ts'
 import { SharedQuota } from './connection/shared-quota.ts'
 import { deadLetterOf } from './dead-letter.ts'
 import { Deadlines } from './deadlines.ts'
+import { settingOf } from './limit-settings.ts'
 import { BrokerState } from './log/broker-state.ts'
 import { COMMAND } from './log/commands.ts'
 import { type EntryLog, Journal } from './log/journal.ts'
@@ -39,6 +40,8 @@ export interface BrokerWorld {
   holdsLease?(): boolean
   /** Reports an accepted request that RabbitMQ would refuse. Default: not reported. */
   warn?(message: string): void
+  /** Reports a dead letter of `queue` that does not enter `target`, where it has been before. Default: not reported. */
+  droppedFromCycle?(queue: Queue, target: Queue): void
   /** Checks the password of a user in the log. Default: such users cannot log in with a password. */
   readonly verifyPassword?: PasswordVerifier
   readonly verifyPasswordHash?: SlowPasswordVerifier
@@ -140,11 +143,17 @@ export class Broker implements QueueContext {
     this.partial = new SharedQuota(
       'bytes of incomplete messages and uncommitted transactions',
       PARTIAL_MESSAGES * options.maxMessageBytes,
+      settingOf('maxMessageBytes'),
     )
-    this.opened = new SharedQuota('channels and consumers (maxClientObjects)', options.maxClientObjects)
+    this.opened = new SharedQuota(
+      'channels and consumers',
+      options.maxClientObjects,
+      settingOf('maxClientObjects'),
+    )
     this.unacked = new SharedQuota(
-      'slots for unacknowledged deliveries (maxUnacknowledged)',
+      'slots for unacknowledged deliveries',
       options.maxUnacknowledged,
+      settingOf('maxUnacknowledged'),
     )
     this.changes = new TopologyChanges(this)
   }
@@ -317,11 +326,12 @@ export class Broker implements QueueContext {
     const exchange = host?.exchanges.get(deadLetter.exchange)
     if (host === undefined || exchange === undefined) return
     const { routingKey, headers, cycle, message } = deadLetter
-    const reached = route(host, exchange, routingKey, message, () => headers, routesIn(headers)).filter(
-      (one) =>
-        !(cycle.has(one.name) && host.queues.get(one.name) === one) &&
-        (queue.settings.deadLettersAtLeastOnce || !one.refuses(message, 0)),
-    )
+    const reached: Queue[] = []
+    for (const target of route(host, exchange, routingKey, message, () => headers, routesIn(headers))) {
+      const isCycle = cycle.has(target.name) && host.queues.get(target.name) === target
+      if (isCycle) this.#world.droppedFromCycle?.(queue, target)
+      else if (queue.settings.deadLettersAtLeastOnce || !target.refuses(message, 0)) reached.push(target)
+    }
     if (reached.length > 0) this.enqueue(reached, message, 0)
   }
 

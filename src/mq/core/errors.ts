@@ -28,7 +28,8 @@ export const MQ_ERRORS: ErrorTable<MqErrorCode> = {
   MQ_CONTENT_TOO_LARGE: {
     outcome: 'not-executed',
     meaning: "A message exceeds the broker's size limit (311).",
-    remedy: 'Send a reference to the data, or raise `maxMessageBytes` of the broker.',
+    remedy:
+      'Send a reference to the data, or raise `maxMessageBytes` of the broker (`--amqp-max-message-bytes`).',
   },
   MQ_NO_ROUTE: {
     outcome: 'not-executed',
@@ -101,7 +102,7 @@ export const MQ_ERRORS: ErrorTable<MqErrorCode> = {
   MQ_RESOURCE_ERROR: {
     outcome: 'not-executed',
     meaning: 'The broker reached a resource limit (506).',
-    remedy: 'The message names the limit. Reduce the load or raise the limit.',
+    remedy: 'Reduce the load, or raise the limit with the option or flag that the message names.',
   },
   MQ_NOT_ALLOWED: {
     outcome: 'not-executed',

@@ -43,7 +43,7 @@ export interface BrokerOptionsInput {
   /**
    * Time limit for acknowledging a delivery, in ms; 0 disables it. When it passes, the channel is closed and its
    * messages are requeued. Detection can take up to twice as long. A handler that needs longer never completes its
-   * message. Default: 1 800 000 (30 minutes).
+   * message. The argument `x-consumer-timeout` overrides it for a queue. Default: 1 800 000 (30 minutes).
    */
   readonly consumerTimeoutMs?: number
   /** Heartbeat interval proposed to clients, in seconds; 0 for none. Default: 60. */

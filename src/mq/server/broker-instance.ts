@@ -1,6 +1,7 @@
 import type { FenbuError, Timer, World } from '../../base/index.ts'
 import { type Connection, verifyPasswordHash } from '../../host/index.ts'
 import { PACKAGE_VERSION } from '../../installation/index.ts'
+import { log } from '../../telemetry/index.ts'
 import {
   Broker,
   BrokerMachine,
@@ -9,6 +10,7 @@ import {
   type PageStore,
   type PasswordHash,
   type Peer,
+  type Queue,
 } from '../core/index.ts'
 import { type BrokerStatistics, brokerStatistics } from './broker-statistics.ts'
 import { ClientConnection, type ConnectionListing } from './client-connection.ts'
@@ -60,6 +62,8 @@ export class BrokerInstance {
       wakeAt: (ms: number) => this.#wakeAt(ms),
       holdsLease: () => this.holdsLease(),
       warn,
+      droppedFromCycle: (queue: Queue, target: Queue) =>
+        log('amqp.message.dropped', { vhost: queue.virtualHost, queue: queue.name, target: target.name }),
       verifyPassword,
       verifyPasswordHash,
     }

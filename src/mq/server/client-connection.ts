@@ -3,6 +3,7 @@ import type { ByteWriter } from '../../bytes/index.ts'
 import { type Connection, type ConnectionHandler, isLoopback } from '../../host/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { AmqpConnection, type Broker, type ClientLink, type Peer } from '../core/index.ts'
+import { isClosedByHost, logChannelClosed, logConnectionClosed } from './close-log.ts'
 
 /**
  * Deliveries pause at this many unsent bytes. It is below the limit at which the host would stop reading
@@ -42,6 +43,8 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
   readonly #gone: (connection: ClientConnection) => void
   readonly #sinceMs: number
   #isInBatch = false
+  /** True once the log has the reason why the connection ends. */
+  #isExplained = false
   #heartbeat: Timer | undefined
 
   constructor(
@@ -104,7 +107,8 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
     this.client.shutDown()
   }
 
-  closed(): void {
+  closed(reason: FenbuError): void {
+    if (isClosedByHost(reason)) this.connectionRefused(reason)
     this.#heartbeat?.cancel()
     this.#updateClock()
     this.client.closed()
@@ -126,6 +130,16 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
 
   loginRefused(): void {
     log('login.refused', { protocol: 'amqp', client: this.peer.address, reason: 'invalid credentials' })
+    this.#isExplained = true
+  }
+
+  channelRefused(channel: number, error: FenbuError, isCheck: boolean): void {
+    logChannelClosed(this.client, channel, error, isCheck)
+  }
+
+  connectionRefused(error: FenbuError): void {
+    if (!this.#isExplained) logConnectionClosed(this.peer, error, this.client)
+    this.#isExplained = true
   }
 
   hold(): void {

@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { MessageHandler } from '../../../src/mq/index.ts'
+import { defaultBuild } from '../../interop/conda.ts'
 import { type ClientScene, RESTART_MS_MAX } from './scene.ts'
 
 /** The part of the client's contract on the broker's consumer timeout. */
@@ -8,6 +9,24 @@ export function describeConsumerTimeout(name: string, scene: ClientScene): void 
 
   describe(`${name}: a consumer timeout`, () => {
     beforeAll(() => scene.broker.setConsumerTimeout(1_000), RESTART_MS_MAX)
+
+    // RabbitMQ has the argument since 3.12.
+    if (name !== 'RabbitMQ' || defaultBuild === 'conda')
+      it('does not end a handler whose queue has a longer x-consumer-timeout', async () => {
+        const mq = open({ drainTimeoutMs: 0 })
+        const start = async (args): Promise<AbortSignal> => {
+          const queue = mq.queue(fresh(), { arguments: args })
+          await queue.send('x')
+          return new Promise(
+            (started) =>
+              void queue.consume((_, { signal }) => new Promise(() => started(signal)), { onDead() {} }),
+          )
+        }
+        const patient = await start({ 'x-consumer-timeout': 3_600_000 })
+        const usual = await start({})
+        await expect.poll(() => usual.aborted).toBe(true)
+        expect(patient.aborted).toBe(false)
+      })
 
     it.each([
       ['heeds its signal', [10], ['long#1', 'long#2', 'short#1']],

@@ -33,7 +33,7 @@ export const basicMethods: MethodHandlers = {
     if (channel.broker.opened.of(channel.connection) >= OPENED_MAX)
       throw mqError(
         'MQ_NOT_ALLOWED',
-        `reached maximum (${OPENED_MAX}) of channels and consumers per connection`,
+        `reached maximum (${OPENED_MAX}) of channels and consumers per connection; open another connection`,
       )
     if (channel.consumers.has(tag)) throw mqError('MQ_NOT_ALLOWED', `attempt to reuse consumer tag '${tag}'`)
     if (name === DIRECT_REPLY_TO) {
@@ -90,7 +90,7 @@ export const basicMethods: MethodHandlers = {
               const { messageCount } = queue
               writeGetOk(link.writer, number, tag, isRedelivered, messageCount, bytes, start, frameBytesMax)
               if (noAck) queue.settle(level, sequence, 'acknowledged')
-              else channel.consumerTimeout.delivered()
+              else channel.consumerTimeout.delivered(queue, tag)
             }
             // The channel closed while the message was being read from disk.
             if (backlog && !channel.isOpen) queue.requeue(level, backlog.sequence)

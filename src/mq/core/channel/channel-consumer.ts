@@ -58,7 +58,7 @@ export class ChannelConsumer implements Consumer {
     else {
       this.#unacked++
       this.#channel.prefetched++
-      this.#channel.consumerTimeout.delivered()
+      this.#channel.consumerTimeout.delivered(queue, tag)
     }
   }
 

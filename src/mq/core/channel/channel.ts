@@ -3,6 +3,7 @@ import type { Broker } from '../broker.ts'
 import type { AmqpConnection } from '../connection/amqp-connection.ts'
 import type { ClientLink } from '../connection/client-link.ts'
 import { mqError } from '../errors.ts'
+import { settingOf } from '../limit-settings.ts'
 import type { Queue } from '../queue/queue.ts'
 import type { Changed } from '../topology/topology-changes.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
@@ -24,6 +25,8 @@ const UNACKED_SHARE = 1 / 8
 const PUBLISH = (60 << 16) | 40
 const CLOSE = (20 << 16) | 40
 const CLOSE_OK = (20 << 16) | 41
+/** `exchange.declare` and `queue.declare`. */
+const DECLARATIONS = [(40 << 16) | 10, (50 << 16) | 10]
 
 /**
  * An AMQP channel. It handles methods and content frames in order, and tracks its unacknowledged deliveries. A channel
@@ -35,7 +38,6 @@ export class Channel {
   readonly broker: Broker
   readonly unacked: Unacked
   readonly publisher: Publisher
-  /** Enforces `consumerTimeoutMs`. */
   readonly consumerTimeout: ConsumerTimeout
   transaction: Transaction | undefined
   /** Per-consumer prefetch count for consumers created from now on. */
@@ -60,8 +62,8 @@ export class Channel {
     this.broker = connection.broker
     this.unacked = new Unacked((bySlots) => this.broker.unacked.change(connection, bySlots))
     this.publisher = new Publisher(this)
-    this.consumerTimeout = new ConsumerTimeout(this.broker, this.unacked, () =>
-      this.#failedLater(this.#timedOut()),
+    this.consumerTimeout = new ConsumerTimeout(this.broker, this.unacked, (queue) =>
+      this.#failedLater(this.#timedOut(queue)),
     )
   }
 
@@ -211,7 +213,7 @@ export class Channel {
     if (this.host.size >= maxObjects)
       throw mqError(
         'MQ_PRECONDITION_FAILED',
-        `vhost '${this.host.name}' has ${maxObjects} queues, exchanges and bindings (maxObjects)`,
+        `vhost '${this.host.name}' has ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,
       )
   }
 
@@ -246,6 +248,8 @@ export class Channel {
   #failed(error: unknown): void {
     const known = replyError(error)
     if (known === undefined || REPLY_CODES[known.code].closes === 'connection') throw error
+    const isCheck = known.code === 'MQ_NOT_FOUND' && DECLARATIONS.includes(this.#method)
+    this.link.channelRefused?.(this.number, known, isCheck)
     this.#end()
     this.#state = 'closing'
     const { number: replyCode } = REPLY_CODES[known.code]
@@ -254,11 +258,13 @@ export class Channel {
     this.reply('channel.close', { replyCode, replyText: replyText(known), classId, methodId })
   }
 
-  #timedOut(): FenbuError {
-    const { consumerTimeoutMs } = this.broker.options
+  #timedOut({ name, settings }: Queue): FenbuError {
+    const timeoutMs = settings.consumerTimeoutMs ?? this.broker.options.consumerTimeoutMs
+    const setting =
+      settings.consumerTimeoutMs === undefined ? settingOf('consumerTimeoutMs') : 'x-consumer-timeout'
     return mqError(
       'MQ_PRECONDITION_FAILED',
-      `delivery acknowledgement on channel ${this.number} timed out (consumerTimeoutMs is ${consumerTimeoutMs})`,
+      `delivery acknowledgement on channel ${this.number} timed out after ${timeoutMs} ms (${setting}) in queue '${name}'`,
     )
   }
 

@@ -1,5 +1,6 @@
 import { ByteReader, readText } from '../../../bytes/index.ts'
 import { mqError } from '../errors.ts'
+import { settingOf } from '../limit-settings.ts'
 import { copyBytes, MESSAGE_FLAG, MESSAGE_HEAD_BYTES, setMessageHead, setUint32, uint32 } from '../message.ts'
 import { DURATION_MS_MAX } from '../queue/queue-arguments.ts'
 import { EMPTY_TABLE, type FieldTable, readTable } from '../wire/field-table.ts'
@@ -100,7 +101,7 @@ export class IncomingMessage implements BufferOwner {
     if (size > maxBodyBytes)
       throw mqError(
         'MQ_PRECONDITION_FAILED',
-        `message size ${size} is larger than configured max size ${maxBodyBytes}`,
+        `message size ${size} is larger than configured max size ${maxBodyBytes} (${settingOf('maxMessageBytes')})`,
       )
     const at = this.#length
     this.#reserve(at + 1 + (end - start))

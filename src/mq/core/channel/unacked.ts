@@ -108,6 +108,17 @@ export class Unacked {
     return tags
   }
 
+  /** Returns the queue of the oldest unacknowledged delivery in [first, last] whose queue passes the test. */
+  findQueue(first: number, last: number, test: (queue: Queue) => boolean): Queue | undefined {
+    for (let position = this.#positionOf(first); position < this.#tail; position++) {
+      const slot = this.#slot(position)
+      if (this.#tags[slot]! > last) break
+      const queue = this.#queues[slot]
+      if (queue !== undefined && test(queue)) return queue
+    }
+    return undefined
+  }
+
   /** Frees the ring. All deliveries must be settled. */
   close(): void {
     assert(this.#size === 0, 'a channel closes only after its deliveries are settled')

@@ -2,6 +2,7 @@ import { isFenbuError } from '../../../base/index.ts'
 import type { Broker, HeldPublisher } from '../broker.ts'
 import { Channel } from '../channel/channel.ts'
 import { mqError } from '../errors.ts'
+import { settingOf } from '../limit-settings.ts'
 import type { Queue, QueueOwner } from '../queue/queue.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
 import type { Access, User } from '../users.ts'
@@ -31,6 +32,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
   /** Closed channels on which the client has yet to answer the broker's `channel.close`. */
   readonly #awaitingCloseOk = new Set<number>()
   #isClosed = false
+  #isShuttingDown = false
   #holds = 0
   /** Resumes reading; set while the connection is paused by back-pressure. */
   #resume: (() => void) | undefined
@@ -133,6 +135,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
     if (this.#isClosed) return
     const known = replyError(error) ?? limitError(error)
     if (known === undefined) throw error
+    if (!this.#isShuttingDown) this.link.connectionRefused?.(known)
     if (!this.#handshake.hasBegun) this.link.writer.bytes(PROTOCOL_HEADER)
     else if (this.#handshake.reportsErrors) writeConnectionClose(this.link.writer, known, this.#method)
     this.closed()
@@ -146,6 +149,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
 
   /** Graceful shutdown: stops reading, confirms the accepted messages, and closes. */
   shutDown(): void {
+    this.#isShuttingDown = true
     this.hold()
     const close = (): void =>
       this.refuse(mqError('MQ_CONNECTION_FORCED', "broker forced connection closure with reason 'shutdown'"))
@@ -242,11 +246,14 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
     if (this.#awaitingCloseOk.delete(number) && this.#method === CHANNEL_CLOSE_OK) return
     if (!isDone || this.#method !== CHANNEL_OPEN)
       throw mqError('MQ_CHANNEL_ERROR', `expected 'channel.open' on channel ${number}`)
-    if (number > maxChannels || this.#channels.size >= maxChannels)
+    if (number > maxChannels || this.#channels.size >= maxChannels) {
+      const setting =
+        maxChannels < this.broker.options.maxChannels ? "the client's" : settingOf('maxChannels')
       throw mqError(
         'MQ_NOT_ALLOWED',
-        `number of channels opened (${number}) has reached the negotiated channel_max (${maxChannels})`,
+        `number of channels opened (${number}) has reached the negotiated channel_max (${maxChannels}); raise ${setting}`,
       )
+    }
     this.#channels.set(number, new Channel(this, number))
     this.broker.opened.change(this, 1)
     writeMethod(this.link.writer, number, 'channel.open-ok', { channelId: NOTHING })

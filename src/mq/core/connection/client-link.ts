@@ -1,3 +1,4 @@
+import type { FenbuError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../bytes/index.ts'
 
 /** The client's identity at the transport level. */
@@ -28,4 +29,8 @@ export interface ClientLink {
   end(): void
   /** Reports that the client's credentials were refused. */
   loginRefused?(): void
+  /** Reports the error with which the broker is about to close a channel. `isCheck`: a passive declaration found nothing. */
+  channelRefused?(channel: number, error: FenbuError, isCheck: boolean): void
+  /** Reports the error with which the broker is about to close the connection, unless it is shutting down. */
+  connectionRefused?(error: FenbuError): void
 }

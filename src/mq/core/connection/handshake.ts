@@ -1,5 +1,6 @@
 import type { Broker } from '../broker.ts'
 import { mqError } from '../errors.ts'
+import { settingOf } from '../limit-settings.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
 import type { Login, User } from '../users.ts'
 import type { FieldTable } from '../wire/field-table.ts'
@@ -131,7 +132,13 @@ export class Handshake {
 
   /** A value of 0 means that the client sets no limit. */
   #tune({ channelMax, frameMax, heartbeat }: MethodFields<'connection.tune-ok'>): void {
-    checkAgreed('channel_max', channelMax, 0, this.maxChannels)
+    checkAgreed(
+      'channel_max',
+      channelMax,
+      0,
+      this.maxChannels,
+      `; lower it, or raise ${settingOf('maxChannels')}`,
+    )
     checkAgreed('frame_max', frameMax, FRAME_BYTES_MIN, FRAME_BYTES_MAX)
     const { strictness } = this.#broker
     if (channelMax === 0)
@@ -170,8 +177,11 @@ export class Handshake {
   }
 }
 
-function checkAgreed(name: string, value: number, min: number, max: number): void {
+function checkAgreed(name: string, value: number, min: number, max: number, advice = ''): void {
   if (value === 0 || (value >= min && value <= max)) return
   const [side, bound] = value > max ? ['higher than the maximum', max] : ['lower than the minimum', min]
-  throw mqError('MQ_NOT_ALLOWED', `negotiated ${name} = ${value} is ${side} allowed value (${bound})`)
+  throw mqError(
+    'MQ_NOT_ALLOWED',
+    `negotiated ${name} = ${value} is ${side} allowed value (${bound})${advice}`,
+  )
 }

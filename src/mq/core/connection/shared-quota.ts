@@ -11,11 +11,13 @@ export interface QuotaHolder {
 export class SharedQuota {
   readonly #what: string
   readonly #max: number
+  readonly #setting: string
   readonly #held = new Map<QuotaHolder, number>()
   #total = 0
 
-  /** `what` names the unit in the error message. */
-  constructor(what: string, max: number) {
+  /** The error message names the unit `what`, and the `setting` that raises the limit. */
+  constructor(what: string, max: number, setting: string) {
+    this.#setting = setting
     this.#what = what
     this.#max = max
   }
@@ -45,7 +47,7 @@ export class SharedQuota {
     let [largest, most]: [QuotaHolder | undefined, number] = [undefined, 0]
     for (const [holder, held] of this.#held) if (held > most) [largest, most] = [holder, held]
     largest?.quotaExceeded(
-      `this connection holds ${most} ${this.#what}; the limit for all connections together is ${this.#max}`,
+      `this connection holds ${most} ${this.#what}; the limit for all connections is ${this.#max} (${this.#setting})`,
     )
   }
 }

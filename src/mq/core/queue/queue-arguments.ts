@@ -19,7 +19,7 @@ interface QueueArgument {
   read(value: FieldValue, settings: QueueSettings, queue: QueueDeclaration): void
 }
 
-/** The supported queue arguments. Others are stored but have no effect. */
+/** The queue arguments that are validated, and compared in a redeclaration. Others, except `x-consumer-timeout`, have no effect. */
 export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   // Message TTL, in ms. An expired message is dropped, or dead-lettered as `expired`.
   {
@@ -144,7 +144,15 @@ export function readQueueSettings(queue: QueueDeclaration): Readonly<QueueSettin
     const value = queue.args.get(argument.name)
     if (value !== undefined) argument.read(value, settings, queue)
   }
+  settings.consumerTimeoutMs = consumerTimeoutOf(queue.args.get('x-consumer-timeout'))
   return settings
+}
+
+/** An invalid value is ignored: RabbitMQ 4.2 accepts any, and so a stored queue may have one. */
+function consumerTimeoutOf(value: FieldValue | undefined): number | undefined {
+  const ms = typeof value === 'bigint' ? Number(value) : value
+  if (typeof ms !== 'number' || !Number.isInteger(ms) || ms < 0) return undefined
+  return Math.min(ms, DURATION_MS_MAX)
 }
 
 /** Replaces a requeued message with a copy that has the `x-delivery-count` header. */

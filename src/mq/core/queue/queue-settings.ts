@@ -12,6 +12,8 @@ export interface QueueSettings {
   messageTtlMs: number
   /** Time after which an unused queue is deleted, in ms. */
   expiresMs: number
+  /** Time limit for acknowledging a delivery, in ms; 0 for none, and undefined for the broker's. */
+  consumerTimeoutMs: number | undefined
   /** The length limits, each of which applies independently. */
   limits: readonly Limit[]
   /** True if a limit needs the body sizes, which costs memory per message. */
@@ -40,6 +42,7 @@ export interface QueueSettings {
 export const QUEUE_SETTINGS_DEFAULTS: Readonly<QueueSettings> = {
   messageTtlMs: Number.POSITIVE_INFINITY,
   expiresMs: Number.POSITIVE_INFINITY,
+  consumerTimeoutMs: undefined,
   limits: [],
   countsBytes: false,
   refusesExcess: false,

@@ -205,7 +205,11 @@ export class ClusterBroker {
       client.refuse(forced(this.#whyUnavailable(client.problem)))
     else if (leader === undefined || client.isTunnelled) return
     else if (this.#clients.size > maxRelays)
-      client.refuse(forced(`this member relays ${maxRelays} clients already; raise maxConnectionsPerPeer`))
+      client.refuse(
+        forced(
+          `this member relays ${maxRelays} clients already; raise maxConnectionsPerPeer or --max-connections-per-address`,
+        ),
+      )
     else if (!hasFreeDescriptor())
       client.refuse(forced('this member has no file descriptor for a relay; raise its open-file limit'))
     else client.relayTo(leader, this.#tunnels)

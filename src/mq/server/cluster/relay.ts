@@ -5,9 +5,11 @@ import {
   FRAME_TYPE,
   methodKeyAt,
   mqError,
+  type Peer,
   type ReplyErrorCode,
   writeConnectionClose,
 } from '../../core/index.ts'
+import { isClosedByHost, logConnectionClosed } from '../close-log.ts'
 
 /**
  * Reading from one side pauses at this many unsent bytes on the other. It is below the limit at which the host would
@@ -26,12 +28,14 @@ const CLOSE_OK = (10 << 16) | 51
 export class Relay implements ConnectionHandler {
   readonly upstream: ConnectionHandler
   readonly #client: Connection
+  readonly #peer: Peer
   readonly #tunnel: Connection
   /** The progress of the leader's side of the conversation. */
   #stage: 'silent' | 'handshake' | 'open' | 'closed' = 'silent'
 
   /** `unanswered` is called if the tunnel closes before the leader has sent anything. The client stays connected. */
-  constructor(client: Connection, tunnel: Connection, unanswered: () => void) {
+  constructor(client: Connection, peer: Peer, tunnel: Connection, unanswered: () => void) {
+    this.#peer = peer
     this.#client = client
     this.#tunnel = tunnel
     this.upstream = {
@@ -64,7 +68,8 @@ export class Relay implements ConnectionHandler {
     this.abort("broker forced connection closure with reason 'shutdown'")
   }
 
-  closed(): void {
+  closed(reason: FenbuError): void {
+    if (this.#stage !== 'closed' && isClosedByHost(reason)) logConnectionClosed(this.#peer, reason)
     this.#stage = 'closed'
     this.#tunnel.end()
   }
@@ -91,7 +96,10 @@ export class Relay implements ConnectionHandler {
   }
 
   #closeClient(error: FenbuError<ReplyErrorCode>): void {
-    if (this.#stage !== 'closed') writeConnectionClose(this.#client.writer, error)
+    if (this.#stage !== 'closed') {
+      logConnectionClosed(this.#peer, error)
+      writeConnectionClose(this.#client.writer, error)
+    }
     this.#stage = 'closed'
     this.#client.end()
   }

@@ -11,6 +11,7 @@ import {
   writeConnectionStart,
 } from '../../core/index.ts'
 import type { BrokerInstance } from '../broker-instance.ts'
+import { logConnectionClosed } from '../close-log.ts'
 import { forced, Relay } from './relay.ts'
 import { encodeTunnelHeader } from './tunnel-header.ts'
 
@@ -68,7 +69,9 @@ export class RoutedClient implements ConnectionHandler {
       this.#connection.pause()
     }
     const opened = (tunnel: Connection): ConnectionHandler => {
-      const relay = new Relay(this.#connection, tunnel, () => waitAgain('it closed the connection'))
+      const relay = new Relay(this.#connection, this.peer, tunnel, () =>
+        waitAgain('it closed the connection'),
+      )
       if (this.leader === route) this.#continueWith(relay)
       else tunnel.end()
       return relay.upstream
@@ -90,6 +93,7 @@ export class RoutedClient implements ConnectionHandler {
     const connection = this.#connection
     this.#owner.left(this)
     this.leader = undefined
+    logConnectionClosed(this.peer, error)
     writeConnectionStart(connection.writer, this.peer, PACKAGE_VERSION, 0)
     this.#handler = {
       frame: () => {

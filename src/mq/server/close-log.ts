@@ -1,0 +1,40 @@
+import type { FenbuError } from '../../base/index.ts'
+import { log } from '../../telemetry/index.ts'
+import type { AmqpConnection, Peer } from '../core/index.ts'
+
+/** Logs why the broker has closed a channel. Clients check for queues routinely, so that has an event and a rate limit of its own. */
+export function logChannelClosed(client: AmqpConnection, channel: number, error: FenbuError, isCheck: boolean): void {
+  log(isCheck ? 'amqp.check.failed' : 'amqp.channel.closed', {
+    ...identityOf(client.link.peer, client),
+    channel,
+    code: error.code,
+    reason: error.message,
+  })
+}
+
+/** Logs why this server has closed a client's connection. A member that only relays it has no `client`. */
+export function logConnectionClosed(peer: Peer, error: FenbuError, client?: AmqpConnection): void {
+  const reason = error.code === 'HOST_IDLE' ? missedHeartbeats(error, client) : error.message
+  log('amqp.connection.closed', { ...identityOf(peer, client), code: error.code, reason })
+}
+
+/** True if the host closed the socket at one of its limits, and not at the request of the client or the broker. */
+export function isClosedByHost({ code }: FenbuError): boolean {
+  return code !== 'HOST_CONNECTION_CLOSED' && code !== 'HOST_CONNECTION_LOST'
+}
+
+function missedHeartbeats(error: FenbuError, client: AmqpConnection | undefined): string {
+  if (!client?.isOpen) return error.message
+  return `the client missed two heartbeats of ${client.heartbeatSeconds} s; its event loop is blocked, or the network is down`
+}
+
+function identityOf(peer: Peer, client: AmqpConnection | undefined): Record<string, unknown> {
+  if (!client?.isOpen) return { client: peer.address }
+  const name = client.clientProperties.get('connection_name')
+  return {
+    client: peer.address,
+    name: typeof name === 'string' ? name : undefined,
+    user: client.userName,
+    vhost: client.host.name,
+  }
+}
