@@ -3,10 +3,12 @@ import { describeConnections } from './client-behaviour/connections.ts'
 import { describeConsumerTimeout } from './client-behaviour/consumer-timeout.ts'
 import { describeFailedMessages } from './client-behaviour/failed-messages.ts'
 import { describeLostConnections } from './client-behaviour/lost-connections.ts'
+import { describePartitions } from './client-behaviour/partitions.ts'
 import { describeQueues } from './client-behaviour/queues.ts'
 import { describeRedeliveries } from './client-behaviour/redeliveries.ts'
 import { describeRequests } from './client-behaviour/requests.ts'
 import { clientScene } from './client-behaviour/scene.ts'
+import { describeSubscriptions } from './client-behaviour/subscriptions.ts'
 import { describeTopics } from './client-behaviour/topics.ts'
 import { describeClientFeatures } from './client-features.ts'
 import { describeBacklogTools } from './client-tools.ts'
@@ -21,6 +23,8 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   describeRedeliveries(name, scene)
   describeLostConnections(name, scene)
   describeTopics(name, scene)
+  describeSubscriptions(name, scene)
+  describePartitions(name, scene)
   describeRequests(name, scene)
   describeConnections(name, scene)
   describeClientFeatures(name, scene)

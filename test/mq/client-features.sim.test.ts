@@ -85,6 +85,44 @@ describe('an ordered queue', () => {
     await broker.until(Promise.all(clients.map((mq) => mq.close())))
   })
 
+  it.each([
+    [8, 7],
+    [8, 5],
+    [16, 5],
+    [2, 3],
+  ])(
+    'gives shares of %i partitions that differ by at most one to %i processes, and then moves none',
+    async (partitions, count) => {
+      const broker = await started('shares')
+      const clients = range(count).map(() => broker.client())
+      const queues = clients.map((mq) => mq.queue('steps', { ordered: true, partitions }))
+      const owners: number[] = []
+      for (const [at, queue] of queues.entries())
+        await broker.until(
+          queue.consume((_, { key }) => void Object.assign(owners, { [partitionOf(key!, partitions)]: at })),
+        )
+      const keys = range(partitions).map(
+        (at) => `${range(500).find((key) => partitionOf(`${key}`, partitions) === at)}`,
+      )
+      const traffic = async (seconds: number): Promise<string> => {
+        for (const _ of range(seconds)) {
+          await broker.until(Promise.all(keys.map((key) => queues[0]!.send(0, { key }))))
+          await broker.until(broker.pause(1_000))
+        }
+        return owners.join()
+      }
+
+      const settled = await traffic(25)
+      const shares = range(count).map((at) => owners.filter((owner) => owner === at).length)
+      expect([Math.min(...shares), Math.max(...shares)]).toEqual([
+        Math.floor(partitions / count),
+        Math.ceil(partitions / count),
+      ])
+      for (const _ of range(4)) expect(await traffic(1)).toBe(settled)
+      await broker.until(Promise.all(clients.map((mq) => mq.close())))
+    },
+  )
+
   it('stops a partition when a failing key fills the prefetch window', async () => {
     const broker = await started('window')
     const mq = broker.client()

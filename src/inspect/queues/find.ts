@@ -8,6 +8,7 @@ import {
   partitionName,
   RETRY_DELAYS_MS_DEFAULT,
   retryQueueName,
+  temporaryRetryQueueName,
 } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { MqClient, ReceivedMessage } from '../../mq/index.ts'
@@ -105,14 +106,20 @@ export async function countDelayed(
     queues.unshift(delayQueueName(name, seconds))
   const listedDelaysMs = listed.flatMap((queue) => {
     const delayMs = Number(/\d+$/.exec(queue)?.[0])
-    return queue === retryQueueName(name, delayMs) ? [delayMs] : []
+    return retryQueuesOf(name, delayMs).includes(queue) ? [delayMs] : []
   })
   const delaysMs = new Set([...RETRY_DELAYS_MS_DEFAULT, ...POSTPONE_DELAYS_MS, ...listedDelaysMs])
   for (const delayMs of [...delaysMs].sort((a, b) => b - a))
-    if (await exists(client, retryQueueName(name, delayMs))) queues.push(retryQueueName(name, delayMs))
+    for (const queue of retryQueuesOf(name, delayMs)) if (await exists(client, queue)) queues.push(queue)
   let count = 0
   for (const queue of queues) count += (await measureQueue(client, queue)).ready
   return count
+}
+
+function retryQueuesOf(name: string, delayMs: number): readonly string[] {
+  // Only a subscription, `<topic>:<subscriber>`, can be temporary.
+  const temporary = name.includes(':') ? [temporaryRetryQueueName(name, delayMs)] : []
+  return [retryQueueName(name, delayMs), ...temporary]
 }
 
 /** The number of ready messages and of consumers. A process that consumes all partitions counts once. */
@@ -129,9 +136,11 @@ export async function measureQueue(
     queues.map((one) => channel.call('queue.declare', { queue: one, passive: true })),
   )
   await channel.close()
+  // A process may consume the queue with an ordered queue's own name twice.
+  const counted = typeof queue !== 'string' && queue.isOrdered ? counts.slice(0, -1) : counts
   return {
     ready: counts.reduce((sum, { messageCount }) => sum + messageCount, 0),
-    consumers: Math.max(...counts.map(({ consumerCount }) => consumerCount)),
+    consumers: Math.max(...counted.map(({ consumerCount }) => consumerCount)),
   }
 }
 

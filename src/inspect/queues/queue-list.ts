@@ -133,6 +133,7 @@ function groupOf(name: string, members: readonly Member[]): QueueGroup {
     const isUnknown = consumers === undefined && queue.messages_ready !== undefined
     return { name: queue.name, role, ready, unacked, consumers: isUnknown ? null : (consumers ?? 0) }
   })
+  const isOrdered = parts.some(({ role }) => role === 'partition')
   const outage = parts.find((part) => part.outage)?.outage
   const row = {
     name,
@@ -153,8 +154,9 @@ function groupOf(name: string, members: readonly Member[]): QueueGroup {
     if (role === 'dead') row.dead += ready + unacked
     if (role === 'partition') row.partitions++
     if (role !== 'main' && role !== 'partition' && role !== 'internal') continue
-    // A process that consumes all partitions counts once.
-    row.consumers = row.consumers === null || consumers === null ? null : Math.max(row.consumers, consumers)
+    // A process that consumes all partitions counts once. It may consume the queue with the plain name twice.
+    if (role !== 'main' || !isOrdered)
+      row.consumers = row.consumers === null || consumers === null ? null : Math.max(row.consumers, consumers)
     if (role === 'internal' || parts[at]!.outage) continue
     const stats = members[at]![1].message_stats
     row.ready += ready

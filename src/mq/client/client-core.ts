@@ -62,6 +62,7 @@ export interface ConsumerSetup {
   readonly queue: string
   readonly declaration: Declaration
   readonly layout?: QueueLayout
+  readonly retryExpiresMs?: BaseConsumerSetup['retryExpiresMs']
   /** Present if `handle` collects batches. */
   readonly batcher?: Pick<Batcher<unknown>, 'size' | 'timeout' | 'setConcurrency' | 'setFlushing'> | undefined
   /** Calls the application's handler through `limit`. */
@@ -139,12 +140,13 @@ export class ClientCore {
           ? PLAIN
           : resolveKeyAndDelay(target.name, options, target.isOrdered, this.stamp.wallMs())
       const isRepeat = options.messageId !== undefined && this.publisher.mayHaveSent(options.messageId)
+      const properties = format.properties(
+        isRepeat ? { ...options, mayBeDuplicate: true } : options,
+        keyAndDelay,
+        request?.properties,
+      )
       const envelope = {
-        properties: format.properties(
-          isRepeat ? { ...options, mayBeDuplicate: true } : options,
-          keyAndDelay,
-          request?.properties,
-        ),
+        properties: format.propertiesFor(value, properties),
         destination: target.destination(keyAndDelay),
         body: format.encode(value),
         timeoutMs,

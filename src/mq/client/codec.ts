@@ -6,7 +6,10 @@ export interface MessageCodec {
   readonly contentType: string
   /** If it throws, the message is not sent. */
   encode(value: unknown): Uint8Array
-  /** If it throws, the message is dead-lettered. The codec may keep the bytes. */
+  /**
+   * If it throws, the message is dead-lettered, except that the handler gets `undefined` for an empty body. The codec may keep
+   * the bytes.
+   */
   decode(bytes: Uint8Array): unknown
 }
 

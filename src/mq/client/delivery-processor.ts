@@ -29,6 +29,8 @@ export interface ProcessorSetup {
   readonly retryDelaysMs: readonly number[]
   /** Arguments of the dead-letter queue. Default none. */
   readonly deadArguments?: FieldTable
+  /** The `expiresMs` of a temporary subscription whose retry queues expire too. */
+  readonly retryExpiresMs?: number | undefined
   /** True if a message must keep its position: it is retried in place, and never requeued. */
   readonly isOrdered: boolean
   /** False where no application code handles the messages, so that none can crash the process. */
@@ -108,7 +110,13 @@ export class DeliveryProcessor {
     this.#setup = setup
     this.#dependencies = dependencies
     this.#clock = world.clock
-    this.#policy = new RetryPolicy(setup.queue, setup.retryDelaysMs, world.clock, setup.deadArguments)
+    this.#policy = new RetryPolicy(
+      setup.queue,
+      setup.retryDelaysMs,
+      world.clock,
+      setup.deadArguments,
+      setup.retryExpiresMs,
+    )
     this.#failed = new FailedMessages(this.#policy, publisher, world.timers, (problem) => this.#warn(problem))
     this.#markers = new CrashMarkers(setup.queue, dependencies, (problem) => this.#warn(problem))
     this.#isolation = new Isolation(isolation)

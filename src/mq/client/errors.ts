@@ -17,6 +17,7 @@ export type MqClientErrorCode =
   | 'MQ_REQUEST_FAILED'
   | 'MQ_NOT_REPLICATED'
   | 'MQ_PARTITIONS_MISMATCH'
+  | 'MQ_SUBSCRIPTION_CONFLICT'
 
 /** Error codes of the message client. Refusals by the broker have the codes of `MQ_ERRORS`. */
 export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
@@ -106,6 +107,12 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
     meaning:
       'A queue is declared with `replicated: true`, but it or its dead-letter queue exists as a classic queue.',
     remedy: 'A queue cannot change its type. Move its messages to a new queue with `fenbu mq move`.',
+  },
+  MQ_SUBSCRIPTION_CONFLICT: {
+    outcome: 'not-executed',
+    meaning: 'A subscription with another exchange, topic or subscriber has the same queue name.',
+    remedy:
+      'Choose another subscriber name. To share the queue, give both subscriptions the same handler function.',
   },
   MQ_PARTITIONS_MISMATCH: {
     outcome: 'not-executed',

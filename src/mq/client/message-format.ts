@@ -1,6 +1,7 @@
 import { copyOf, invalidOption, type JsonSender, type SchemaIssue, shownError } from '../../base/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../core/index.ts'
-import { decodeBody, encodeBody, isJsonCodec } from './codec.ts'
+import { decodeBody, encodeBody, isJsonCodec, jsonCodec } from './codec.ts'
+import type { ReceivedMessage } from './content.ts'
 import type { Delivery } from './delivery.ts'
 import { type MqClientErrorCode, mqClientError } from './errors.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
@@ -110,6 +111,12 @@ export class MessageFormat {
     ])
   }
 
+  /** Marks the body `undefined`, unless the codec is JSON, which encodes no value as zero bytes. */
+  propertiesFor(value: unknown, properties: MessageProperties): MessageProperties {
+    if (value !== undefined || isJsonCodec(this.#options.codec)) return properties
+    return withHeaders(properties, [[HEADER.NO_BODY, true]])
+  }
+
   /** Encodes `undefined` as an empty body. Throws `MQ_BODY_INVALID`. */
   encode(value: unknown): Uint8Array {
     if (value === undefined) return EMPTY_BODY
@@ -126,7 +133,7 @@ export class MessageFormat {
    * which is never retried. Deliveries for batches are validated concurrently, but reach the handler in order.
    */
   handle<Body>(delivery: Delivery, handler: DeliveryHandler<Body>, isBatched = false): unknown {
-    const value = this.decode(delivery.message.body, senderOf(delivery.message.properties))
+    const value = this.decode(delivery.message, senderOf(delivery.message.properties))
     if (!this.hasSchema) return start(value as Body, delivery, handler)
     const checked = this.#checked(value)
     const handle = (body: unknown): unknown => start(body as Body, delivery, handler)
@@ -136,12 +143,17 @@ export class MessageFormat {
     return turn.then(() => checked).then(handle)
   }
 
-  /** Decodes an empty body as `undefined`. Throws `MQ_MESSAGE_REFUSED`. */
-  decode(bytes: Uint8Array, sender: JsonSender): unknown {
-    if (bytes.length === 0) return undefined
+  /** Throws `MQ_MESSAGE_REFUSED`. */
+  decode({ body, properties }: ReceivedMessage, sender: JsonSender): unknown {
+    const { codec } = this.#options
+    const isEmpty = body.length === 0
+    if (isEmpty && (codec.decode === jsonCodec.decode || properties.headers?.has(HEADER.NO_BODY)))
+      return undefined
     try {
-      return decodeBody(this.#options.codec, bytes, sender)
+      return decodeBody(codec, body, sender)
     } catch (cause) {
+      // Releases up to 0.2.0 send `undefined` without the header.
+      if (isEmpty) return undefined
       const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
       throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
     }

@@ -27,8 +27,10 @@ interface Partition {
   flushing: Promise<void> | undefined
 }
 
-/** Interval at which a process checks whether it has more than its share of the partitions, in ms. */
+/** Interval at which a process checks whether it has its share of the partitions, in ms. */
 const BALANCE_MS = 1_000
+/** Tag of the second consumer of `<queue>`, with which a process asks for partitions. */
+const REQUEST_TAG = 'fenbu-wants-partitions'
 
 /**
  * The consumer of an ordered queue. Every process consumes from every partition, and the broker delivers to one of them (single
@@ -38,6 +40,9 @@ const BALANCE_MS = 1_000
  * (a quorum queue does not report waiting consumers), so each knows its share.
  * It hands over the excess: it lets the partition's handlers finish, closes the channel and consumes again, as
  * the last in line. It never cancels its consumer or requeues on an open channel, because later messages would overtake the ones that it holds.
+ *
+ * Shares that are rounded up can leave other processes with nothing. A process with less than the share rounded down therefore
+ * consumes `<queue>` twice, and while that queue has more consumers than `<queue>.members`, the others round down too.
  */
 export class OrderedConsumer extends BaseConsumer {
   readonly #partitions: readonly Partition[]
@@ -52,6 +57,8 @@ export class OrderedConsumer extends BaseConsumer {
   #link: BrokerLink | undefined
   /** Number of messages from `#strays` whose copy awaits its confirm. */
   #forwarding = 0
+  /** The channel of `#strays`, while it has the consumer that asks for partitions. */
+  #requestingOn: ConsumerChannel | undefined
   /** Round-robin cursor over the partitions. */
   #next = 0
   readonly #balancing: BackgroundTask
@@ -144,6 +151,7 @@ export class OrderedConsumer extends BaseConsumer {
       current.channel.call('basic.qos', { prefetchCount: this.setup.prefetch }),
       current.channel.call('basic.consume', { queue, consumerTag: 'fenbu' }),
     ])
+    if (partition === this.#strays) this.#balancing.schedule(BALANCE_MS)
   }
 
   async #rejoin(partition: Partition): Promise<void> {
@@ -172,7 +180,8 @@ export class OrderedConsumer extends BaseConsumer {
   }
 
   #closed(link: BrokerLink, partition: Partition, reason: FenbuError): void {
-    const { isLeaving } = partition
+    const { isLeaving, isActive } = partition
+    if (isActive) this.#balancing.schedule(BALANCE_MS)
     Object.assign(partition, {
       current: undefined,
       isActive: false,
@@ -213,17 +222,43 @@ export class OrderedConsumer extends BaseConsumer {
     )
   }
 
-  /** Hands over the partitions beyond this process's share. Returns the delay before the next check, if it needs one. */
+  /**
+   * Hands over the partitions beyond this process's share, or asks for more. Returns the delay before the next check, if it
+   * needs one.
+   */
   async #balance(signal: AbortSignal): Promise<number | undefined> {
-    const { queue, current } = this.#membership
-    if (this.#active.length < 2) return undefined
-    if (current === undefined) return BALANCE_MS
+    const count = this.#partitions.length
+    const [members, strays] = [this.#membership.current, this.#strays.current]
+    // The subscription to `#strays` schedules the next check.
+    if (count === 1 || strays === undefined || this.#strays.isLeaving) return undefined
+    if (members === undefined) return BALANCE_MS
     this.dropOnAbort(this.#link!, signal)
-    const { consumerCount } = await current.channel.call('queue.declare', { queue, passive: true })
-    const share = Math.ceil(this.#partitions.length / Math.max(1, consumerCount))
+
+    // Without a partition the share does not matter, and the first delivery schedules the next check.
+    if (this.#active.length === 0) {
+      await this.#setRequesting(strays, true)
+      return undefined
+    }
+
+    const processes = Math.max(1, await consumersOf(members, this.#membership.queue))
+    const lowerShare = Math.max(1, Math.floor(count / processes))
+    await this.#setRequesting(strays, this.#active.length < lowerShare)
+
+    const upperShare = Math.ceil(count / processes)
+    const mayOwe = lowerShare < upperShare && this.#active.length > lowerShare
+    const isRequested = mayOwe && (await consumersOf(members, this.#strays.queue)) > processes
+    const share = isRequested ? lowerShare : upperShare
     const busiestFirst = this.#active.sort((a, b) => b.keys.running - a.keys.running)
     for (const partition of busiestFirst.slice(share)) void this.#leave(partition)
     return BALANCE_MS
+  }
+
+  async #setRequesting(strays: ConsumerChannel, isRequesting: boolean): Promise<void> {
+    if (!strays.channel.isOpen || isRequesting === (this.#requestingOn === strays)) return
+    this.#requestingOn = isRequesting ? strays : undefined
+    const consumerTag = REQUEST_TAG
+    if (isRequesting) await strays.channel.call('basic.consume', { queue: this.#strays.queue, consumerTag })
+    else await strays.channel.call('basic.cancel', { consumerTag })
   }
 
   get #all(): readonly Partition[] {
@@ -233,4 +268,8 @@ export class OrderedConsumer extends BaseConsumer {
   get #active(): Partition[] {
     return this.#partitions.filter(({ isActive, isLeaving }) => isActive && !isLeaving)
   }
+}
+
+async function consumersOf({ channel }: ConsumerChannel, queue: string): Promise<number> {
+  return (await channel.call('queue.declare', { queue, passive: true })).consumerCount
 }

@@ -177,13 +177,16 @@ export class Publisher implements ConnectionListener {
       else if (link.topology.isDeclared(message.destination)) {
         this.#next++
         this.#write(this.#channel, message)
-        const { downstream } = message.destination
-        if (downstream) link.topology.verify(downstream, this.#world.clock.monotonicMs())
+        this.#verifyDownstream(message)
       } else {
         this.#declare(link, message.destination)
         return
       }
     }
+  }
+
+  #verifyDownstream({ destination: { downstream } }: OutgoingMessage): void {
+    if (downstream) this.#connection.link?.topology.verify(downstream, this.#world.clock.monotonicMs())
   }
 
   #fitsWindow({ cost }: OutgoingMessage): boolean {
@@ -229,6 +232,8 @@ export class Publisher implements ConnectionListener {
         // Another message had closed the channel.
         message.mayHaveArrived = true
       }
+      // A broker that blocks publishers may have taken the message long after it was written.
+      if (isAck && !message.returned) this.#verifyDownstream(message)
       if (message.returned) message.settle(message.returned)
       else if (isAck) message.settle()
       else

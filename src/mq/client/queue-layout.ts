@@ -69,6 +69,7 @@ const DELIVERY_LIMIT_NONE = 2 ** 31 - 1
 /** The broker's queues behind one queue or subscription of the application, and their declaration. */
 export class QueueLayout {
   readonly name: string
+  readonly isReplicated: boolean
   /** Names of the partitions; empty unless the queue is ordered. */
   readonly partitions: readonly string[]
   /** Arguments of the queue or of each partition. */
@@ -98,6 +99,7 @@ export class QueueLayout {
           `${derived.get(key)}, as the other options require`,
         )
     this.name = name
+    this.isReplicated = isReplicated
     this.partitions = Array.from({ length: count }, (_, at) => partitionName(name, at))
     this.arguments = new Map([...setup.arguments, ...derived])
     this.deadArguments = type

@@ -127,7 +127,8 @@ export class Requests {
   }
 
   /** Settles the matching request; a reply without one is dropped. */
-  #received({ message: { properties, body } }: Delivery): void {
+  #received({ message }: Delivery): void {
+    const { properties } = message
     const waiting = this.#waiting.get(properties.correlationId ?? '')
     if (waiting === undefined) return
     const failure = properties.headers?.get(HEADER.ERROR)
@@ -140,7 +141,7 @@ export class Requests {
     try {
       // Every reply of fenbu has a message id.
       waiting.answered(
-        waiting.format.decode(body, properties.messageId === undefined ? 'exact' : 'javascript'),
+        waiting.format.decode(message, properties.messageId === undefined ? 'exact' : 'javascript'),
       )
     } catch (error) {
       waiting.failed(error)
@@ -207,7 +208,7 @@ async function reply(
   const body = format.encode('value' in answer ? answer.value : undefined)
   await core.publisher.send({
     destination,
-    properties,
+    properties: 'value' in answer ? format.propertiesFor(answer.value, properties) : properties,
     body,
     timeoutMs: core.timeoutMs(destination.name, {}),
   })

@@ -19,6 +19,7 @@ import {
 import type { Destination } from './outgoing-message.ts'
 import { partitionName } from './partitions.ts'
 import type { RetryDecision } from './retry-errors.ts'
+import { temporaryRetryQueue } from './temporary-retry-queue.ts'
 import { durableQueue, waitingQueueArguments } from './topology.ts'
 
 /** A copy of a delivered message. The original is acknowledged only after the broker has confirmed the copy. */
@@ -54,17 +55,20 @@ export class RetryPolicy {
   readonly #clock: Clock
   readonly #retryQueues: readonly Destination[]
   readonly #dead: Destination
+  readonly #retryExpiresMs: number | undefined
 
   constructor(
     queue: string,
     retryDelaysMs: readonly number[],
     clock: Clock,
     deadArguments: FieldTable = EMPTY_TABLE,
+    retryExpiresMs?: number,
   ) {
+    this.#retryExpiresMs = retryExpiresMs
     this.#queue = queue
     this.#delaysMs = retryDelaysMs
     this.#clock = clock
-    this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs))
+    this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, retryExpiresMs))
     this.#dead = plainQueue(`${queue}.dead`, deadArguments)
   }
 
@@ -82,7 +86,11 @@ export class RetryPolicy {
   /** A copy that waits for the largest power of two of seconds within `earlyMs`, so that few queues serve all delays. */
   postponed(delivery: Delivery, earlyMs: number, isOrdered: boolean): MessageCopy {
     const delayMs = POSTPONE_DELAYS_MS.findLast((ms) => ms <= earlyMs) ?? POSTPONE_DELAYS_MS[0]!
-    const destination = retryQueue(isOrdered ? partitionName(this.#queue, 0) : this.#queue, delayMs)
+    const destination = retryQueue(
+      isOrdered ? partitionName(this.#queue, 0) : this.#queue,
+      delayMs,
+      this.#retryExpiresMs,
+    )
     return { destination, properties: sameAttempt(delivery) }
   }
 
@@ -156,11 +164,16 @@ export class RetryPolicy {
   #retryQueue(delayMs: number): Destination {
     const configured = this.#retryQueues[this.#delaysMs.indexOf(delayMs)]
     if (configured) return configured
-    return retryQueue(this.#queue, POSTPONE_DELAYS_MS.findLast((ms) => ms <= delayMs) ?? SHORTEST_DELAY_MS)
+    return retryQueue(
+      this.#queue,
+      POSTPONE_DELAYS_MS.findLast((ms) => ms <= delayMs) ?? SHORTEST_DELAY_MS,
+      this.#retryExpiresMs,
+    )
   }
 }
 
-function retryQueue(queue: string, delayMs: number): Destination {
+function retryQueue(queue: string, delayMs: number, expiresMs: number | undefined): Destination {
+  if (expiresMs !== undefined) return temporaryRetryQueue(queue, delayMs, expiresMs)
   return plainQueue(retryQueueName(queue, delayMs), waitingQueueArguments(delayMs, '', queue))
 }
 

@@ -22,6 +22,7 @@ import { shortText } from './options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import type { MessageHandler } from './queue.ts'
 import { type LayoutOptions, partitionCount, QueueLayout, type WhenFull } from './queue-layout.ts'
+import { SubscriptionClaim } from './subscription-claim.ts'
 import { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
 import { durableExchange } from './topology.ts'
 
@@ -51,7 +52,8 @@ export interface SubscribeOptions extends ConsumeOptions, LayoutOptions {
   readonly whenFull?: Exclude<WhenFull, 'refuse'>
   /**
    * Deletes the subscription and its messages after this time without a consumer, in ms. Meant for temporary
-   * subscribers, such as one per process instance. Default: never.
+   * subscribers, such as one per process instance. Its retry queues expire too, unless it is `replicated`; its dead letters
+   * stay. Default: never.
    */
   readonly expiresMs?: number
 }
@@ -71,7 +73,8 @@ export interface Topic<Event> {
   publish(event: Event, options?: SendOptions): Promise<void>
   /**
    * Subscribes under a name. From then on the subscriber's messages wait in the queue `<topic>:<subscriber>`, also
-   * while it has no consumer. Processes that use the same name share its messages. Rejects as `Queue.consume` does.
+   * while it has no consumer. Processes that use the same name share its messages. Rejects as `Queue.consume` does, and with
+   * `MQ_SUBSCRIPTION_CONFLICT` if a subscription on another exchange, say, has that queue.
    */
   subscribe(subscriber: string, handler: MessageHandler<Event>, options?: SubscribeOptions): Promise<Consumer>
   /** As `subscribe`, with several events for each call of the handler. */
@@ -166,7 +169,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     handler: MessageHandler<Event>,
     options: SubscribeOptions = {},
   ): Promise<Consumer> {
-    return await this.#subscribe(subscriber, checkedHandler(this.#where, handler), options)
+    return await this.#subscribe(subscriber, handler, checkedHandler(this.#where, handler), options)
   }
 
   async subscribeBatches(
@@ -175,11 +178,12 @@ export class TopicHandle<Event> implements Topic<Event> {
     options: SubscribeOptions & BatchOptions = {},
   ): Promise<Consumer> {
     const batcher = new Batcher(this.#where, checkedHandler(this.#where, handler), options, this.#core.world)
-    return await this.#subscribe(subscriber, batcher.handle, batcher.consumeOptions, batcher)
+    return await this.#subscribe(subscriber, handler, batcher.handle, batcher.consumeOptions, batcher)
   }
 
   #subscribe(
     subscriber: string,
+    ownHandler: MessageHandler<Event> | BatchHandler<Event>,
     handler: DeliveryHandler<Event>,
     given: SubscribeOptions,
     batcher?: Batcher<Event>,
@@ -212,14 +216,25 @@ export class TopicHandle<Event> implements Topic<Event> {
     )
     const { exchange, routingKey, steps } = this.#destination
     const { declaration } = layout
+    const claim = new SubscriptionClaim({
+      exchange,
+      topic: this.name,
+      subscriber,
+      queue: name,
+      isOrdered: this.ordered,
+      handler: ownHandler,
+    })
+    const hasTemporaryRetries = expires > 0 && !layout.isReplicated
     return this.#core.consume(
       {
         queue: name,
         declaration: {
           ...declaration,
           steps: [...steps, ...declaration.steps, ...layout.bindings(exchange, routingKey)],
+          around: claim.around,
         },
         layout,
+        retryExpiresMs: hasTemporaryRetries ? expires : undefined,
         batcher,
         handle: (delivery, limit) => this.#format.handle(delivery, limit(handler), batcher !== undefined),
       },

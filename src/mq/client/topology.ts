@@ -8,6 +8,9 @@ export type Step = {
   [Name in CallableMethod]: { readonly name: Name; readonly fields: GivenFields<Name> }
 }['queue.declare' | 'exchange.declare' | 'queue.bind' | 'exchange.bind']
 
+/** Sends one step to the broker. Rejects with its refusal, after which further steps can run. */
+export type RunStep = (step: Step) => Promise<void>
+
 /**
  * The queues, exchanges and bindings that a publisher or consumer needs. Declarations with equal steps are the same.
  */
@@ -15,6 +18,8 @@ export interface Declaration {
   readonly steps: readonly Step[]
   /** Translates the broker's refusal to declare `queue`. */
   readonly explain?: (error: FenbuError, queue: string) => FenbuError
+  /** Runs steps that depend on the broker's answers, before and after it calls `declare` for `steps`. */
+  readonly around?: (run: RunStep, declare: () => Promise<void>) => Promise<void>
   readonly onDeclared?: (link: TopologyLink) => void
 }
 
@@ -121,18 +126,22 @@ export class Topology {
   }
 
   async #run(declaration: Declaration): Promise<void> {
-    await this.#call(declaration)
+    const declare = (): Promise<void> => this.#call(declaration)
+    await (declaration.around ? declaration.around(this.#runStep, declare) : declare())
     declaration.onDeclared?.(this.#link)
     this.#completed.add(keyOf(declaration))
   }
 
-  async #call(declaration: Declaration): Promise<void> {
-    for (const { name, fields } of declaration.steps) {
-      if (!this.#channel?.isOpen) this.#channel = await this.#link.channel({})
-      await this.#channel.call(name, fields as GivenFields<typeof name>).catch((error: FenbuError) => {
-        throw name === 'queue.declare' ? (declaration.explain?.(error, fields.queue!) ?? error) : error
+  async #call({ steps, explain }: Declaration): Promise<void> {
+    for (const step of steps)
+      await this.#runStep(step).catch((error: FenbuError) => {
+        throw step.name === 'queue.declare' ? (explain?.(error, step.fields.queue!) ?? error) : error
       })
-    }
+  }
+
+  readonly #runStep: RunStep = async ({ name, fields }) => {
+    if (!this.#channel?.isOpen) this.#channel = await this.#link.channel({})
+    await this.#channel.call(name, fields as GivenFields<typeof name>)
   }
 }
 

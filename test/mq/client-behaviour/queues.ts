@@ -19,6 +19,33 @@ export function describeQueues(name: string, scene: ClientScene): void {
       expect(headers).toStrictEqual({ nested: new Map([['kept', 1]]) })
     })
 
+    it('gives an empty body to its codec, in messages, retries and replies, unless the body was undefined', async () => {
+      const codec = {
+        contentType: 'text/plain',
+        encode: (text) => Buffer.from(text),
+        decode: (bytes) => Buffer.from(bytes).toString(),
+      }
+      const queue = open().queue(fresh(), { codec })
+      const echo = (body, { attempt }) => {
+        if (attempt === 1) throw new Error('once')
+        return body
+      }
+      await queue.consume(echo, { retryDelaysMs: [1] })
+      for (const body of ['', undefined, 'text']) expect(await queue.request(body)).toBe(body)
+    })
+
+    it('hands over an empty body that its codec cannot decode as undefined', async () => {
+      const mq = open()
+      const name = fresh()
+      const codec = {
+        contentType: 'application/json',
+        encode: () => Buffer.from('0'),
+        decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()),
+      }
+      await mq.queue(name).send(undefined)
+      expect(await take(mq.queue(name, { codec }), 1)).toEqual([undefined])
+    })
+
     it('names a header that AMQP cannot carry, and sends the next message', async () => {
       const queue = open().queue(fresh())
       const endless = []
