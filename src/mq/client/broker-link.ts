@@ -59,7 +59,7 @@ export class BrokerLink implements ConnectionHandler {
   product = ''
   /** Number of servers that hold a fenbu broker's durable queues; undefined for other brokers. */
   replicas: number | undefined
-  readonly topology: Topology = new Topology(this)
+  readonly topology: Topology
   readonly liveness: Liveness
   readonly #connection: Connection
   readonly #setup: LinkSetup
@@ -85,6 +85,7 @@ export class BrokerLink implements ConnectionHandler {
     this.#setup = setup
     this.#owner = owner
     this.liveness = new Liveness(setup.world.clock, connection.statistics)
+    this.topology = new Topology(this, setup.world.clock)
     this.#whenDisconnected = new Promise((resolve) => {
       this.#disconnected = resolve
     })

@@ -12,10 +12,7 @@ export interface Destination extends Declaration {
   readonly routingKey: string
   /** True if a message that reaches no queue is an error. */
   readonly mandatory: boolean
-  /**
-   * What the message needs after its confirm. The broker does not tell the sender if one of these has been deleted. Verifying
-   * a queue also restarts its `x-expires`.
-   */
+  /** What the message needs after its confirm. The broker does not tell the sender if one of these has been deleted. */
   readonly downstream?: Declaration
 }
 

@@ -177,7 +177,8 @@ export class Publisher implements ConnectionListener {
       else if (link.topology.isDeclared(message.destination)) {
         this.#next++
         this.#write(this.#channel, message)
-        this.#verifyDownstream(message)
+        const { downstream } = message.destination
+        if (downstream) link.topology.verify(downstream, this.#world.clock.monotonicMs())
       } else {
         this.#declare(link, message.destination)
         return
@@ -185,8 +186,9 @@ export class Publisher implements ConnectionListener {
     }
   }
 
-  #verifyDownstream({ destination: { downstream } }: OutgoingMessage): void {
-    if (downstream) this.#connection.link?.topology.verify(downstream, this.#world.clock.monotonicMs())
+  /** A broker that blocks publishers may take a message long after its queue was declared. The next message reports a refusal. */
+  #renew(destination: Destination): void {
+    this.#connection.link?.topology.declare(destination).catch(() => undefined)
   }
 
   #fitsWindow({ cost }: OutgoingMessage): boolean {
@@ -232,8 +234,7 @@ export class Publisher implements ConnectionListener {
         // Another message had closed the channel.
         message.mayHaveArrived = true
       }
-      // A broker that blocks publishers may have taken the message long after it was written.
-      if (isAck && !message.returned) this.#verifyDownstream(message)
+      if (message.destination.expires && !message.returned) this.#renew(message.destination)
       if (message.returned) message.settle(message.returned)
       else if (isAck) message.settle()
       else

@@ -2,7 +2,7 @@ import type { FieldValue } from '../core/index.ts'
 import type { Destination } from './outgoing-message.ts'
 import { durableQueue } from './topology.ts'
 
-/** Shortest time by which the queue outlives a message, in ms. `Topology.verify` may skip a renewal for a second of it. */
+/** Shortest time by which the queue outlives a message, in ms. A second of it may have passed since the declaration. */
 const GRACE_MS_MIN = 5_000
 
 /**
@@ -28,7 +28,7 @@ export function temporaryRetryQueue(queue: string, delayMs: number, expiresMs: n
     routingKey: name,
     mandatory: true,
     steps,
-    downstream: { steps },
+    expires: true,
   }
 }
 

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../base/index.ts'
+import type { Clock, FenbuError } from '../../base/index.ts'
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../core/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { CallableMethod, GivenFields } from './methods.ts'
@@ -16,6 +16,8 @@ export type RunStep = (step: Step) => Promise<void>
  */
 export interface Declaration {
   readonly steps: readonly Step[]
+  /** True for a queue with `x-expires`, which only a declaration restarts. It counts as declared for `FRESH_MS`. */
+  readonly expires?: true
   /** Translates the broker's refusal to declare `queue`. */
   readonly explain?: (error: FenbuError, queue: string) => FenbuError
   /** Runs steps that depend on the broker's answers, before and after it calls `declare` for `steps`. */
@@ -60,6 +62,7 @@ export function waitingQueueArguments(
 
 /** Shorter than the 2 s for which a delayed message waits before it needs a second queue. */
 const VERIFY_INTERVAL_MS = 1_000
+const FRESH_MS = 1_000
 
 /**
  * Declares queues, exchanges and bindings once per connection. It uses its own channel, so that a refused declaration
@@ -67,24 +70,29 @@ const VERIFY_INTERVAL_MS = 1_000
  */
 export class Topology {
   readonly #link: TopologyLink
+  readonly #clock: Clock
   readonly #declared = new Map<string, Promise<void>>()
-  readonly #completed = new Set<string>()
+  /** When each declaration was completed. */
+  readonly #completed = new Map<string, number>()
   /** When each declaration may be verified next; infinite while it is being verified. */
   readonly #verifyAtMs = new Map<string, number>()
   #channel: Channel | undefined
   /** Declarations run one at a time, because a refusal would fail all that are pending on the channel. */
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(link: TopologyLink) {
+  constructor(link: TopologyLink, clock: Clock) {
     this.#link = link
+    this.#clock = clock
   }
 
   isDeclared(declaration: Declaration): boolean {
+    if (declaration.expires) this.#forgetIfStale(declaration)
     return declaration.steps.length === 0 || this.#completed.has(keyOf(declaration))
   }
 
   /** Rejects with the broker's refusal (`MQ_…`); the next call tries again. */
   declare(declaration: Declaration): Promise<void> {
+    if (declaration.expires) this.#forgetIfStale(declaration)
     const known = this.#declared.get(keyOf(declaration))
     if (known) return known
     const declared = this.#last.then(() => this.#run(declaration))
@@ -125,11 +133,17 @@ export class Topology {
       .then(end)
   }
 
+  #forgetIfStale(declaration: Declaration): void {
+    const completedMs = this.#completed.get(keyOf(declaration))
+    if (completedMs !== undefined && this.#clock.monotonicMs() - completedMs >= FRESH_MS)
+      this.forget(declaration)
+  }
+
   async #run(declaration: Declaration): Promise<void> {
     const declare = (): Promise<void> => this.#call(declaration)
     await (declaration.around ? declaration.around(this.#runStep, declare) : declare())
     declaration.onDeclared?.(this.#link)
-    this.#completed.add(keyOf(declaration))
+    this.#completed.set(keyOf(declaration), this.#clock.monotonicMs())
   }
 
   async #call({ steps, explain }: Declaration): Promise<void> {
