@@ -237,7 +237,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq dead-letters into a full queue',
     file: 'src/mq/core/broker.ts',
-    find: '!one.refuses(message, 0)',
+    find: '!target.refuses(message, 0)',
     replace: 'true',
     why: 'Dead letters grow a queue beyond its limit.',
     tests: BROKER,
