@@ -60,6 +60,15 @@ export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { Semaphore } from './semaphore.ts'
 export {
+  BACKSLASH_QUOTES,
+  inlineParameters,
+  mapSql,
+  replaceInSql,
+  type SqlSyntax,
+  sqlSpans,
+} from './sql-lexer.ts'
+export { splitStatements } from './sql-statements.ts'
+export {
   type InputOf,
   isStandardSchema,
   type OutputOf,

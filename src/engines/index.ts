@@ -34,6 +34,7 @@ export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { openTimedMysqlPool } from './mysql/timed-pool.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export { postgresFindings } from './postgres/findings.ts'
+export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
 export { openInterruptiblePostgresPool, openPostgresPool, openTimedPostgresPool } from './postgres/pool.ts'
 export {
   loadPostgresParsers,

@@ -1,5 +1,5 @@
 import { sleep } from '../base/index.ts'
-import { nodeTimers, type SqlDialect } from '../engines/index.ts'
+import { nodeTimers, postgresStatement, type SqlDialect } from '../engines/index.ts'
 import { releasing } from './failed-transaction.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
@@ -13,7 +13,7 @@ import type {
   Query,
   TransactionOptions,
 } from './orm.ts'
-import { isPgPool, type PgPool, whileOpen, withLiterals } from './pg.ts'
+import { isPgPool, type PgPool, whileOpen } from './pg.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Drizzle {
@@ -106,7 +106,7 @@ function queryOf(db: Drizzle, dialect: SqlDialect): Query {
   if (dialect === 'sqlite') return async (text) => db.all(text)
   return async (text, values) => {
     // Parameters need Drizzle's `sql` tag.
-    const result = await db.execute(withLiterals(text, values))
+    const result = await db.execute(postgresStatement(text, values))
     const rows =
       dialect === 'mysql' ? (result as unknown[])[0] : ((result as { rows?: unknown }).rows ?? result)
     return Array.isArray(rows) ? rows : []

@@ -1,4 +1,5 @@
 import { abortable } from '../base/index.ts'
+import { postgresStatement } from '../engines/index.ts'
 import { isReadOnlyError } from './driver-error.ts'
 import { interceptedConnection } from './intercepted-connection.ts'
 import type { Orm, Query } from './orm.ts'
@@ -79,16 +80,5 @@ export function pgInsert(client: object): Query {
 
 /** One message of three statements. Outside of a transaction the first fails, and the server skips the others. */
 export function whileOpen(text: string, values: readonly unknown[]): string {
-  return `savepoint fenbu_open; release savepoint fenbu_open; ${withLiterals(text, values)}`
-}
-
-/** An escape string does not depend on `standard_conforming_strings`. */
-export function withLiterals(text: string, values: readonly unknown[]): string {
-  if (values.length === 0) return text
-  return text.replace(/"[^"]*"|\$(\d+)/g, (name, position) => {
-    if (position === undefined) return name
-    const value = values[Number(position) - 1]
-    if (typeof value !== 'string') return String(value)
-    return `E'${value.replace(/['\\]/g, '$&$&').replaceAll('\0', '\\000')}'`
-  })
+  return `savepoint fenbu_open; release savepoint fenbu_open; ${postgresStatement(text, values)}`
 }

@@ -1,6 +1,7 @@
-/** A comment, a cast, a string, a quoted name, a word, or any other character. */
-const TOKEN = /\/\*.*?\*\/|::\w+|'[^']*'|"[^"]*"|`[^`]*`|[\w$@]+|\S/gs
-const IGNORED = /^(?:\/\*|::)/
+import { sqlSpans } from '../base/index.ts'
+
+/** A cast, a word, or any other character. */
+const TOKEN = /::\w+|[\w$@]+|\S/g
 const NAME = /^["`]?([a-z_]\w*)["`]?$/i
 const END_OF_LIST = ['from', 'where', 'union', 'order', 'limit']
 
@@ -25,12 +26,21 @@ export function resultColumnsOf(text: string): readonly (string | undefined)[] {
 function outerTokensOf(text: string): readonly string[] {
   const tokens: string[] = []
   let depth = 0
-  for (const [token] of text.matchAll(TOKEN)) {
+  for (const token of tokensOf(text)) {
     if (token === ')') depth--
-    if (depth === 0 && !IGNORED.test(token)) tokens.push(token)
+    if (depth === 0 && !token.startsWith('::')) tokens.push(token)
     if (token === '(') depth++
   }
   return tokens.slice(tokens.lastIndexOf(';') + 1)
+}
+
+/** A string or a quoted name is one token. Comments are left out, also those that MySQL runs. */
+function tokensOf(text: string): readonly string[] {
+  return sqlSpans(text, 'common').flatMap(({ kind, start, end }) => {
+    if (kind === 'comment') return []
+    const span = text.slice(start, end)
+    return kind === 'code' ? (span.match(TOKEN) ?? []) : [span]
+  })
 }
 
 function nameOf(item: readonly string[]): string | undefined {

@@ -10,7 +10,6 @@ export {
   TABLE_SQL,
   TRANSACTION_TABLES,
 } from './resource/definitions.ts'
-export { splitStatements } from './resource/proxy/split-statements.ts'
 export { classify } from './resource/proxy/transaction-control.ts'
 export type { TableDatabase } from './resource/resource-manager.ts'
 export { DATABASE_GROUP } from './run/database-group.ts'

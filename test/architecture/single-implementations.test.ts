@@ -146,6 +146,11 @@ describe('the source', () => {
     })
   })
 
+  it('finds the strings of SQL only with the lexer', () => {
+    const files = Object.keys(findings((file) => file.quotePatterns()))
+    expect(files.filter((file) => SQL_MODULES.test(file))).toEqual([])
+  })
+
   it('has no import cycle at run time', () => {
     expect(cyclesOf(sources, false)).toEqual([])
   })
@@ -175,6 +180,7 @@ describe('the checks find', () => {
     ['sqlErrorCodes', "code === 'ER_LOCK_DEADLOCK'"],
     ['sqlErrorCodes', '/^(08|57P)/.test(code)'],
     ['sqlErrorCodes', 'const { errno } = error'],
+    ['quotePatterns', "text.replace(/'[^']*'/g, '')"],
     ['sqlErrorNumbers', 'const DUPLICATE_KEY = 1_062'],
   ])('%s in %s', (check, source) => {
     expect(new Syntax(source)[check]()).toHaveLength(1)

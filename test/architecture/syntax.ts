@@ -74,6 +74,11 @@ export class Syntax {
     })
   }
 
+  /** Regular expressions that skip the text between single quotes. */
+  quotePatterns(): string[] {
+    return this.#findings((node) => /'(\(\?:)?\[\^'/.test(node.regex?.pattern ?? node.value?.raw ?? ''))
+  }
+
   /** Numbers in the range of the errors of MySQL and SQL Server, except round ones. */
   sqlErrorNumbers(): number[] {
     return nodesOf(this.#program)

@@ -1,6 +1,4 @@
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../sim/simulator/random.ts'
-import { splitStatements } from '../../src/transaction/resource/proxy/split-statements.ts'
 import { classify } from '../../src/transaction/resource/proxy/transaction-control.ts'
 
 const kindsOf = (text, syntax, quotes = syntax === 'mysql' ? `'"` : '') =>
@@ -15,6 +13,7 @@ describe('the classification of statements', () => {
     ['postgres', 'set session characteristics as transaction read only', ['set-session']],
     ['postgres', 'select 1 as a$$; commit; select $1$$;$$', ['commit']],
     ['postgres', '-- a\rcommit', ['commit']],
+    ['postgres', `/* ; */ BEGIN -- ;\n; select '; commit', $$; commit$$; Rollback`, ['begin', 'rollback']],
     ['postgres', 'create procedure p() begin atomic end; end', ['commit']],
     ['postgres', 'create function f() returns int begin atomic select 1; select 2; end', []],
     [
@@ -41,87 +40,5 @@ describe('the classification of statements', () => {
     const rows = `('${"it''s; ".repeat(10)}', 1),`.repeat(50_000)
     const text = `insert into a values ${rows} ('${';'.repeat(5_000_000)}', 2); commit`
     for (const syntax of ['postgres', 'mysql']) expect(kindsOf(text, syntax)).toEqual(['commit'])
-  })
-})
-
-const PIECES = [
-  ...`'"\`[];\\$#*/-\n\r ea1键`,
-  '--',
-  '/*',
-  '*/',
-  '/*!',
-  '$$',
-  '$a$',
-  'commit',
-  '; rollback;',
-  'begin atomic',
-]
-
-/** Ways to hide any text in a statement, each with the escaping that its manual prescribes. */
-const doubled = (quote) => (text) => quote + text.replaceAll(quote, quote + quote) + quote
-const escaped = (quote) => (text) => quote + text.replace(/['"\\]/g, '\\$&') + quote
-const line = (start) => (text) => `${start}${text.replace(/[\n\r]/g, '')}\n`
-const block = (text) => `/* ${text.replaceAll('/', '')} */`
-const HIDING = [
-  [
-    'postgres',
-    '',
-    [
-      doubled(`'`),
-      doubled('"'),
-      (text) => `E${escaped(`'`)(text)}`,
-      (text) => `$z$${text} $z$`,
-      line('--'),
-      (text) => `/*${block(text)};'*/`,
-    ],
-  ],
-  ['postgres', `'`, [escaped(`'`), doubled('"'), block]],
-  ['mysql', `'"`, [escaped(`'`), escaped('"'), doubled('`'), line('#'), line('-- '), block]],
-  ['mysql', `'`, [escaped(`'`), doubled('"'), doubled('`')]],
-  ['mysql', '', [doubled(`'`), doubled('"'), block]],
-  [
-    'sqlite',
-    '',
-    [doubled(`'`), doubled('"'), doubled('`'), (text) => `[${text.replaceAll(']', '')}]`, line('--'), block],
-  ],
-]
-
-describe.each(HIDING)('random texts of %s with backslash escapes in %j', (syntax, quotes, ways) => {
-  const fuzzer = () => {
-    const random = seededRandom(`${syntax}${quotes}`)
-    const below = (limit) => random.uint32() % limit
-    const pick = (list) => list[below(list.length)]
-    const some = (most, make) => Array.from({ length: below(most + 1) }, make)
-    return { pick, some, noise: () => some(12, () => pick(PIECES)).join('') }
-  }
-
-  it('are split into the statements from which they were built', () => {
-    const { pick, some, noise } = fuzzer()
-    for (let round = 0; round < 1_000; round++) {
-      const statements = some(5, () =>
-        pick([true, false])
-          ? `select ${some(20, () => pick(ways)(noise())).join(' , ')}`
-          : `${block(noise())}${pick(['BEGIN', 'commit', 'Rollback'])}${line('-- ')(noise())}`,
-      )
-      const text = statements.join(';')
-      const found = splitStatements(text, syntax, quotes).map(({ start, end }) => text.slice(start, end))
-      expect(found).toEqual(statements)
-      if (syntax === 'sqlite' && statements.length > 1) continue
-      const kinds = statements.flatMap((each) => /^\/\* [^/]*\/(\w+)/.exec(each)?.[1].toLowerCase() ?? [])
-      expect(kindsOf(text, syntax, quotes)).toEqual(kinds)
-    }
-  })
-
-  it('give ordered statements that end at semicolons, even if they are no SQL', () => {
-    const { some, noise } = fuzzer()
-    for (let round = 0; round < 2_000; round++) {
-      const text = some(4, noise).join('')
-      let previous = -1
-      for (const { start, end } of splitStatements(text, syntax, quotes)) {
-        expect(previous < start && start < end && (end === text.length || text[end] === ';'), text).toBe(true)
-        previous = end
-      }
-      expect(classify(text, syntax, quotes).statementCount).toBeLessThanOrEqual(text.split(';').length)
-    }
   })
 })

@@ -1,14 +1,15 @@
 // Column defaults that read the clock.
 import type * as K from 'kysely'
+import { replaceInSql } from '../../base/index.ts'
 import { ast, type Node } from '../core/index.ts'
 
 const { is, raw } = ast
 
 const NOW = /^\s*(?:current_timestamp|now\(\s*\))\s*$/i
 const ZONELESS_TYPE = /^\s*(?:date|datetime|timestamp)\s*(?:\(\d\))?\s*(?:without time zone\s*)?$/i
-/** A string literal, or a reading of PostgreSQL's clock with its precision. */
+/** A reading of PostgreSQL's clock with its precision. */
 const CLOCK =
-  /'[^']*'|\b(?:(?:current_|local)timestamp\b(\s*\(\d\))?|current_date\b|(?:now|(?:transaction|statement|clock)_timestamp)\(\s*\))/gi
+  /\b(?:(?:current_|local)timestamp\b(\s*\(\d\))?|current_date\b|(?:now|(?:transaction|statement|clock)_timestamp)\(\s*\))/gi
 
 /** True for exactly `current_timestamp` or `now()`. */
 export function isNow(node: Node): boolean {
@@ -27,11 +28,10 @@ export function inUtc(expression: Node): Node {
   if (!is(node, 'RawNode') || node.sqlFragments.some((text) => /time ?zone|timestamptz/i.test(text)))
     return node
   const translated = (found: string, precision = ''): string => {
-    if (found.startsWith("'")) return found
     if (/^current_date/i.test(found)) return "((current_timestamp at time zone 'UTC')::date)"
     return `(${/^local/i.test(found) ? `current_timestamp${precision}` : found} at time zone 'UTC')`
   }
-  const fragments = node.sqlFragments.map((text) => text.replace(CLOCK, translated))
+  const fragments = node.sqlFragments.map((text) => replaceInSql(text, 'postgres', CLOCK, translated))
   return fragments.every((text, at) => text === node.sqlFragments[at])
     ? node
     : raw(fragments, ...node.parameters)

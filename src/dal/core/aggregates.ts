@@ -1,5 +1,6 @@
 // Finds the parts of an expression that read several rows: aggregates and window functions.
 import type * as K from 'kysely'
+import { mapSql } from '../../base/index.ts'
 import {
   aliasOf,
   type ColumnRef,
@@ -120,8 +121,12 @@ function recognised(given: Node): Node {
 /** Leaves a fragment as it is unless each call in it surely is an aggregate of one argument. */
 function split(node: K.RawNode): Node {
   const text = node.sqlFragments.join(PARAMETER)
-  // Engines disagree on where a literal with a backslash, or after `#` or `$`, ends.
-  const code = text.replace(/'[^'\\\0]*'|"[^"\\\0]*"|`[^`\0]*`/g, (quoted) => '_'.repeat(quoted.length))
+  // Engines disagree on where a literal with a backslash, or after `#` or `$`, ends. Such a text keeps its quotes.
+  const code = mapSql(text, 'common', (span, kind) => {
+    const isQuoted = kind === 'string' || kind === 'identifier'
+    const isCertain = !span.includes(PARAMETER) && (span.startsWith('`') || !span.includes('\\'))
+    return isQuoted && isCertain ? '_'.repeat(span.length) : span
+  })
   const isAmbiguous =
     /['"`\\#$]|--|\/\*/.test(code) || node.sqlFragments.some((each) => each.includes(PARAMETER))
   if (isAmbiguous) return node

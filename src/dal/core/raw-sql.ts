@@ -1,9 +1,8 @@
 // Conservative checks of the text in `sql` fragments. This is no SQL parser: where a check cannot decide, it gives the answer
 // that makes the planner fan out or refuse.
 import type { RawNode } from 'kysely'
+import { mapSql } from '../../base/index.ts'
 import { type ColumnRef, columnOf, is, isWrite, type Node, nodesOf, operatorOf, unwrapRaw } from './ast.ts'
-
-const QUOTED_OR_COMMENT = /'[^']*'|"[^"]*"|`[^`]*`|--.*|\/\*[\s\S]*?\*\//g
 
 /** Deterministic functions of one row. Any other name may be an aggregate, a set-returning function or a write. */
 const SCALAR_FUNCTIONS = new Set(
@@ -30,9 +29,10 @@ export function codeOf({ sqlFragments }: RawNode): string {
   if (isDirection(text)) return text
   // Engines disagree on where a literal with a backslash, or after `#` or `$$`, ends.
   if (/[\\#]|\$\w*\$/.test(text)) return text
-  return text.replace(QUOTED_OR_COMMENT, (found) =>
-    '"`'.includes(found[0]!) ? found.replace(/[()]/g, '') : ' ',
-  )
+  return mapSql(text, 'common', (span, kind) => {
+    if (kind === 'code') return span
+    return kind === 'identifier' ? span.replace(/[()]/g, '') : ' '
+  })
 }
 
 /** The code outside all parentheses; undefined if they are unbalanced or the text cannot be split safely. */
@@ -113,9 +113,14 @@ export function volatileCallIn(statement: Node): string | undefined {
   return undefined
 }
 
+/** The text with `''` for each string literal. */
+export function withEmptyStrings(text: string): string {
+  return mapSql(text, 'common', (span, kind) => (kind === 'string' ? "''" : span))
+}
+
 /** True if the default of a column, as SQL text, may have another value in another database. */
 export function isVolatileDefault(text: string): boolean {
-  const code = text.replace(/'[^']*'/g, "''").replace(/::[\w ."]+(?:\([\d, ]*\))?/g, '')
+  const code = withEmptyStrings(text).replace(/::[\w ."]+(?:\([\d, ]*\))?/g, '')
   const calls = [...code.matchAll(/([\w.]+|["`])\(/g)].map(([, name]) => name!.toLowerCase())
   // The date functions of SQLite read the clock if they get no time.
   const isKnown = (name: string): boolean => SCALAR_FUNCTIONS.has(name) && !/date|time|day|epoch/.test(name)

@@ -4,7 +4,7 @@ import type { ColumnInfo, Flavor } from './catalog.ts'
 import { dalError } from './errors.ts'
 import { columnIndex, countDefaults } from './insert.ts'
 import type { ShardedTable } from './layout.ts'
-import { codeOf, isVolatileDefault, volatileCallIn } from './raw-sql.ts'
+import { codeOf, isVolatileDefault, volatileCallIn, withEmptyStrings } from './raw-sql.ts'
 import { hasUnorderedLimit, systemColumnIn } from './row-storage.ts'
 
 /**
@@ -95,7 +95,7 @@ export function filledColumnsOf(root: Node): { readonly name: string; readonly i
       column.identity ||
       column.generated?.identity ||
       /\b(?:(?:small|big)?serial\d?|auto_?increment|identity)\b/i.test(
-        `${type} ${textOf(column).replace(/'[^']*'/g, '')}`,
+        `${type} ${withEmptyStrings(textOf(column))}`,
       )
     // Only a new column gets its default in the rows that exist.
     const isDefaulted =

@@ -1,5 +1,6 @@
 // Transaction control in raw SQL, which the router would send to the first source only.
-import { classify, splitStatements } from '../../transaction/internal.ts'
+import { splitStatements } from '../../base/index.ts'
+import { classify } from '../../transaction/internal.ts'
 import type { Flavor } from '../core/index.ts'
 import type { SavepointCommand } from '../engines/session.ts'
 
@@ -23,11 +24,10 @@ export function rawControlOf(sql: string, flavor: Flavor): RawControl | undefine
     const command = creates ? 'create' : releases ? 'release' : 'rollback'
     return { kind: 'savepoint', command, name: word?.toLowerCase() ?? doubleQuoted ?? backQuoted! }
   }
-  const escapes = flavor === 'mysql' ? `'"` : ''
-  const last = classify(sql, flavor, escapes).controls.findLast(
+  const last = classify(sql, flavor).controls.findLast(
     ({ kind }) => kind === 'begin' || kind === 'commit' || kind === 'rollback',
   )
   if (last) return { kind: last.kind === 'begin' ? 'begin' : 'end' }
-  const hasSavepoint = splitStatements(sql, flavor, escapes).some(({ keywords }) => SAVEPOINT.test(keywords))
+  const hasSavepoint = splitStatements(sql, flavor).some(({ keywords }) => SAVEPOINT.test(keywords))
   return hasSavepoint ? { kind: 'other' } : undefined
 }

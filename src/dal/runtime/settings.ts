@@ -1,5 +1,5 @@
 // Statements that change the settings of a transaction, and so concern each of its sources.
-import { splitStatements } from '../../transaction/internal.ts'
+import { splitStatements } from '../../base/index.ts'
 import type { Statement } from '../compile/template.ts'
 import type { Flavor } from '../core/index.ts'
 
@@ -38,7 +38,7 @@ const SETS_IN_BODY = /\bset_config\b|\bset\s+(?:local|session|role)\b/i
 /** Undefined if the statement changes no setting. Assumes the engine's default rules for backslashes in strings. */
 export function settingOf({ sql, parameters }: Statement, flavor: Flavor): Setting | undefined {
   if (!MAY_SET.test(sql)) return undefined
-  const statements = splitStatements(sql, flavor, flavor === 'mysql' ? `'"` : '', Infinity)
+  const statements = splitStatements(sql, flavor, undefined, Infinity)
   const sets = statements.filter(
     ({ keywords, start, end }) =>
       SETS[flavor].test(keywords) ||

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert, inlineParameters } from '../../base/index.ts'
 
 /**
  * Substitutes literals for `$1`, `$2` and so on; an array becomes a list in parentheses. Strings are written in
@@ -6,9 +6,7 @@ import { assert } from '../../base/index.ts'
  * connection's character set.
  */
 export function mysqlStatement(text: string, values: readonly unknown[]): string {
-  return text.replace(/`[^`]*`|\$(\d+)/g, (name, position) =>
-    position ? literalOf(values[Number(position) - 1]) : name,
-  )
+  return inlineParameters(text, 'mysql', values, literalOf)
 }
 
 /** Returns the rows of a result, with binary columns decoded as strings. */

@@ -1,6 +1,6 @@
 import { chmodSync, existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { normalizeUrl, shown, withoutCredentials } from '../../base/index.ts'
+import { mapSql, normalizeUrl, replaceInSql, shown, withoutCredentials } from '../../base/index.ts'
 import { loadLibsql } from '../driver.ts'
 import { engineError } from '../errors.ts'
 
@@ -152,10 +152,6 @@ function givesRows(statement: Statement): boolean {
   return statement.reader ?? statement.columns!().length > 0
 }
 
-/** String literals, quoted identifiers and comments. */
-const QUOTED = /'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g
-const QUOTED_OR_PARAMETER = new RegExp(`${QUOTED.source}|[$?](\\d+)|(\\?)`, 'g')
-
 /**
  * SQLite gives its `-wal` and `-shm` files the same mode. The file is not created beforehand, because closing a
  * descriptor of it would drop the locks of this process.
@@ -171,9 +167,8 @@ function restrictToOwner(path: string): void {
 /** Rewrites all parameters as `$n`. As in SQLite, a plain `?` is numbered one above the highest so far. */
 function numbered(text: string): string {
   let highest = 0
-  return text.replace(QUOTED_OR_PARAMETER, (found, number?: string, plain?: string) => {
-    if (number === undefined && plain === undefined) return found
-    const position = Number(number ?? highest + 1)
+  return replaceInSql(text, 'sqlite', /\$\d+|\?\d*/g, (found) => {
+    const position = found === '?' ? highest + 1 : Number(found.slice(1))
     highest = Math.max(highest, position)
     return `$${position}`
   })
@@ -181,7 +176,7 @@ function numbered(text: string): string {
 
 /** Fails with `ENGINE_REFUSED` for several statements, because drivers silently ignore all but the first. */
 function countParameters(text: string): number {
-  const bare = text.replace(QUOTED, '')
+  const bare = mapSql(text, 'sqlite', (span, kind) => (kind === 'code' ? span : ''))
   if (/;\s*\S/.test(bare) && !/^\s*create\s+(temp\w*\s+)?trigger\b/i.test(bare))
     throw engineError('ENGINE_REFUSED', `one statement at a time, and not ${shown(text)}`)
   return Math.max(0, ...[...bare.matchAll(/\$(\d+)/g)].map(([, position]) => Number(position)))

@@ -1,5 +1,6 @@
 import {
   booleanOption,
+  inlineParameters,
   invalidOption,
   isFenbuError,
   optionError,
@@ -218,10 +219,7 @@ function queryOf(dialect: SqlDialect, query: Query, unwrapsErrors = true): Sessi
 const LITERALS = {
   mysql: mysqlStatement,
   sqlite: (text: string, values: readonly unknown[]): string =>
-    text.replace(/\$(\d+)/g, (_, position) => {
-      const value = values[Number(position) - 1]
-      return typeof value === 'string'
-        ? `cast(x'${Buffer.from(value).toString('hex')}' as text)`
-        : String(value)
-    }),
+    inlineParameters(text, 'sqlite', values, (value) =>
+      typeof value === 'string' ? `cast(x'${Buffer.from(value).toString('hex')}' as text)` : String(value),
+    ),
 }

@@ -48,8 +48,6 @@ export interface MoveEngine {
   keyOf(selected: RawValue): RawValue
   /** Inserts rows of selected values. */
   insert(session: Session, table: string, columns: readonly ColumnInfo[], rows: Rows): Promise<void>
-  /** Matches the literals and comments of a definition, and as group 1 its quoted and unquoted identifiers. */
-  readonly tokens: RegExp
 }
 
 export type Rows = readonly (readonly RawValue[])[]

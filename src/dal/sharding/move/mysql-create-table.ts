@@ -1,15 +1,13 @@
 // SHOW CREATE TABLE prints in utf8mb3. So it puts `?` for an emoji in the labels of an enum or set, and on MariaDB in a
 // default, where it also prints binary values as text. A temporary copy of the column gives the exact values.
+import { mapSql, sqlSpans } from '../../../base/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import type { RawValue } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { runAll, textRows } from './engine.ts'
 
-const TEXT = String.raw`'(?:[^'\\]|\\.|'')*'`
-/** The name, the type if it has labels, the labels, and a literal default with the text before it. */
-const COLUMN = new RegExp(
-  String.raw`^  (\x60(?:[^\x60]|\x60\x60)*\x60) (?:(enum|set)\(((?:${TEXT},?)*)\))?(?:([^']*? DEFAULT )(${TEXT}))?`,
-)
+/** In a line whose quoted parts are masked: the name, the type if it has labels, the labels, and a literal default with the text before it. */
+const COLUMN = /^ {2}(`+) (?:(enum|set)\(([',]*)\))?(?:([^']*? DEFAULT )('+))?/d
 const SUSPECT = /[?\ufffd]/
 const COPY = 'fenbu_column'
 
@@ -25,11 +23,10 @@ export async function createStatementOf(session: Session, table: string): Promis
 }
 
 async function repaired(session: Session, table: string, line: string): Promise<string> {
-  const [start = '', column, type, labels = '', before, fallback = ''] = COLUMN.exec(line) ?? []
+  const { start, column, type, labels, before, fallback } = partsOf(line)
   if (!SUSPECT.test(labels + fallback)) return line
-  const numbers = (labels.match(new RegExp(TEXT, 'g')) ?? []).map((_, at) =>
-    type === 'enum' ? at + 1 : 1n << BigInt(at),
-  )
+  const strings = sqlSpans(labels, 'mysql').filter(({ kind }) => kind === 'string')
+  const numbers = strings.map((_, at) => (type === 'enum' ? at + 1 : 1n << BigInt(at)))
   const rows = ['default', ...numbers].map((value, at) => `(${at}, ${value})`)
   await runAll(session, [
     `drop temporary table if exists ${COPY}`,
@@ -41,6 +38,19 @@ async function repaired(session: Session, table: string, line: string): Promise<
   // The grammar allows no introducer before a label.
   const list = type ? `${type}(${exactLabels.map((label) => label.replace(/^_binary /, ''))})` : ''
   return `  ${column} ${list}${before ? before + exactDefault : ''}${line.slice(start.length)}`
+}
+
+/** The groups of `COLUMN`, and as `start` all that it matches. Each is empty if it is absent. */
+function partsOf(
+  line: string,
+): Record<'start' | 'column' | 'type' | 'labels' | 'before' | 'fallback', string> {
+  // Each character of a quoted part becomes its quote, so that the positions stay the same.
+  const masked = mapSql(line, 'mysql', (span, kind) =>
+    kind === 'string' || kind === 'identifier' ? span.charAt(0).repeat(span.length) : span,
+  )
+  const [start = '', column = '', type = '', labels = '', before = '', fallback = ''] =
+    COLUMN.exec(masked)?.indices?.map((range) => range && line.slice(...range)) ?? []
+  return { start, column, type, labels, before, fallback }
 }
 
 export function literalOf(value: RawValue): string {

@@ -60,7 +60,6 @@ const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE
 
 export const mysqlMoves: MoveEngine = {
   definitionOf,
-  tokens: /'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|(?:-- |#)[^\n]*|\/\*[^!M].*?\*\/|(`(?:[^`]|``)*`|[\w$]+)/gs,
   selectedKey: ({ name }) => quote(name),
   keyOf: (selected) => selected,
 

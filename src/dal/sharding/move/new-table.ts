@@ -1,4 +1,4 @@
-import { isFenbuError, shownError } from '../../../base/index.ts'
+import { isFenbuError, mapSql, shownError } from '../../../base/index.ts'
 import { actualName, type Shard } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
@@ -99,8 +99,7 @@ export class NewTable {
     const { table, shard, definition, columns, bound } = this.#model
     if (shard.suffix === this.shard.suffix) return sql
     const [from, to] = [`_${shard.suffix}`, `_${this.shard.suffix}`]
-    return sql.replace(this.#sources.engine.tokens, (token, identifier: string | undefined) => {
-      if (identifier === undefined) return token
+    const rename = (token: string): string => {
       const name = /^["`[]/.test(token)
         ? token.slice(1, -1).replaceAll(token[0]!.repeat(2), token[0]!)
         : token
@@ -112,6 +111,11 @@ export class NewTable {
           : (name.endsWith(from) ? name.slice(0, -from.length) : name.slice(0, NAME_LENGTH_MAX - to.length)) +
             to
       return quoted(this.#sources.flavor, renamed)
+    }
+
+    return mapSql(sql, this.#sources.flavor, (span, kind) => {
+      if (kind === 'identifier') return rename(span)
+      return kind === 'code' ? span.replace(/[\w$\x80-\uffff]+/g, rename) : span
     })
   }
 }

@@ -80,7 +80,6 @@ const quote = (name: string): string => quoted('postgres', name)
 export const postgresMoves: MoveEngine = {
   definitionOf,
   copyTypes: copyEnums,
-  tokens: /'[^']*'|("(?:[^"]|"")*"|[\w$]+)/g,
   selected: ({ name }) => quote(name),
   selectedKey: ({ name }) => quote(name),
   keyOf: (selected) => selected,

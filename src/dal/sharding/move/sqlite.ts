@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { sqlSpans } from '../../../base/index.ts'
 import type { ColumnInfo, RawValue } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
@@ -16,7 +17,6 @@ import {
 
 /** A step that exists only inside the transactions of the cleanup, which no other connection can see. */
 const PASS = `'move/pass'`
-const TOKENS = /'[^']*'|--[^\n]*|\/\*.*?\*\/|("(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]|[\w$]+)/gs
 
 /** Without the triggers of the fence and of `fenbu/transaction`. */
 const OBJECTS = `select tbl_name, name, type, sql from sqlite_schema
@@ -33,7 +33,6 @@ union all select '', name from pragma_table_info(?) where pk`
 const quote = (name: string): string => quoted('sqlite', name)
 
 export const sqliteMoves: MoveEngine = {
-  tokens: TOKENS,
   selected,
   selectedKey: selected,
   canonical,
@@ -162,8 +161,13 @@ function bytesOf(tagged: string): Buffer {
   return Buffer.from(tagged.slice(1), 'hex')
 }
 
+/** The keywords and the quoted and unquoted names of a definition, in lower case. */
 function wordsOf(sql: string): string[] {
-  return [...sql.matchAll(TOKENS)].flatMap(([, word]) => word?.toLowerCase() ?? [])
+  return sqlSpans(sql, 'sqlite').flatMap(({ kind, start, end }) => {
+    const span = sql.slice(start, end).toLowerCase()
+    if (kind === 'identifier') return [span]
+    return kind === 'code' ? (span.match(/[\w$]+/g) ?? []) : []
+  })
 }
 
 /** The statements that set an AUTOINCREMENT counter, which may be above the highest row. */

@@ -1,4 +1,6 @@
 // Sessions on a connection that Kysely or Prisma keeps to itself, so that fenbu can only send statements on it.
+
+import { splitStatements } from '../../../base/index.ts'
 import {
   classifySqlError,
   isMysqlNowait,
@@ -20,7 +22,6 @@ import { mysqlGuard } from '../mysql/session.ts'
 import { COMMIT } from '../mysql/tables.ts'
 import { postgresGuard } from '../postgres/session.ts'
 import { type BoundKysely, kyselyProxy } from '../proxy/kysely.ts'
-import { splitStatements } from '../proxy/split-statements.ts'
 import type { StatementGuard } from '../proxy/statement-guard.ts'
 import { RELEASED, type Session } from '../session.ts'
 import { ConnectionQueue } from './connection-queue.ts'
@@ -71,7 +72,7 @@ export async function prismaSession(orm: Orm): Promise<Session> {
   const send: Query = async (text, values) => {
     if (dialect !== 'postgres' || values.length > 0) return held.query(text, values)
     let rows: readonly object[] = []
-    for (const [at, { start, end }] of [...splitStatements(text, 'postgres', '')].entries()) {
+    for (const [at, { start, end }] of splitStatements(text, 'postgres').entries()) {
       // After a timeout, the rest of a commit is not sent.
       if (at > 0) queue.checkOpen()
       rows = await held.query(text.slice(start, end), [])

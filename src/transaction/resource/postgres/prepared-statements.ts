@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { literalOf, withLiterals } from './queries.ts'
+import { postgresLiteral, postgresStatement } from '../../../engines/index.ts'
 
 /** Most statements of each kind that one connection prepares. Each takes memory in the server. */
 const STATEMENTS_MAX = 64
@@ -78,9 +78,9 @@ export class PreparedStatements {
   /** The statement for a message that takes no parameters. */
   textOf(text: string, values: readonly unknown[]): string {
     const name = this.#names.get(text)
-    if (name) return values.length > 0 ? `execute ${name}(${values.map(literalOf)})` : `execute ${name}`
+    if (name) return values.length > 0 ? `execute ${name}(${values.map(postgresLiteral)})` : `execute ${name}`
     if (this.#state !== 'disabled') this.#wanted.set(text, values.length)
-    return withLiterals(text, values)
+    return postgresStatement(text, values)
   }
 
   /** The name under which the driver prepares a statement that is sent alone. Undefined if it is to be sent unprepared. */

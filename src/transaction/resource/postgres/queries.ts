@@ -1,13 +1,8 @@
-import { assert } from '../../../base/index.ts'
+import { postgresStatement } from '../../../engines/index.ts'
 import type { Session } from '../session.ts'
 import type { Statement } from '../tables.ts'
 
 const BEGIN = 'begin isolation level read committed'
-
-/** Quoted names and strings, which have no parameters, or a parameter. */
-const PARAMETER = /"[^"]*"|'[^']*'|\$(\d+)/g
-/** Text that means the same between quotes under every setting and encoding. */
-const PLAIN = /^[\w ./:,"[\]-]*$/
 
 /** Runs one `select`. Its rows travel as JSON text, so that booleans, numbers and arrays pass no type parser. */
 export async function selectJson<Row>(
@@ -44,25 +39,12 @@ export function readCommitted(
   }
 }
 
-/** Replaces the parameters of one of fenbu's statements by their values, since a message with several statements takes none. */
-export function withLiterals(text: string, values: readonly unknown[] = []): string {
-  if (values.length === 0) return text
-  return text.replace(PARAMETER, (found, position?: string) =>
-    position === undefined ? found : literalOf(values[Number(position) - 1]),
-  )
-}
-
-export function literalOf(value: unknown): string {
-  assert(typeof value === 'string', 'only strings are inlined')
-  return PLAIN.test(value)
-    ? `'${value}'`
-    : `convert_from(decode('${Buffer.from(value).toString('hex')}', 'hex'), 'utf8')`
-}
-
 /** Sends statements with a constant text, and then one that ends the branch, in one message. */
 export function queryAfter(session: Session, before: readonly Statement[], last: string): Promise<unknown> {
   if (!session.defer)
-    return session.query([...before.map(([text, values]) => withLiterals(text, values)), last].join('; '))
+    return session.query(
+      [...before.map(([text, values]) => postgresStatement(text, values)), last].join('; '),
+    )
   for (const [text, values] of before) session.defer(text, values)
   return session.query(last)
 }

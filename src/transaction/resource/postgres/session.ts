@@ -1,10 +1,9 @@
-import { classifySqlError, isSqlRefusal } from '../../../engines/index.ts'
+import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../engines/index.ts'
 import { AS_TEXT } from '../../../orm/internal.ts'
 import { pgClientProxy } from '../proxy/pg-client.ts'
 import { type Revocation, StatementGuard } from '../proxy/statement-guard.ts'
 import { type OnRows, RELEASED, type Session } from '../session.ts'
 import { PreparedStatements } from './prepared-statements.ts'
-import { withLiterals } from './queries.ts'
 
 interface Result {
   readonly command?: string
@@ -131,7 +130,7 @@ class PostgresSession implements Session {
     const prepared = this.#usable
     const text = statements
       .map(({ text, values, isRepeated }) =>
-        prepared && isRepeated ? prepared.textOf(text, values) : withLiterals(text, values),
+        prepared && isRepeated ? prepared.textOf(text, values) : postgresStatement(text, values),
       )
       .join(';\n')
     const hasRows = !ENDING.test(statements.at(-1)!.text) || statements.some(({ onRows }) => onRows)

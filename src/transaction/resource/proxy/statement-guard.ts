@@ -1,7 +1,6 @@
-import { shownError } from '../../../base/index.ts'
+import { BACKSLASH_QUOTES, type SqlSyntax, shownError } from '../../../base/index.ts'
 import { isReadOnlyError } from '../../../orm/internal.ts'
 import { isConflict, txError } from '../../errors.ts'
-import type { SqlSyntax } from './split-statements.ts'
 import {
   type Classified,
   type Control,
@@ -24,8 +23,6 @@ export interface GuardedConnection {
   wasRolledBack?(error: unknown): Promise<boolean>
 }
 
-/** Possible results of `backslashQuotes`, the default first. */
-const QUOTINGS = { postgres: ['', `'`], mysql: [`'"`, `'`, ''], sqlite: [''] } as const
 /** Replaces a statement that has nothing to do, so that the results of the others keep their positions. */
 const NO_OP = { postgres: 'select where false', mysql: 'do 0', sqlite: 'select 1 where 0' }
 
@@ -198,7 +195,7 @@ export class StatementGuard {
   /** Undefined if the result depends on how the session treats backslashes. */
   #classify(text: string): Classified | undefined {
     const { syntax } = this.#connection
-    const [usual, ...others] = QUOTINGS[syntax]
+    const [usual, ...others] = BACKSLASH_QUOTES[syntax]
     const classified = classify(text, syntax, usual)
     if (!text.includes('\\') || !text.includes(';')) return classified
     const readings = [classified, ...others.map((quotes) => classify(text, syntax, quotes))]

@@ -1,4 +1,4 @@
-import { type SqlSyntax, splitStatements } from './split-statements.ts'
+import { type SqlSyntax, splitStatements } from '../../../base/index.ts'
 
 /** Weakest first. */
 export const ISOLATION_LEVELS: readonly string[] = [
@@ -80,7 +80,7 @@ const SINGLE_DML = /^(?:select|insert|update|delete) /i
 const NO_CONTROL: Classified = { statementCount: 1, controls: [] }
 
 /** Finds the transaction control statements of a text by their leading keywords. Savepoint statements are not among them. */
-export function classify(text: string, syntax: SqlSyntax, backslashQuotes: string): Classified {
+export function classify(text: string, syntax: SqlSyntax, backslashQuotes?: string): Classified {
   return isSingleDml(text) ? NO_CONTROL : classifyStatements(text, syntax, backslashQuotes)
 }
 
@@ -88,7 +88,7 @@ export function isSingleDml(text: string): boolean {
   return SINGLE_DML.test(text) && !text.includes(';')
 }
 
-function classifyStatements(text: string, syntax: SqlSyntax, backslashQuotes: string): Classified {
+function classifyStatements(text: string, syntax: SqlSyntax, backslashQuotes?: string): Classified {
   const statements = splitStatements(text, syntax, backslashQuotes)
   const controls: Control[] = []
   // SQLite connections refuse several statements, except those in the body of a trigger.
