@@ -1,7 +1,6 @@
 import { sleep } from '../base/index.ts'
 import { nodeTimers, postgresStatement, type SqlDialect } from '../engines/index.ts'
 import { releasing } from './failed-transaction.ts'
-import { interceptedConnection } from './intercepted-connection.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
 import { TransactionEnded } from './open-check.ts'
 import type {
@@ -14,6 +13,7 @@ import type {
   TransactionOptions,
 } from './orm.ts'
 import { isPgPool, type PgPool, whileOpen } from './pg.ts'
+import { driverProxy } from './proxy/driver-proxy.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Drizzle {
@@ -139,9 +139,8 @@ async function onOwnConnection<Result>(
     taken.release()
     connection.off('error', ignore)
   }
-  const style = dialect === 'postgres' ? 'promises' : 'callbacks'
   return releasing(dialect, { connection, release }, () =>
-    lending(checkout, interceptedConnection(connection, style, options, { release: ignore }), transact),
+    lending(checkout, driverProxy(dialect, connection, options), transact),
   )
 }
 
@@ -153,16 +152,16 @@ async function onOwnConnection<Result>(
 async function onPostgresJs<Result>(
   db: Drizzle,
   config: object | undefined,
-  { intercept }: TransactionOptions,
+  options: TransactionOptions,
   work: (transaction: object) => Promise<Result>,
 ): Promise<Result> {
   let hasEnded = false
   const begun = async (own: Drizzle): Promise<Result> => {
-    const interceptor = intercept?.((text) => own.session.client.unsafe(text))
+    const guard = options.guard?.((text) => own.session.client.unsafe(text))
     interceptSession(own, (text, proceed) => {
       const unlessEnded = (): Promise<unknown> =>
         hasEnded ? Promise.reject(new TransactionEnded()) : proceed()
-      return interceptor ? interceptor(text, unlessEnded) : unlessEnded()
+      return guard ? guard.send(text, unlessEnded) : unlessEnded()
     })
     try {
       return await work(own)

@@ -1,8 +1,9 @@
 import type { SqlDialect } from '../engines/index.ts'
 import { releasing } from './failed-transaction.ts'
 import { mysqlQuery } from './mysql2.ts'
-import type { BorrowedConnection, Interceptor, Orm, Query } from './orm.ts'
+import type { BorrowedConnection, Orm, Query, Send } from './orm.ts'
 import { pgQuery } from './pg.ts'
+import type { Guard } from './proxy/guard.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Knex {
@@ -31,8 +32,8 @@ const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   'better-sqlite3': 'sqlite',
 }
 
-/** By the client of an intercepted transaction. */
-const interceptors = new WeakMap<Client, Interceptor>()
+/** By the client of a guarded transaction. */
+const guards = new WeakMap<Client, Guard>()
 
 export function isKnex(client: object): client is Knex {
   return typeof client === 'function' && hasMethods(client, 'transaction', 'queryBuilder', 'raw')
@@ -61,20 +62,21 @@ export function knexOrm(where: string, knex: Knex): Orm {
       const query = (dialect === 'postgres' ? pgQuery : mysqlQuery)(
         await transaction.client.acquireConnection(),
       )
-      const interceptor: Interceptor = interceptors.get(transaction.client) ?? ((_, proceed) => proceed())
-      return async (text, values) =>
+      const guard = guards.get(transaction.client)
+      return async (text, values) => {
         // Knex rejects a statement after the end of its transaction.
-        transaction.isCompleted()
-          ? rawQuery(transaction)(text, values)
-          : (interceptor(text, () => query(text, values)) as ReturnType<Query>)
+        if (transaction.isCompleted()) return rawQuery(transaction)(text, values)
+        return guard ? guard.send(text, () => query(text, values)) : query(text, values)
+      }
     },
-    async transaction(work, { isolation, intercept } = {}) {
+    async transaction(work, { isolation, guard } = {}) {
       const begun = async (transaction: Knex): ReturnType<typeof work> => {
-        if (intercept) {
-          const [own, connection] = [transaction.client, await transaction.client.acquireConnection()]
+        if (guard) {
+          const own = transaction.client
+          const connection = await own.acquireConnection()
           const send = own._query.bind(own)
-          const interceptor = intercept((sql) => send(connection, { sql }))
-          interceptClient(own, connection, interceptor)
+          const direct: Send = (sql) => send(connection, { sql })
+          interceptClient(own, connection, guard(direct))
         }
         return work(transaction)
       }
@@ -91,16 +93,16 @@ export function knexOrm(where: string, knex: Knex): Orm {
 }
 
 /** Each transaction has a client of its own, and so has each nested one. */
-function interceptClient(client: Client, own: object, interceptor: Interceptor): void {
+function interceptClient(client: Client, own: object, guard: Guard): void {
   const [send, nest] = [client._query.bind(client), client.transaction.bind(client)]
-  interceptors.set(client, interceptor)
+  guards.set(client, guard)
   // Knex cancels a query with a statement on another connection, which must not wait for that query.
   client._query = (connection, query) =>
-    connection === own ? interceptor(query.sql, () => send(connection, query)) : send(connection, query)
+    connection === own ? guard.send(query.sql, () => send(connection, query)) : send(connection, query)
   client.transaction = (work, ...rest) =>
     nest(
       (nested) => {
-        interceptClient(nested.client, own, interceptor)
+        interceptClient(nested.client, own, guard)
         return work(nested)
       },
       ...rest,

@@ -46,10 +46,10 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
         return (await db.executeQuery(compiledQuery(text, values))).rows
       }
     },
-    transaction(work, { isolation, intercept } = {}) {
+    transaction(work, { isolation, guard } = {}) {
       const transact = (db: Kysely): ReturnType<typeof work> => {
         const builder = isolation ? db.transaction().setIsolationLevel(isolation) : db.transaction()
-        return builder.execute(intercept ? (transaction) => intercepted(transaction, work, intercept) : work)
+        return builder.execute(guard ? (transaction) => intercepted(transaction, work, guard) : work)
       }
       return dialect === 'postgres' ? onHeldConnection(kysely, transact) : transact(kysely)
     },
@@ -82,18 +82,18 @@ function onHeldConnection<Result>(
 async function intercepted<Result>(
   transaction: Kysely,
   work: (transaction: object) => Promise<Result>,
-  intercept: NonNullable<TransactionOptions['intercept']>,
+  guardOf: NonNullable<TransactionOptions['guard']>,
 ): Promise<Result> {
   const executor = transaction.getExecutor()
   const connection = await executor.provideConnection(async (provided) => provided)
   const { executeQuery } = connection
-  const interceptor = intercept((text) => executeQuery.call(connection, compiledQuery(text)))
+  const guard = guardOf((text) => executeQuery.call(connection, compiledQuery(text)))
   connection.executeQuery = (query, ...rest) =>
-    interceptor(query.sql, () => executeQuery.call(connection, query, ...rest))
+    guard.send(query.sql, () => executeQuery.call(connection, query, ...rest))
   try {
     return await work(transaction)
   } finally {
-    // Statements that wait for the connection in Kysely's own queue come first, so the interceptor still refuses them.
+    // Statements that wait for the connection in Kysely's own queue come first, so the guard still refuses them.
     await executor.provideConnection(async (provided) => provided).catch(() => {})
     connection.executeQuery = executeQuery
   }

@@ -1,7 +1,7 @@
 import { abortable } from '../base/index.ts'
 import { isReadOnlyError } from './driver-error.ts'
-import { interceptedConnection } from './intercepted-connection.ts'
-import type { Orm, Query, TransactionOptions } from './orm.ts'
+import type { Orm, Query } from './orm.ts'
+import { mysqlConnectionProxy } from './proxy/mysql-connection.ts'
 import { hasMethods } from './shape.ts'
 
 interface Pool {
@@ -9,8 +9,6 @@ interface Pool {
 }
 
 interface Connection {
-  /** The callback connection, through which this one sends everything. */
-  readonly connection: { promise(): object }
   query(
     statement: string | object,
     values?: readonly [],
@@ -41,7 +39,7 @@ export function mysqlOrm(client: object): Orm {
       hasMethods(connection, 'query', 'beginTransaction') ? mysqlQuery(connection) : undefined,
 
     async transaction(work, options = {}) {
-      const { isolation, signal } = options
+      const { isolation, signal, guard } = options
       const connection = await pool.getConnection()
       if (signal?.aborted) connection.release()
       signal?.throwIfAborted()
@@ -52,7 +50,8 @@ export function mysqlOrm(client: object): Orm {
       try {
         if (isolation) await send(`set transaction isolation level ${isolation}`)
         await send('begin')
-        const result = await abortable(work(intercepted(connection, options)), signal)
+        const lent = guard ? mysqlConnectionProxy(connection, guard(send)) : connection
+        const result = await abortable(work(lent), signal)
         await send('commit and no chain no release')
         connection.release()
         return result
@@ -65,12 +64,6 @@ export function mysqlOrm(client: object): Orm {
       }
     },
   }
-}
-
-function intercepted(wrapper: Connection, options: TransactionOptions): object {
-  return options.intercept
-    ? interceptedConnection(wrapper.connection, 'callbacks', options).promise()
-    : wrapper
 }
 
 export function mysqlQuery(connection: object): Query {

@@ -1,4 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
+import type { Guard } from './proxy/guard.ts'
 
 /** Runs one statement and returns its rows. Only PostgreSQL statements have values; the others come with literals. */
 export type Query = (text: string, values: readonly unknown[]) => Promise<readonly object[]>
@@ -27,7 +28,7 @@ export interface Orm {
     work: (transaction: object) => Promise<Result>,
     options?: TransactionOptions,
   ): Promise<Result>
-  /** The ORM's own time limit of a transaction, in ms. It is lifted for an intercepted one, whose caller enforces it. */
+  /** The ORM's own time limit of a transaction, in ms. It is lifted for a guarded one, whose caller enforces it. */
   readonly timeoutMs?: number | undefined
   /**
    * Runs a statement outside of every transaction of the application. Absent if `transaction` serves for that. `signal` ends
@@ -53,10 +54,10 @@ export interface TransactionOptions {
   /** When it aborts, the adapter of a plain driver destroys the connection. An ORM keeps it until its driver gives up. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Creates the interceptor of the transaction's statements, which may include the ORM's own BEGIN, COMMIT and ROLLBACK.
-   * `direct` bypasses it. Not called by an adapter that cannot intercept.
+   * Creates the guard of the transaction's statements, which may include the ORM's own BEGIN, COMMIT and ROLLBACK. It changes
+   * no text, and `direct` bypasses it. Called before `work`, unless the adapter cannot intercept statements.
    */
-  readonly intercept?: (direct: Send) => Interceptor
+  readonly guard?: (direct: Send) => Guard
 }
 
 /** Runs a statement that has neither values nor rows. */

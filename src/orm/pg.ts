@@ -1,8 +1,8 @@
 import { abortable } from '../base/index.ts'
 import { postgresStatement } from '../engines/index.ts'
 import { isReadOnlyError } from './driver-error.ts'
-import { interceptedConnection } from './intercepted-connection.ts'
 import type { Orm, Query } from './orm.ts'
+import { pgClientProxy } from './proxy/pg-client.ts'
 import { hasMethods } from './shape.ts'
 
 export interface PgPool {
@@ -37,7 +37,7 @@ export function pgOrm(pool: PgPool): Orm {
     insertIn: async (client) => pgInsert(client),
 
     async transaction(work, options = {}) {
-      const { isolation, signal } = options
+      const { isolation, signal, guard } = options
       const client = await pool.connect()
       if (signal?.aborted) client.release(false)
       signal?.throwIfAborted()
@@ -51,7 +51,8 @@ export function pgOrm(pool: PgPool): Orm {
       let isLost = false
       try {
         await send(isolation ? `begin isolation level ${isolation}` : 'begin')
-        const result = await abortable(work(interceptedConnection(client, 'promises', options)), signal)
+        const lent = guard ? pgClientProxy(client, guard(send)) : client
+        const result = await abortable(work(lent), signal)
         await send(CHECKED_COMMIT)
         return result
       } catch (error) {

@@ -5,6 +5,7 @@ import type { SqlDialect } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
 import { untilAnswered } from './failed-transaction.ts'
 import type { HeldConnection, Interceptor, Orm, Query } from './orm.ts'
+import type { Guard } from './proxy/guard.ts'
 import { hasMethods } from './shape.ts'
 
 interface Queryable {
@@ -77,10 +78,10 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     // The client of libsql closes a transaction that SQLite has rolled back.
     noticesRollback: dialect === 'sqlite',
     timeoutMs,
-    transaction(work, { isolation, intercept } = {}) {
+    transaction(work, { isolation, guard: guardOf } = {}) {
       const options = isolation && { isolationLevel: LEVELS[isolation] }
       // At its timeout Prisma would roll back between the statements of a nested write, or behind a running statement.
-      const isLifted = timeoutMs !== undefined && (intercept !== undefined || dialect === 'postgres')
+      const isLifted = timeoutMs !== undefined && (guardOf !== undefined || dialect === 'postgres')
       const config = isLifted ? { ...options, timeout: TIMER_MS_MAX } : options
       const transact = (
         client: PrismaClient,
@@ -89,11 +90,12 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
         dialect === 'postgres'
           ? holdingAfterFailure(client, begun, config)
           : client.$transaction(begun, config)
-      if (!intercept) return transact(prisma, work)
-      let interceptor: Interceptor
-      const client = intercepted(prisma, (text, proceed) => interceptor(text, proceed))
+      if (!guardOf) return transact(prisma, work)
+
+      let guard: Guard
+      const client = intercepted(prisma, (text, proceed) => guard.send(text, proceed))
       return transact(client, (own) => {
-        interceptor = intercept((text) => ownQuery(own)(text, []))
+        guard = guardOf((text) => ownQuery(own)(text, []))
         return work(own)
       })
     },

@@ -1,5 +1,6 @@
 import type { SqlDialect } from '../engines/index.ts'
-import type { Interceptor, Orm, PooledConnection, Query } from './orm.ts'
+import type { Orm, PooledConnection, Query } from './orm.ts'
+import type { Guard } from './proxy/guard.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Sequelize {
@@ -25,8 +26,8 @@ interface Statement {
   run(text: string, values: unknown): Promise<unknown>
 }
 
-/** By instance that has the hook: the interceptors of its transactions. */
-const interceptors = new WeakMap<Sequelize, WeakMap<Transaction, Interceptor>>()
+/** By instance that has the hook: the guards of its transactions. */
+const guards = new WeakMap<Sequelize, WeakMap<Transaction, Guard>>()
 
 const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   postgres: 'postgres',
@@ -71,42 +72,42 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
     queryAlone,
     // With `prependSearchPath`, only the statements of Sequelize find fenbu's tables.
     take: sequelize.options.dialectOptions?.prependSearchPath ? undefined : () => take(sequelize),
-    transaction: (work, { isolation, intercept } = {}) =>
+    transaction: (work, { isolation, guard } = {}) =>
       sequelize.transaction(isolation ? { isolationLevel: isolation.toUpperCase() } : {}, (transaction) => {
-        if (intercept) {
-          // The derived object has the same connection, and no interceptor.
+        if (guard) {
+          // The derived object has the same connection, and no guard.
           const direct = queryOf(sequelize, Object.create(transaction))
-          const interceptor = intercept((text) => direct(text, []))
-          interceptorsOf(sequelize).set(transaction, interceptor)
+          const own = guard((text) => direct(text, []))
+          guardsOf(sequelize).set(transaction, own)
         }
         return work(transaction)
       }),
   }
 }
 
-/** Adds the hook that passes the statements of a transaction, and of those nested in it, to its interceptor. */
-function interceptorsOf(sequelize: Sequelize): WeakMap<Transaction, Interceptor> {
-  const known = interceptors.get(sequelize)
+/** Adds the hook that passes the statements of a transaction, and of those nested in it, to its guard. */
+function guardsOf(sequelize: Sequelize): WeakMap<Transaction, Guard> {
+  const known = guards.get(sequelize)
   if (known) return known
-  const byTransaction = new WeakMap<Transaction, Interceptor>()
-  interceptors.set(sequelize, byTransaction)
+  const byTransaction = new WeakMap<Transaction, Guard>()
+  guards.set(sequelize, byTransaction)
   sequelize.addHook('beforeQuery', (_, statement) => {
     let outermost = statement.options.transaction
     while (outermost?.parent) outermost = outermost.parent
-    const interceptor = outermost && byTransaction.get(outermost)
-    if (interceptor) interceptStatement(statement, interceptor)
+    const guard = outermost && byTransaction.get(outermost)
+    if (guard) interceptStatement(statement, guard)
   })
   return byTransaction
 }
 
-function interceptStatement(statement: Statement, interceptor: Interceptor): void {
+function interceptStatement(statement: Statement, guard: Guard): void {
   const { run } = statement
-  // After a deadlock `run` would await a ROLLBACK, which the interceptor queues behind that same `run`.
+  // After a deadlock `run` would await a ROLLBACK, which the guard queues behind that same `run`.
   statement.options.transaction = null
   statement.run = (text, values) => {
     // With `showWarnings`, `run` calls itself.
     statement.run = run
-    return interceptor(text, () => statement.run(text, values))
+    return guard.send(text, () => statement.run(text, values))
   }
 }
 

@@ -1,9 +1,10 @@
 import type { SqlDialect } from '../engines/index.ts'
 import { releasing } from './failed-transaction.ts'
-import { interceptedConnection } from './intercepted-connection.ts'
 import { TransactionEnded } from './open-check.ts'
 import type { BorrowedConnection, Orm, PooledConnection, TransactionOptions } from './orm.ts'
 import { CHECKED_COMMIT, pgInsert } from './pg.ts'
+import { overriding } from './proxy/callbacks.ts'
+import { driverProxy } from './proxy/driver-proxy.ts'
 import { hasMethods, unsupported } from './shape.ts'
 import { type SqliteHandle, sqliteOrm, whenIdle } from './sqlite.ts'
 
@@ -70,7 +71,7 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
     async transaction(work, options = {}) {
       const runner = source.createQueryRunner()
       const begun = (manager: object): ReturnType<typeof work> =>
-        options.intercept ? intercepted(runner, dialect, options, () => work(manager)) : work(manager)
+        options.guard ? intercepted(runner, dialect, options, () => work(manager)) : work(manager)
       return releasing(dialect, await connectionOf(runner), () =>
         options.isolation
           ? runner.manager.transaction(options.isolation.toUpperCase(), begun)
@@ -96,7 +97,7 @@ async function intercepted<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   const connection = await runner.connect()
-  const proxy = interceptedConnection(connection, dialect === 'mysql' ? 'callbacks' : 'promises', options)
+  const proxy = driverProxy(dialect, connection, options)
   runner.connect = async () => proxy
   try {
     const result = await work()
@@ -113,9 +114,10 @@ async function intercepted<Result>(
 }
 
 function withCheckedCommit(connection: object): object {
-  return interceptedConnection(connection, 'promises', {
-    intercept: (direct) => (text, proceed) => (text === 'COMMIT' ? direct(CHECKED_COMMIT) : proceed()),
-  })
+  const client = connection as { query(statement: unknown, ...rest: unknown[]): unknown }
+  const query: typeof client.query = (statement, ...rest) =>
+    statement === 'COMMIT' ? client.query(CHECKED_COMMIT) : client.query(statement, ...rest)
+  return overriding(client, { query })
 }
 
 /** All users of an SQLite source share one query runner, on which a second transaction would become a savepoint. */

@@ -13,8 +13,8 @@ export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'handler goes on after the server has rolled back',
-    file: 'src/transaction/local/statement-gate.ts',
-    find: 'if (this.#rolledBack) throw',
+    file: 'src/transaction/local/handler-guard.ts',
+    find: 'if (this.rollbackOnly) throw',
     replace: 'if (false) throw',
     why: 'Its statements after a caught deadlock would commit by themselves.',
     tests,

@@ -26,7 +26,7 @@ import { createSchemaSql, warnOfTablesLeftBehind } from '../resource/postgres/sc
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
 import { locateTables } from '../resource/table-names.ts'
-import { StatementGate } from './statement-gate.ts'
+import { HandlerGuard } from './handler-guard.ts'
 
 /** Options of `openInbox` and `openOutbox`. */
 export interface LocalOptions {
@@ -132,10 +132,9 @@ export class LocalDatabase implements TableDatabase {
     return { query: queryOf(orm.dialect, checked, false) }
   }
 
-  /** Runs a handler in a new transaction of the ORM, behind a `StatementGate`. */
+  /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(handler: (transaction: object) => Promise<Result>): Promise<Result> {
     const { orm } = this
-    const gate = new StatementGate(orm.dialect)
     const limited = (running: Promise<Result>): Promise<Result> =>
       orm.timeoutMs === undefined
         ? running
@@ -143,10 +142,15 @@ export class LocalDatabase implements TableDatabase {
             const text = `the handler has passed the transaction timeout of ${orm.name}, ${orm.timeoutMs} ms, and was rolled back: raise transactionOptions.timeout`
             throw txError('TX_ABORTED', text)
           })
+
+    let guard: HandlerGuard | undefined
     let enclosed: Promise<Result> | undefined
-    await orm.transaction((transaction) => (enclosed = gate.enclose(limited(handler(transaction)))), {
-      intercept: (direct) => (text, proceed) => gate.send(text, proceed, direct),
-    })
+    const begun = (transaction: object): Promise<Result> => {
+      const running = limited(handler(transaction))
+      enclosed = guard ? guard.enclose(running) : running
+      return enclosed
+    }
+    await orm.transaction(begun, { guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct)) })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
     return enclosed!
   }

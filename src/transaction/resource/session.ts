@@ -1,4 +1,5 @@
-import type { Revocation, StatementGuard } from './proxy/statement-guard.ts'
+import type { BranchGuard } from './proxy/branch-guard.ts'
+import type { Revocation } from './proxy/statement-guard.ts'
 
 /** Not one of fenbu's errors, which some dialects take for a refusal: a statement in flight may still succeed. */
 export const RELEASED: Error = new Error('the connection was released before the statement had ended')
@@ -11,7 +12,7 @@ export interface Session {
   /** True if each statement runs in a transaction of its own, at the isolation level that fenbu's tables need. */
   readonly commitsEachStatement?: true
   /** Checks and orders the statements of the application; undefined for saga steps, which have none. */
-  readonly guard?: StatementGuard
+  readonly guard?: BranchGuard
   /**
    * Returns the application's proxy of the connection, or a promise of it. After revocation the proxy sends nothing.
    */

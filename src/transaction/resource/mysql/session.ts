@@ -1,7 +1,7 @@
 import { classifySqlError, mysqlRows, mysqlStatement } from '../../../engines/index.ts'
+import { mysqlConnectionProxy } from '../../../orm/internal.ts'
 import type { MysqlPool } from '../handle.ts'
-import { mysqlConnectionProxy } from '../proxy/mysql-connection.ts'
-import { StatementGuard } from '../proxy/statement-guard.ts'
+import { BranchGuard } from '../proxy/branch-guard.ts'
 import { RELEASED, type Session } from '../session.ts'
 
 interface PoolConnection {
@@ -48,7 +48,7 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
   const query = async <Row>(text: string, values: readonly unknown[] = []) =>
     mysqlRows<Row>(await send(mysqlStatement(text, values)))
   // Which other errors roll back everything depends on the server's settings, such as innodb_rollback_on_timeout.
-  const guard: StatementGuard = mysqlGuard(
+  const guard: BranchGuard = mysqlGuard(
     { query },
     async (error) =>
       classifySqlError('mysql', error) === 'deadlock' ||
@@ -73,10 +73,10 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
 export function mysqlGuard(
   session: Pick<Session, 'query'>,
   wasRolledBack: (error: unknown) => Promise<boolean>,
-): StatementGuard {
+): BranchGuard {
   const setting = async (sql: string): Promise<string> =>
     (await session.query<{ value: string }>(sql))[0]!.value
-  return new StatementGuard({
+  return new BranchGuard({
     syntax: 'mysql',
     isolation: async () => (await setting(ISOLATION)).toLowerCase().replace('-', ' '),
     async backslashQuotes() {

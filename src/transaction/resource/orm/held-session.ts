@@ -21,8 +21,8 @@ import type { KyselyInstance } from '../handle.ts'
 import { mysqlGuard } from '../mysql/session.ts'
 import { COMMIT } from '../mysql/tables.ts'
 import { postgresGuard } from '../postgres/session.ts'
+import type { BranchGuard } from '../proxy/branch-guard.ts'
 import { type BoundKysely, kyselyProxy } from '../proxy/kysely.ts'
-import type { StatementGuard } from '../proxy/statement-guard.ts'
 import { RELEASED, type Session } from '../session.ts'
 import { ConnectionQueue } from './connection-queue.ts'
 
@@ -116,7 +116,7 @@ function sessionOn(
   dialect: SqlDialect,
   queue: ConnectionQueue,
   send: Query,
-  clientOf: (guard: StatementGuard) => unknown,
+  clientOf: (guard: BranchGuard) => unknown,
   release: () => void,
 ): Session {
   const isPostgres = dialect === 'postgres'

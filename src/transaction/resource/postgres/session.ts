@@ -1,7 +1,7 @@
 import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../engines/index.ts'
-import { AS_TEXT } from '../../../orm/internal.ts'
-import { pgClientProxy } from '../proxy/pg-client.ts'
-import { type Revocation, StatementGuard } from '../proxy/statement-guard.ts'
+import { AS_TEXT, pgClientProxy } from '../../../orm/internal.ts'
+import { BranchGuard } from '../proxy/branch-guard.ts'
+import type { Revocation } from '../proxy/statement-guard.ts'
 import { type OnRows, RELEASED, type Session } from '../session.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 
@@ -43,7 +43,7 @@ export function postgresSession(
 /** The members of `Session` are fields, because its wrappers copy them. */
 class PostgresSession implements Session {
   readonly handle: PoolClient
-  readonly guard: StatementGuard = postgresGuard(this)
+  readonly guard: BranchGuard = postgresGuard(this)
   readonly #release: Session['release']
   readonly #prepared: PreparedStatements
   #deferred: Deferred[] = []
@@ -160,10 +160,10 @@ function lastRows<Row>(result: Result | readonly Result[]): readonly Row[] {
     .rows as readonly Row[]
 }
 
-export function postgresGuard(session: Pick<Session, 'query'>): StatementGuard {
+export function postgresGuard(session: Pick<Session, 'query'>): BranchGuard {
   const setting = async (name: string): Promise<string> =>
     (await session.query<{ value: string }>(`select current_setting('${name}') as value`))[0]!.value
-  return new StatementGuard({
+  return new BranchGuard({
     syntax: 'postgres',
     isolation: () => setting('transaction_isolation'),
     backslashQuotes: async () => ((await setting('standard_conforming_strings')) === 'on' ? '' : `'`),

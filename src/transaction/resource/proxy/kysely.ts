@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { ignoreRelease } from './callbacks.ts'
-import type { StatementGuard } from './statement-guard.ts'
+import { type Guard, ignoreRelease } from '../../../orm/internal.ts'
 
 export interface CompiledQuery {
   readonly sql: string
@@ -33,11 +32,7 @@ const currentOwner = new AsyncLocalStorage<object>()
  * A Kysely whose statements pass through the guard, as do those of everything derived from it. A plugin would see neither
  * compiled queries nor `BEGIN`. The executor that is changed here was created for this connection alone.
  */
-export function kyselyProxy(
-  bound: BoundKysely,
-  connection: KyselyConnection,
-  guard: StatementGuard,
-): unknown {
+export function kyselyProxy(bound: BoundKysely, connection: KyselyConnection, guard: Guard): unknown {
   const executor = bound.getExecutor()
   const guarded = executor.withConnectionProvider(serializing(guardedConnection(connection, guard)))
   // The only way to obtain a Kysely with that executor. Its plugins are kept.
@@ -65,7 +60,7 @@ function serializing(connection: KyselyConnection): ConnectionProvider {
   }
 }
 
-function guardedConnection(connection: KyselyConnection, guard: StatementGuard): KyselyConnection {
+function guardedConnection(connection: KyselyConnection, guard: Guard): KyselyConnection {
   const guarded: KyselyConnection = {
     executeQuery: (query, ...rest) =>
       guard.send(query.sql, (sql) => connection.executeQuery({ ...query, sql }, ...rest)),

@@ -1,11 +1,11 @@
+import { ignoreRelease } from '../../../orm/internal.ts'
 import type { Session } from '../session.ts'
 import type { SqliteClient } from '../sqlite/sqlite-file.ts'
-import { ignoreRelease } from './callbacks.ts'
-import { StatementGuard } from './statement-guard.ts'
+import { BranchGuard } from './branch-guard.ts'
 
 /** The guard and proxy of an SQLite session. One transaction writes at a time, so each is serializable. */
 export function sqliteProxy(client: SqliteClient): Pick<Session, 'guard' | 'lend'> {
-  const guard = new StatementGuard({
+  const guard = new BranchGuard({
     syntax: 'sqlite',
     isolation: async () => 'serializable',
     backslashQuotes: async () => '',

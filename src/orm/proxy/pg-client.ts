@@ -6,7 +6,7 @@ import {
   resultsOf,
   withoutCallback,
 } from './callbacks.ts'
-import type { StatementGuard } from './statement-guard.ts'
+import { type Guard, refusalOf } from './guard.ts'
 
 interface Client {
   query(...values: unknown[]): unknown
@@ -30,7 +30,7 @@ interface Submittable extends QueryConfig {
 const controlTexts = new WeakMap<object, Map<unknown, unknown>>()
 
 /** A client of `pg` whose statements pass through the guard. */
-export function pgClientProxy<Target extends object>(target: Target, guard: StatementGuard): Target {
+export function pgClientProxy<Target extends object>(target: Target, guard: Guard): Target {
   const client = target as Client
   return overriding(target, {
     query(statement: unknown, ...rest: unknown[]): unknown {
@@ -61,7 +61,7 @@ export function pgClientProxy<Target extends object>(target: Target, guard: Stat
       return callBack(results, callback)
     },
     end(callback?: Callback): Promise<never> | undefined {
-      const refusal = Promise.reject(guard.refusalOf('end'))
+      const refusal = Promise.reject(refusalOf(guard, 'end'))
       return callback ? void callBack(refusal, callback) : refusal
     },
     release: ignoreRelease,
@@ -69,12 +69,7 @@ export function pgClientProxy<Target extends object>(target: Target, guard: Stat
 }
 
 /** Returns at once, as the driver does. The driver keeps later statements behind it. */
-function submit(
-  client: Client,
-  guard: StatementGuard,
-  submittable: Submittable,
-  rest: unknown[],
-): Submittable {
+function submit(client: Client, guard: Guard, submittable: Submittable, rest: unknown[]): Submittable {
   const revoked = guard.revocation()
   if (revoked) throw revoked
   const config = submittable.text === undefined ? (submittable.cursor ?? submittable) : submittable

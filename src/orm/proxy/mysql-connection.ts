@@ -1,7 +1,6 @@
 import { type EventEmitter, errorMonitor } from 'node:events'
-import { txError } from '../../errors.ts'
 import { callBack, ignoreRelease, overriding, resultsOf, withoutCallback } from './callbacks.ts'
-import type { StatementGuard } from './statement-guard.ts'
+import { type Guard, refusalOf } from './guard.ts'
 
 /** A connection or a prepared statement of `mysql2`, with promises or with callbacks. */
 type Driver = Record<'query' | 'execute' | 'prepare', (...values: unknown[]) => unknown> & {
@@ -17,7 +16,9 @@ type Call = (
 ) => Promise<unknown>
 
 /** Rejects when the connection is destroyed: the driver then leaves statements unanswered. */
-export type Watch = <Result>(answer: Promise<Result>) => Promise<Result>
+type Watch = <Result>(answer: Promise<Result>) => Promise<Result>
+
+const UNWATCHED: Watch = (answer) => answer
 
 /** A `Query` of the driver, which reports rows and errors as events. */
 type Command = EventEmitter & { sql: unknown; readonly onResult?: unknown }
@@ -28,8 +29,8 @@ type Command = EventEmitter & { sql: unknown; readonly onResult?: unknown }
  */
 export function mysqlConnectionProxy<Target extends object>(
   target: Target,
-  guard: StatementGuard,
-  watch: Watch,
+  guard: Guard,
+  watch: Watch = UNWATCHED,
 ): Target {
   const connection = target as Driver
   const call: Call = async (on, method, values) => watch(on[method](...values) as Promise<unknown>)
@@ -38,7 +39,7 @@ export function mysqlConnectionProxy<Target extends object>(
   return overriding(target, {
     ...guardedMethods(connection, guard, call, statementOf),
     ...lifecycleMethods(guard),
-    connection: beneath && withCallbacks(beneath, guard, watch),
+    connection: beneath && mysqlCallbackProxy(beneath, guard, watch),
   })
 }
 
@@ -46,7 +47,7 @@ type Method = (...values: unknown[]) => Promise<unknown>
 
 function guardedMethods(
   connection: Driver,
-  guard: StatementGuard,
+  guard: Guard,
   call: Call,
   statementOf: (statement: Driver, execute: Method) => object,
 ): Record<string, Method> & Record<'query' | 'execute' | 'prepare', Method> {
@@ -65,7 +66,7 @@ function guardedMethods(
   const refusing =
     (method: string): Method =>
     () =>
-      Promise.reject(guard.refusalOf(method))
+      Promise.reject(refusalOf(guard, method))
   return {
     query,
     execute: sending('execute'),
@@ -84,7 +85,7 @@ function guardedMethods(
   }
 }
 
-function lifecycleMethods(guard: StatementGuard): object {
+function lifecycleMethods(guard: Guard): object {
   const destroy = (): void => void guard.setRollbackOnly('its connection was destroyed')
   return {
     release: ignoreRelease,
@@ -95,7 +96,9 @@ function lifecycleMethods(guard: StatementGuard): object {
   }
 }
 
-function withCallbacks(connection: Driver, guard: StatementGuard, watch: Watch): Driver {
+/** The same for a connection with callbacks, of `mysql2` or `mysql`. */
+export function mysqlCallbackProxy(target: object, guard: Guard, watch: Watch = UNWATCHED): object {
+  const connection = target as Driver
   const call: Call = (on, method, values) => watch(resultsOf((done) => on[method](...values, done)))
   const callingBack =
     (method: Method, withEvents?: (...values: unknown[]) => unknown) =>
@@ -106,32 +109,41 @@ function withCallbacks(connection: Driver, guard: StatementGuard, watch: Watch):
       const results = method(...values) as Promise<unknown[]>
       return callback && callBack(results, callback)
     }
-  const executeWithEvents = (on: Driver, sql: unknown, values: unknown[]): unknown => {
+
+  /** For a command that the driver creates only when it sends it. The caller expects it at once, so it cannot wait. */
+  const sendAtOnce = (sql: unknown, start: () => unknown): unknown => {
+    if (!guard.isIdle && guard.allowsUnchecked && !guard.revocation()) return start()
+    if (!guard.isIdle) throw guard.refusal(EXECUTE_NEEDS_CALLBACK)
+
     let command: Command | undefined
-    const refusal = guard.revocation() ?? txError('TX_STATEMENT_REFUSED', EXECUTE_NEEDS_CALLBACK)
-    if (!guard.isIdle) throw refusal
     const sent = guard.send(sql, (translated) => {
-      command = (translated === sql ? on.execute(...values) : connection.query(translated)) as Command
+      command = (translated === sql ? start() : connection.query(translated)) as Command
       return watch(endOf(command))
     })
     // The command reports its own errors.
     sent.catch(() => {})
-    if (command === undefined) throw refusal
+    if (command === undefined) throw guard.refusal(EXECUTE_NEEDS_CALLBACK)
     return command
   }
+
   const methods = guardedMethods(connection, guard, call, (statement, execute) =>
     overriding(statement, {
       execute: callingBack(execute, (...values) =>
-        executeWithEvents(statement, Reflect.get(statement, 'query'), values),
+        sendAtOnce(Reflect.get(statement, 'query'), () => statement.execute(...values)),
       ),
     }),
   )
   return overriding(connection, {
     ...Object.fromEntries(Object.entries(methods).map(([name, method]) => [name, callingBack(method)])),
     ...lifecycleMethods(guard),
-    query: callingBack(methods.query, (...values) => queryWithEvents(connection, guard, watch, values)),
+    // A pooled connection of `mysql` has no `createQuery`.
+    query: callingBack(methods.query, (...values) =>
+      'createQuery' in connection.constructor
+        ? queryWithEvents(connection, guard, watch, values)
+        : sendAtOnce(sqlOf(values[0]), () => connection.query(...values)),
+    ),
     execute: callingBack(methods.execute, (...values) =>
-      executeWithEvents(connection, sqlOf(values[0]), values),
+      sendAtOnce(sqlOf(values[0]), () => connection.execute(...values)),
     ),
   })
 }
@@ -140,12 +152,7 @@ const EXECUTE_NEEDS_CALLBACK =
   'execute() without a callback cannot wait for earlier statements, or follow a failed one: pass a callback, or use query()'
 
 /** Returns the command at once, as the driver does, and sends it after the earlier statements. */
-function queryWithEvents(
-  connection: Driver,
-  guard: StatementGuard,
-  watch: Watch,
-  values: unknown[],
-): Command {
+function queryWithEvents(connection: Driver, guard: Guard, watch: Watch, values: unknown[]): Command {
   const { createQuery } = connection.constructor as unknown as { createQuery(...values: unknown[]): Command }
   const isCommand = typeof (values[0] as Partial<Command> | null)?.emit === 'function'
   const command = isCommand

@@ -1,0 +1,92 @@
+import { BACKSLASH_QUOTES } from '../../base/index.ts'
+import { classifySqlError, type SqlDialect } from '../../engines/index.ts'
+import { driverErrorOf, isOpen, type Send } from '../../orm/internal.ts'
+import { txError } from '../errors.ts'
+import { StatementGuard } from '../resource/proxy/statement-guard.ts'
+import { type Control, classify } from '../resource/proxy/transaction-control.ts'
+
+/** The statements with which an ORM ends its transaction, after a handler that has succeeded and one that has failed. */
+const COMMIT_OR_ROLLBACK = /^(?:commit|rollback);?$/i
+const ROLLBACK = /^rollback;?$/i
+
+/**
+ * The guard of the ORM's transaction around a handler. That transaction is a real one, so its statements are sent unchanged.
+ * A ROLLBACK makes the handler fail; the barrier detects a COMMIT.
+ */
+export class HandlerGuard extends StatementGuard {
+  readonly allowsUnchecked = true
+  /** Set when the handler has ended and the connection is idle: the statements that the ORM may still send. */
+  #ending: RegExp | undefined
+
+  /** `direct` bypasses the guard. */
+  constructor(dialect: SqlDialect, direct: Send) {
+    super(dialect, () => wasRolledBack(dialect, direct))
+  }
+
+  override send<Text, Result>(text: Text, send: (text: Text | string) => Promise<Result>): Promise<Result> {
+    return this.#ending?.test(String(text)) ? send(text) : super.send(text, send)
+  }
+
+  /** Settles like the handler, once the connection is idle. Fails if the transaction must not commit. */
+  async enclose<Result>(handler: Promise<Result>): Promise<Result> {
+    try {
+      const result = await handler
+      this.revocation = over
+      await this.finish()
+      this.#ending = COMMIT_OR_ROLLBACK
+      return result
+    } catch (error) {
+      this.revocation = over
+      // One operation of an ORM may be several statements. After a ROLLBACK between them, the rest would commit.
+      await this.settled
+      this.#ending = ROLLBACK
+      throw error
+    }
+  }
+
+  protected async sendInTurn<Text, Result>(
+    text: Text,
+    send: (text: Text) => Promise<Result>,
+  ): Promise<Result> {
+    this.checkNotRevoked()
+    if (this.rollbackOnly) throw this.rollbackOnly
+    if (typeof text === 'string' && rollsBack(text, this.syntax))
+      this.rollbackOnly = txError('TX_ENDED_WITHIN', 'the handler has rolled its transaction back')
+
+    try {
+      return await send(text)
+    } catch (error) {
+      this.noteError(error)
+      throw error
+    }
+  }
+
+  protected override noteError(error: unknown): void {
+    const kind = classifySqlError(this.syntax, driverErrorOf(error))
+    // This is how the barrier finds a duplicate on MySQL, where it fails only the statement.
+    if (this.syntax === 'mysql' && kind === 'duplicate-key') return
+    // The earlier error says why PostgreSQL refuses statements.
+    if (this.unchecked && kind === 'transaction-aborted') return
+    super.noteError(error)
+  }
+}
+
+function over(): Error {
+  return txError('TX_OVER', 'a transaction of the inbox was used after its handler had ended')
+}
+
+/** True if the text rolls the transaction back, however the session reads backslashes. */
+function rollsBack(text: string, dialect: SqlDialect): boolean {
+  const isRollback = ({ kind, keywords }: Control): boolean =>
+    kind === 'rollback' || /^(?:rollback|abort) .*\bchain\b/.test(keywords)
+  return BACKSLASH_QUOTES[dialect].every((quotes) =>
+    classify(text, dialect, quotes).controls.some(isRollback),
+  )
+}
+
+async function wasRolledBack(dialect: SqlDialect, direct: Send): Promise<boolean> {
+  // PostgreSQL turns the COMMIT of a failed transaction into a ROLLBACK, and the ORM would report success.
+  const canCommit = dialect === 'postgres' ? direct('select 1').then(() => true) : isOpen(dialect, direct)
+  // Without an answer, nothing shows that the transaction is open.
+  return !(await canCommit.catch(() => false))
+}
