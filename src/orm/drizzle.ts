@@ -13,6 +13,7 @@ import type {
   TransactionOptions,
 } from './orm.ts'
 import { isPgPool, type PgPool, whileOpen } from './pg.ts'
+import { checkPrivateMembers, replaceMethod } from './private-members.ts'
 import { driverProxy } from './proxy/driver-proxy.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
@@ -77,6 +78,20 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       : undefined
   if (checkout === undefined && (kind === 'NodePgDatabase' || kind === 'MySql2Database'))
     throw unsupported(where, 'Drizzle on a single connection', 'give drizzle() a pool')
+  if (kind === 'PostgresJsDatabase')
+    checkPrivateMembers('Drizzle', {
+      'session.prepareQuery': hasMethods(db.session, 'prepareQuery'),
+      'session.client.unsafe': hasMethods(db.session?.client, 'unsafe'),
+    })
+
+  // Only a transaction shows whether `lending` works.
+  let isChecked = false
+  const checkTaken = (isTaken: boolean): void => {
+    if (!isChecked)
+      checkPrivateMembers('Drizzle', { 'a transaction() that takes its connection at once': isTaken })
+    isChecked = true
+  }
+
   return {
     name: 'Drizzle',
     dialect,
@@ -92,8 +107,13 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       const { isolation } = options
       const config = isolation && { isolationLevel: isolation }
       if (dialect === 'sqlite') return db.transaction(work, config)
-      if (checkout) return onOwnConnection(dialect, checkout, options, () => db.transaction(work, config))
-      return onPostgresJs(db, config, options, work)
+      if (!checkout) return onPostgresJs(db, config, options, work)
+      return onOwnConnection(dialect, checkout, options, (isTaken) =>
+        db.transaction((own) => {
+          checkTaken(isTaken())
+          return work(own)
+        }, config),
+      )
     },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
@@ -129,7 +149,7 @@ async function onOwnConnection<Result>(
   dialect: Exclude<SqlDialect, 'sqlite'>,
   checkout: Method,
   options: TransactionOptions,
-  transact: () => Promise<Result>,
+  transact: (isTaken: () => boolean) => Promise<Result>,
 ): Promise<Result> {
   const taken = await take(dialect, checkout)
   const { connection } = taken
@@ -213,8 +233,11 @@ async function borrow(db: Drizzle, dialect: SqlDialect, checkout: Method): Promi
     bind: (proxy) =>
       new Promise((resolve, reject) => {
         const keepOpen = (transaction: Drizzle): Promise<never> => new Promise(() => resolve(transaction))
-        lending(checkout, proxy, (checkTaken) =>
-          db.transaction(async (transaction) => keepOpen(checkTaken(transaction))),
+        lending(checkout, proxy, (isTaken) =>
+          db.transaction(async (transaction) => {
+            if (isTaken()) return keepOpen(transaction)
+            throw unsupported('tx.use: the database', 'this version of Drizzle', 'pass its pool')
+          }),
         ).catch(reject)
       }),
   }
@@ -222,27 +245,22 @@ async function borrow(db: Drizzle, dialect: SqlDialect, checkout: Method): Promi
 
 /**
  * Drizzle cannot be given a connection, but `transaction` asks the pool for one before it returns. The pool's method is
- * replaced for the duration of that synchronous call. `checkTaken` throws if Drizzle has not called it.
+ * replaced for the duration of that synchronous call. `isTaken` tells whether Drizzle has called it.
  */
 function lending<Result>(
-  [pool, name]: Method,
+  checkout: Method,
   connection: object,
-  transact: (checkTaken: (transaction: Drizzle) => Drizzle) => Promise<Result>,
+  transact: (isTaken: () => boolean) => Promise<Result>,
 ): Promise<Result> {
   let isTaken = false
-  const own = Object.getOwnPropertyDescriptor(pool, name)
-  Reflect.set(pool, name, (callback?: (error: null, lent: object) => void): unknown => {
+  const restore = replaceMethod(checkout, ([callback]) => {
     isTaken = true
-    return callback ? callback(null, connection) : Promise.resolve(connection)
+    return typeof callback === 'function' ? callback(null, connection) : Promise.resolve(connection)
   })
   try {
-    return transact((transaction) => {
-      if (isTaken) return transaction
-      throw unsupported('tx.use: the database', 'this version of Drizzle', 'pass its pool')
-    })
+    return transact(() => isTaken)
   } finally {
-    if (own) Object.defineProperty(pool, name, own)
-    else Reflect.deleteProperty(pool, name)
+    restore()
   }
 }
 

@@ -3,6 +3,7 @@ import { releasing } from './failed-transaction.ts'
 import { mysqlQuery } from './mysql2.ts'
 import type { BorrowedConnection, Orm, Query, Send } from './orm.ts'
 import { pgQuery } from './pg.ts'
+import { checkPrivateMembers } from './private-members.ts'
 import type { Guard } from './proxy/guard.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
@@ -51,6 +52,8 @@ export function knexOrm(where: string, knex: Knex): Orm {
   if (knex.isTransaction) throw unsupported(where, 'a transaction of Knex', 'pass the Knex instance')
   if (client.pool === undefined)
     throw unsupported(where, 'Knex without a connection pool', 'give it the option connection')
+  checkPrivateMembers('Knex', { 'client._query': client._query, 'client.transaction': client.transaction })
+
   return {
     name: 'Knex',
     dialect,

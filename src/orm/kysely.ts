@@ -1,6 +1,7 @@
 import type { SqlDialect } from '../engines/index.ts'
 import { isUnanswered, untilAnswered } from './failed-transaction.ts'
 import type { Orm, TransactionOptions } from './orm.ts'
+import { checkPrivateMembers, replaceMethod } from './private-members.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Kysely {
@@ -34,6 +35,12 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
   if (dialect === undefined)
     throw unsupported(where, 'Kysely for SQL Server', 'use PostgreSQL, MySQL, MariaDB or SQLite')
   if (kysely.isTransaction) throw unsupported(where, 'a transaction of Kysely', 'pass the Kysely instance')
+  const executor = kysely.getExecutor()
+  checkPrivateMembers('Kysely', {
+    'getExecutor().provideConnection': hasMethods(executor, 'provideConnection'),
+    'getExecutor().withConnectionProvider': hasMethods(executor, 'withConnectionProvider'),
+  })
+
   return {
     name: 'Kysely',
     dialect,
@@ -53,7 +60,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
       }
       return dialect === 'postgres' ? onHeldConnection(kysely, transact) : transact(kysely)
     },
-    checkout: [kysely.getExecutor(), 'provideConnection'],
+    checkout: [executor, 'provideConnection'],
   }
 }
 
@@ -88,14 +95,15 @@ async function intercepted<Result>(
   const connection = await executor.provideConnection(async (provided) => provided)
   const { executeQuery } = connection
   const guard = guardOf((text) => executeQuery.call(connection, compiledQuery(text)))
-  connection.executeQuery = (query, ...rest) =>
-    guard.send(query.sql, () => executeQuery.call(connection, query, ...rest))
+  const restore = replaceMethod([connection, 'executeQuery'], (values, original) =>
+    guard.send((values[0] as { readonly sql: string }).sql, async () => original(...values)),
+  )
   try {
     return await work(transaction)
   } finally {
     // Statements that wait for the connection in Kysely's own queue come first, so the guard still refuses them.
     await executor.provideConnection(async (provided) => provided).catch(() => {})
-    connection.executeQuery = executeQuery
+    restore()
   }
 }
 

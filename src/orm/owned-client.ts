@@ -4,6 +4,7 @@ import { type Drizzle, drizzleOrm, isDrizzle } from './drizzle.ts'
 import type { Method, Orm } from './orm.ts'
 import { isPgPool } from './pg.ts'
 import { isPrisma, type PrismaClient, prismaOrm } from './prisma.ts'
+import { checkPrivateMembers, replaceMethod } from './private-members.ts'
 import { hasMethods } from './shape.ts'
 import { type DataSource, isDataSource, typeOrm } from './typeorm.ts'
 
@@ -132,6 +133,9 @@ function typeOrmParts(where: string, source: DataSource, check: Check | undefine
   }
   // TypeORM binds a `BaseEntity` to the source that was initialized last, where its `save()` would then write every row.
   for (const { target } of own.entityMetadatas) target.useDataSource?.(null)
+  checkPrivateMembers('TypeORM', {
+    'driver.obtainMasterConnection': hasMethods(own.driver, 'obtainMasterConnection'),
+  })
   if (check) checkBefore([own.driver, 'obtainMasterConnection'], check)
   const { cache, type } = source.options as {
     readonly type?: string
@@ -160,19 +164,17 @@ function ignoreErrorEvents(pool: EventEmitter): void {
 }
 
 /** The method either takes a callback or returns a promise. */
-function checkBefore([target, name]: Method, check: Check): void {
-  const own = Object.getOwnPropertyDescriptor(target, name)
-  function checked(this: unknown, ...values: unknown[]): unknown {
-    // Looked up on each call: instrumentation may patch the prototype later.
-    const proceed = (): unknown =>
-      Reflect.apply(own?.value ?? Object.getPrototypeOf(target)[name], this, values)
-    const [pending, callback] = [check(), values[0]]
-    if (!pending) return proceed()
-    if (typeof callback !== 'function') return pending.then(proceed)
-    pending.then(proceed).catch((error) => callback(error))
+function checkBefore(checkout: Method, check: Check): void {
+  replaceMethod(checkout, (values, original) => {
+    const pending = check()
+    if (!pending) return original(...values)
+
+    const [callback] = values
+    const result = pending.then(() => original(...values))
+    if (typeof callback !== 'function') return result
+    result.catch((error) => callback(error))
     return undefined
-  }
-  Reflect.defineProperty(target, name, { value: checked, writable: true, configurable: true })
+  })
 }
 
 async function closeDriver(driver: object): Promise<unknown> {

@@ -5,6 +5,7 @@ import type { SqlDialect } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
 import { untilAnswered } from './failed-transaction.ts'
 import type { HeldConnection, Interceptor, Orm, Query } from './orm.ts'
+import { checkPrivateMembers } from './private-members.ts'
 import type { Guard } from './proxy/guard.ts'
 import { hasMethods } from './shape.ts'
 
@@ -58,9 +59,24 @@ export function isPrisma(client: object): client is PrismaClient {
 }
 
 export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
-  const [row] = await prisma.$queryRawUnsafe(PROBE)
+  // Only an extension sees the members of an operation.
+  let hasInternalParams = true
+  const $allOperations = ({ args, query, __internalParams }: Operation): Promise<unknown> => {
+    hasInternalParams = __internalParams !== undefined
+    return query(args)
+  }
+  const extended = hasMethods(prisma, '$extends') ? prisma.$extends({ query: { $allOperations } }) : prisma
+  const [row] = await extended.$queryRawUnsafe(PROBE)
   const dialect = DIALECTS[String(Object.values(row!)[0])]!
+
   const timeoutMs = prisma._engineConfig?.transactionOptions?.timeout
+  checkPrivateMembers('Prisma', {
+    '_engineConfig.transactionOptions.timeout': timeoutMs,
+    '_extensions.isEmpty': extended._extensions?.isEmpty,
+    $parent: extended.$parent,
+    __internalParams: hasInternalParams,
+  })
+
   return {
     name: 'Prisma',
     dialect,

@@ -1,10 +1,13 @@
 import type { SqlDialect } from '../engines/index.ts'
 import type { Orm, PooledConnection, Query } from './orm.ts'
+import { checkPrivateMembers } from './private-members.ts'
 import type { Guard } from './proxy/guard.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Sequelize {
   readonly options: { readonly dialectOptions?: { readonly prependSearchPath?: boolean } }
+  /** Not public. */
+  readonly dialect?: { readonly Query?: { readonly prototype: Partial<Statement> } }
   readonly connectionManager: {
     getConnection(options: { readonly type: 'write' }): Promise<object>
     releaseConnection(connection: object): unknown
@@ -62,6 +65,8 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
       'Sequelize on SQLite in memory, where transactions share one connection',
       'use a file',
     )
+  checkPrivateMembers('Sequelize', { 'Query.run': sequelize.dialect?.Query?.prototype.run })
+
   return {
     name: 'Sequelize',
     dialect,

@@ -3,6 +3,7 @@ import { releasing } from './failed-transaction.ts'
 import { TransactionEnded } from './open-check.ts'
 import type { BorrowedConnection, Orm, PooledConnection, TransactionOptions } from './orm.ts'
 import { CHECKED_COMMIT, pgInsert } from './pg.ts'
+import { checkPrivateMembers } from './private-members.ts'
 import { overriding } from './proxy/callbacks.ts'
 import { driverProxy } from './proxy/driver-proxy.ts'
 import { hasMethods, unsupported } from './shape.ts'
@@ -53,6 +54,8 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
   if (!source.isInitialized)
     throw unsupported(where, 'a DataSource that is not initialized', 'await its initialize() first')
   if (dialect === 'sqlite') return onSqlite(source)
+  checkPrivateMembers('TypeORM', { 'a QueryRunner.query that calls connect': await usesConnect(source) })
+
   return {
     name: 'TypeORM',
     dialect,
@@ -82,6 +85,15 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
     borrow: () => borrow(source),
     checkout: [source, 'createQueryRunner'],
   }
+}
+
+/** Whether the statements of a query runner follow a replaced `connect`. If they do, this one is never sent. */
+async function usesConnect(source: DataSource): Promise<boolean> {
+  const refusal = new Error('no connection')
+  const runner = Object.assign(source.createQueryRunner(), { connect: () => Promise.reject(refusal) })
+  const result = await runner.query('select 1', [], true).catch((error: unknown) => error)
+  await runner.release()
+  return result === refusal
 }
 
 /** A transaction is an `EntityManager`, or its `QueryRunner`. */

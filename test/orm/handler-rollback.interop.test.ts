@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import pg from 'pg'
 import { describe, expect, it } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { closing, expectFailure, openShop, recordingTopic } from './databases.ts'
@@ -8,7 +10,7 @@ const ROLL_BACK = {
   knex: (tx) => tx.rollback(),
   sequelize: (tx) => tx.rollback(),
   typeorm: (tx) => tx.queryRunner.rollbackTransaction(),
-  driver: (tx) => tx.query('Rollback work'),
+  driver: (tx) => tx.query('/* declined */ Rollback work'),
 }
 
 describe.each([
@@ -49,6 +51,39 @@ it('a handler that commits a failed transaction of PostgreSQL fails', async () =
   })
   await expect(handler({}, DELIVERY)).rejects.toThrow('already complete')
   expect(await ids()).toEqual([])
+})
+
+it.each([
+  ['postgres', (tx, text) => tx.query(new pg.Query(text))],
+  ['mysql', (tx, text) => tx.connection.query(text)],
+])(
+  'a statement that reports by events belongs to the transaction of its handler on %s',
+  async (dialect, send) => {
+    const { client, ids } = await openShop('driver', dialect)
+    const inbox = await closing(openInbox(client))
+    const insert = async (tx, id) => once(send(tx, `insert into item values (${id})`), 'end')
+    const kept = []
+    await inbox.idempotent('c', async (_, tx) => {
+      await Promise.all([insert(tx, 1), insert(tx, 2)])
+      tx.release()
+      kept.push(tx)
+    })({}, DELIVERY)
+
+    await expect(insert(kept[0], 3)).rejects.toMatchObject({ code: 'TX_OVER' })
+    expect(await ids()).toEqual([1, 2])
+  },
+)
+
+it('a handler can stream a prepared statement of mysql2 behind another statement', async () => {
+  const { client, insert } = await openShop('driver', 'mysql')
+  const inbox = await closing(openInbox(client))
+  const rows = []
+  await inbox.idempotent('c', async (_, tx) => {
+    const inserted = insert(tx, 1)
+    rows.push(...(await tx.connection.execute('select item_id from item').stream().toArray()))
+    await inserted
+  })({}, DELIVERY)
+  expect(rows).toEqual([{ item_id: 1 }])
 })
 
 it('a Prisma extension that batches each operation moves nothing out of a transaction of fenbu', async () => {

@@ -1,4 +1,4 @@
-import type { Method, Orm } from '../../orm/internal.ts'
+import { type Method, type Orm, replaceMethod } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { type Context, currentContext, inContext } from './context.ts'
 
@@ -73,7 +73,7 @@ export class InboxBypassWarning {
 
 /** Pools emit their events in the async context of whichever caller has released a connection, so the method is wrapped. */
 function observe([target, name]: Method, listener: () => void): () => void {
-  const entry = observed.get(target) ?? wrap(target, name)
+  const entry = observed.get(target) ?? wrap([target, name])
   observed.set(target, entry)
   entry.listeners.add(listener)
   return () => {
@@ -83,21 +83,11 @@ function observe([target, name]: Method, listener: () => void): () => void {
   }
 }
 
-function wrap(target: object, name: string): Observed {
+function wrap(checkout: Method): Observed {
   const listeners = new Set<() => void>()
-  const own = Object.getOwnPropertyDescriptor(target, name)
-  function wrapper(this: unknown, ...values: unknown[]): unknown {
+  const restore = replaceMethod(checkout, (values, original) => {
     for (const listener of listeners) listener()
-    // Looked up on each call: instrumentation may patch the prototype later.
-    return Reflect.apply(own?.value ?? Object.getPrototypeOf(target)[name], this, values)
-  }
-  if (!own?.get) Reflect.defineProperty(target, name, { value: wrapper, writable: true, configurable: true })
-  return {
-    listeners,
-    restore() {
-      if (Reflect.get(target, name) !== wrapper) return
-      if (own) Object.defineProperty(target, name, own)
-      else Reflect.deleteProperty(target, name)
-    },
-  }
+    return original(...values)
+  })
+  return { listeners, restore }
 }
