@@ -62,7 +62,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'statements that were not awaited miss the commit',
-    find: 'if (this.#pending > 0) await this.#last',
+    find: 'if (this.#pending > 0) await this.settled',
     replace: '',
     why: 'Only some of the accepted statements would commit.',
     ...GUARD,

@@ -1,6 +1,6 @@
 import { BACKSLASH_QUOTES } from '../../base/index.ts'
 import { classifySqlError, type SqlDialect } from '../../engines/index.ts'
-import { driverErrorOf, isOpen, type Send } from '../../orm/internal.ts'
+import { driverErrorOf, isOpen, type Send, type Sender } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { StatementGuard } from '../resource/proxy/statement-guard.ts'
 import { type Control, classify } from '../resource/proxy/transaction-control.ts'
@@ -23,7 +23,7 @@ export class HandlerGuard extends StatementGuard {
     super(dialect, () => wasRolledBack(dialect, direct))
   }
 
-  override send<Text, Result>(text: Text, send: (text: Text | string) => Promise<Result>): Promise<Result> {
+  override send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     return this.#ending?.test(String(text)) ? send(text) : super.send(text, send)
   }
 
@@ -44,10 +44,7 @@ export class HandlerGuard extends StatementGuard {
     }
   }
 
-  protected async sendInTurn<Text, Result>(
-    text: Text,
-    send: (text: Text) => Promise<Result>,
-  ): Promise<Result> {
+  protected async sendInTurn<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.checkNotRevoked()
     if (this.rollbackOnly) throw this.rollbackOnly
     if (typeof text === 'string' && rollsBack(text, this.syntax))

@@ -1,5 +1,5 @@
 import { BACKSLASH_QUOTES, type SqlSyntax } from '../../../base/index.ts'
-import { isReadOnlyError } from '../../../orm/internal.ts'
+import { isReadOnlyError, type Sender } from '../../../orm/internal.ts'
 import { txError } from '../../errors.ts'
 import { type RollbackCheck, StatementGuard } from './statement-guard.ts'
 import { type Classified, type Control, classify, ISOLATION_LEVELS } from './transaction-control.ts'
@@ -45,7 +45,7 @@ export class BranchGuard extends StatementGuard {
     this.#connection = connection
   }
 
-  override send<Text, Result>(text: Text, send: (text: Text | string) => Promise<Result>): Promise<Result> {
+  override send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.sent++
     this.mayHaveNotified ||= this.syntax === 'postgres' && typeof text === 'string' && /notify/i.test(text)
     return super.send(text, send)
@@ -77,10 +77,7 @@ export class BranchGuard extends StatementGuard {
     super.checkMayCommit()
   }
 
-  protected async sendInTurn<Text, Result>(
-    text: Text,
-    send: (text: Text | string) => Promise<Result>,
-  ): Promise<Result> {
+  protected async sendInTurn<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.checkNotRevoked()
     const source = typeof text === 'string' ? text : ''
     const classified = this.#classify(source) ?? (await this.#classifyBySettings(source))

@@ -1,5 +1,5 @@
 import { type SqlSyntax, shownError } from '../../../base/index.ts'
-import { driverErrorOf, type Guard } from '../../../orm/internal.ts'
+import { driverErrorOf, type Guard, type Sender } from '../../../orm/internal.ts'
 import { isConflict, txError } from '../../errors.ts'
 import { isSingleDml } from './transaction-control.ts'
 
@@ -24,9 +24,10 @@ export abstract class StatementGuard implements Guard {
   protected rollbackOnly: Error | undefined
   /** A failed statement, until the server has been asked whether the transaction has survived it. */
   protected unchecked: { readonly error: unknown } | undefined
+  /** Resolves when every accepted statement has been answered or refused. */
+  protected settled: Promise<void> | undefined
   readonly #wasRolledBack: RollbackCheck | undefined
   #pending = 0
-  #last: Promise<void> | undefined
   /** The function has returned: statements that it did not await still belong to the transaction. */
   #isDraining = false
 
@@ -40,15 +41,15 @@ export abstract class StatementGuard implements Guard {
     return this.#pending === 0 && this.unchecked === undefined
   }
 
-  send<Text, Result>(text: Text, send: (text: Text | string) => Promise<Result>): Promise<Result> {
+  send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     const revoked = this.revocation()
     if (revoked) return Promise.reject(revoked)
     if (this.isIdle && !this.rollbackOnly && typeof text === 'string' && isSingleDml(text))
       return this.#sendPlain(text, send)
 
     const done =
-      this.#pending++ === 0 ? this.#send(text, send) : this.#last!.then(() => this.#send(text, send))
-    this.#last = done.then(this.#ended, this.#ended)
+      this.#pending++ === 0 ? this.#send(text, send) : this.settled!.then(() => this.#send(text, send))
+    this.settled = done.then(this.#ended, this.#ended)
     return done
   }
 
@@ -65,7 +66,7 @@ export abstract class StatementGuard implements Guard {
   /** Waits for the statements that were accepted, and fails if the transaction must not commit. */
   async finish(): Promise<void> {
     this.#isDraining = true
-    if (this.#pending > 0) await this.#last
+    if (this.#pending > 0) await this.settled
     this.#isDraining = false
 
     if (this.unchecked) await this.#checkLastError()
@@ -76,15 +77,7 @@ export abstract class StatementGuard implements Guard {
    * Sends a statement whose turn has come, unless the connection is revoked or the transaction is rollback-only. It passes a
    * failure to `noteError`. The usual statement, a single one without transaction control, does not come here.
    */
-  protected abstract sendInTurn<Text, Result>(
-    text: Text,
-    send: (text: Text | string) => Promise<Result>,
-  ): Promise<Result>
-
-  /** Resolves when every accepted statement has been answered or refused. */
-  protected get settled(): Promise<void> | undefined {
-    return this.#last
-  }
+  protected abstract sendInTurn<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result>
 
   protected noteError(error: unknown): void {
     if (this.#wasRolledBack) this.unchecked = { error }
@@ -100,7 +93,7 @@ export abstract class StatementGuard implements Guard {
   }
 
   /** `#send` for the usual statement, with fewer promises: each costs a call of the AsyncLocalStorage hooks. */
-  #sendPlain<Text, Result>(text: Text, send: (text: Text) => Promise<Result>): Promise<Result> {
+  #sendPlain<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     let done: Promise<Result>
     this.#pending++
     try {
@@ -108,23 +101,20 @@ export abstract class StatementGuard implements Guard {
     } catch (error) {
       done = Promise.reject(error)
     }
-    this.#last = done.then(this.#ended, (error) => {
+    this.settled = done.then(this.#ended, (error) => {
       this.noteError(error)
       this.#ended()
     })
     return done
   }
 
-  #send<Text, Result>(text: Text, send: (text: Text | string) => Promise<Result>): Promise<Result> {
+  #send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     // PostgreSQL refuses the statements of a failed transaction itself, until a rollback to a savepoint repairs it.
     if (!this.unchecked || this.syntax === 'postgres') return this.sendInTurn(text, send)
     return this.#sendAfterCheck(text, send)
   }
 
-  async #sendAfterCheck<Text, Result>(
-    text: Text,
-    send: (text: Text | string) => Promise<Result>,
-  ): Promise<Result> {
+  async #sendAfterCheck<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.checkNotRevoked()
     await this.#checkLastError()
     return this.sendInTurn(text, send)
