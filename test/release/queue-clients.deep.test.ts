@@ -1,0 +1,86 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { seededRandom } from '../../sim/simulator/index.ts'
+import * as currentCore from '../../src/mq/core/index.ts'
+import * as currentClient from '../../src/mq/index.ts'
+import { type EmbeddedBroker, startEmbeddedBroker } from '../mq/embedded-broker.ts'
+import { MemoryPages } from '../mq/memory-pages.ts'
+import { buildRelease } from './released-build.js'
+
+let broker: EmbeddedBroker
+let releasedCore: typeof currentCore
+let releasedClient: typeof currentClient
+
+beforeAll(async () => {
+  const directory = await buildRelease('ee3025e4')
+  const load = (path) => import(pathToFileURL(join(directory, 'dist', path)).href)
+  releasedCore = await load('mq/core/index.js')
+  releasedClient = await load('mq/index.js')
+  broker = await startEmbeddedBroker()
+}, 600_000)
+afterAll(() => broker.stop())
+
+function open({ connect }) {
+  const mq = connect(`amqp://127.0.0.1:${broker.port}`)
+  onTestFinished(() => mq.close())
+  return mq
+}
+
+/** The digest and the snapshot of a member that has applied the entries. */
+function stateAfter({ Broker, BrokerMachine, resolveBrokerOptions }, entries) {
+  const world = { log: {}, pages: new MemoryPages(), random: seededRandom('member'), soon() {}, wakeAt() {} }
+  const machine = new BrokerMachine(new Broker(world, resolveBrokerOptions(), '0'))
+  for (const entry of entries)
+    machine.apply({ ...entry, data: new Uint8Array(Buffer.from(entry.data, 'hex')) })
+  const cursor = machine.snapshot()
+  const chunks = []
+  for (let chunk = cursor.next(4_096); chunk; chunk = cursor.next(4_096)) chunks.push(Buffer.from(chunk))
+  cursor.close()
+  return { digest: machine.digest(), snapshot: Buffer.concat(chunks).toString('hex') }
+}
+
+it.each([1, 3])(
+  'a member of 0.2.0 and a current one reach the same state from dead letters of version %i',
+  (version) => {
+    const entries = JSON.parse(readFileSync(`test/mq/fixtures/dead-letter-log-${version}.json`, 'utf8'))
+    expect(stateAfter(currentCore, entries)).toEqual(stateAfter(releasedCore, entries))
+    expect(stateAfter(currentCore, entries.slice(0, -1))).not.toEqual(stateAfter(releasedCore, entries))
+  },
+)
+
+it.each([
+  ['upgrade', () => [releasedClient, currentClient]],
+  ['rollback', () => [currentClient, releasedClient]],
+])('a temporary subscription keeps its retries across one %s', async (name, versionsOf) => {
+  const attempts = []
+  const failTwice = (_event, { attempt }) => {
+    attempts.push(attempt)
+    if (attempt < 3) throw new Error('again')
+  }
+  const options = { expiresMs: 60_000, retryDelaysMs: [1_000, 1_000] }
+  const [before, after] = versionsOf().map((version) => open(version).topic(name))
+
+  const first = await before.subscribe('page', failTwice, options)
+  await before.publish('x', { expiresMs: 60_000 })
+  await expect.poll(() => attempts).toEqual([1])
+  await first.close()
+  await after.subscribe('page', failTwice, options)
+  await expect.poll(() => attempts).toEqual([1, 2, 3])
+})
+
+it('consumers of 0.2.0 and current ones share the partitions of an ordered queue', async () => {
+  const options = { ordered: true, partitions: 4 }
+  const owners = new Map()
+  const queues = [releasedClient, currentClient, currentClient].map((version) =>
+    open(version).queue('steps', options),
+  )
+  for (const [at, queue] of queues.entries()) await queue.consume((_, { key }) => void owners.set(key, at))
+
+  const busyConsumers = async () => {
+    await Promise.all(Array.from({ length: 32 }, (_, key) => queues[0].send(0, { key: `${key}` })))
+    return new Set(owners.values()).size
+  }
+  await expect.poll(busyConsumers, { interval: 300 }).toBe(3)
+})
