@@ -56,7 +56,8 @@ describe('the logger of an application', () => {
     for (const engine of ['amqp', 'zookeeper'])
       for (const event of ['connection.lost', 'connection.restored']) await seen({ event, engine })
     await app.lock('held at the end')
-    await app.close({ timeoutMs: 0 })
+    await app.locks.close()
+    await app.close()
     expect(records.filter(({ event }) => event === 'lock.lost')).toHaveLength(1)
   })
 

@@ -17,10 +17,12 @@ export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, se
   async function withNest({ imports = [], providers = [], options = {} }, use) {
     const root = FenbuModule.forRoot({ url: serverUrl(), consume: { timeoutMs: 60_000 }, ...options })
     const entries = []
+    // An earlier test of this process may have left a count of suppressed records.
+    const isOwn = (args) => args.at(-1) === 'fenbu' && !args[0].includes('event=log.suppressed')
     const write =
       (level) =>
       (...args) =>
-        args.at(-1) === 'fenbu' && entries.push([level, ...args.slice(0, -1)])
+        isOwn(args) && entries.push([level, ...args.slice(0, -1)])
     const logger = { log: write('log'), warn: write('warn'), error: write('error') }
     const nest = await core.NestFactory.createApplicationContext(
       moduleOf('Root', { imports: [...imports, root], providers }),
