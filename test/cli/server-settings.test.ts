@@ -10,6 +10,7 @@ import { connect as connectTls } from 'node:tls'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
+import { RawClient } from '../coordination/raw-client.ts'
 import { Client } from '../mq/client.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
@@ -23,7 +24,14 @@ async function settingsFile(settings: unknown): Promise<{ readonly folder: strin
 
 describe('a server takes its options', () => {
   it('from the command line before the environment, and from there before a file', async () => {
-    const { folder, file } = await settingsFile({ port: 1, data: 'nowhere', 'tick-ms': 500, zookeeper: 0 })
+    const { folder, file } = await settingsFile({
+      port: 1,
+      data: 'nowhere',
+      'tick-ms': 500,
+      zookeeper: 0,
+      'max-sessions': 1,
+      'max-watch-bytes': '1KiB',
+    })
     const server = spawn(process.execPath, ['dist/cli/main.js', 'server', '--port', '0'], {
       env: {
         ...process.env,
@@ -42,6 +50,10 @@ describe('a server takes its options', () => {
     await client.ready()
     // Twenty times the tick in the file.
     expect(client.session?.timeoutMs).toBe(10_000)
+
+    const second = await RawClient.open(Number(new URL(own).port))
+    second.hello()
+    expect(await second.rest()).toHaveLength(0)
   })
 
   it('for virtual hosts, memory and the superuser', async () => {

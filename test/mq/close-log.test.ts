@@ -34,9 +34,9 @@ it('fenbu server logs why it closed a channel or a connection, one line each and
   for (const channel of channels) channel.publish('no\nsuch', '', 'x')
   await Promise.allSettled(channels.map((channel) => channel.next('basic.ack')))
 
-  await expect(looping.count('missing')).rejects.toThrow()
+  await expect(looping.count('missing')).rejects.toMatchObject({ replyCode: 404 })
   await (await Client.open(port)).close()
-  await expect(Client.open(port, { password: 'wrong' })).rejects.toThrow()
+  await expect(Client.open(port, { password: 'wrong' })).rejects.toMatchObject({ replyCode: 403 })
   await expect(Client.open(port, { channelMax: 101 })).rejects.toThrow('--amqp-max-channels')
   // This client sends no heartbeats.
   await Client.open(port, { heartbeatSeconds: 1 })

@@ -6,7 +6,7 @@ import { mqClientError } from './errors.ts'
 import { membersName } from './partitions.ts'
 import type { RunStep, Step } from './topology.ts'
 
-export interface Subscription {
+interface Subscription {
   readonly exchange: string
   readonly topic: string
   readonly subscriber: string
