@@ -10,7 +10,10 @@ const REPEATING = [
 ]
 
 /** Compares what the callers saw with the recorded runs of the handlers. Returns a sentence for each violation. */
-export function violationsOf({ options, calls, sharesStore }, { results, runs, inFlight, unanswered }): string[] {
+export function violationsOf(
+  { options, calls, sharesStore },
+  { results, runs, inFlight, unanswered },
+): string[] {
   const violations = []
   if (results.length < calls.length) violations.push('a call never ended')
   if (inFlight > 0) violations.push('a provider still has a call in flight')

@@ -94,15 +94,13 @@ class Simulation {
       maxEntries: 100,
       maxBytes: 2 ** 20,
     })
-    const slow =
-      (method) =>
-      async (key, value) => {
-        await this.#sleep(2)
-        const entry = await store[method](key, value)
-        if (method !== 'begin') this.#unanswered.delete(key)
-        else if (entry === undefined) this.#unanswered.add(key)
-        return entry
-      }
+    const slow = (method) => async (key, value) => {
+      await this.#sleep(2)
+      const entry = await store[method](key, value)
+      if (method !== 'begin') this.#unanswered.delete(key)
+      else if (entry === undefined) this.#unanswered.add(key)
+      return entry
+    }
     const { ttlMs, maxAnswerBytes } = store
     return {
       id: 'shared',

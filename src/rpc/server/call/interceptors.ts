@@ -73,7 +73,7 @@ export async function runIntercepted(
       // The caller may have cancelled while an interceptor was waiting.
       if (call.aborted) call.signal.throwIfAborted()
       checkUpload?.(args.at(-1))
-      return around(args, () => resultOf(chain, call, args))
+      return around(args, () => handlerResult(call, args, chain))
     },
   })
 
@@ -97,7 +97,12 @@ function rereadCheck(upload: StreamReader): (given: unknown) => void {
   }
 }
 
-async function resultOf(chain: Chain, call: ServerCall, args: readonly unknown[]): Promise<CallResult> {
+/** Runs the handler. `owner` takes over its stream at once, before the stream can emit an error. */
+export async function handlerResult(
+  call: ServerCall,
+  args: readonly unknown[],
+  owner: Pick<Chain, 'own'>,
+): Promise<CallResult> {
   let result = call.provided.run(...args)
   try {
     if (isThenable(result)) result = await result
@@ -105,7 +110,7 @@ async function resultOf(chain: Chain, call: ServerCall, args: readonly unknown[]
     // The handler returned another service's call, which may have turned out to be a stream.
     if (!isAsyncIterable(result) || !isFenbuError(error, 'RPC_IS_A_STREAM')) throw error
   }
-  return isAsyncIterable(result) ? chain.own(result) : { type: 'value', value: result }
+  return isAsyncIterable(result) ? owner.own(result) : { type: 'value', value: result }
 }
 
 /** Returns the call as application code receives it. */

@@ -21,8 +21,7 @@ export class KeyLock implements Deadline {
   readonly key: string
   readonly #locks: KeyLocks
   readonly #call: ServerCall
-  readonly #released: Promise<KeyEntry | undefined>
-  #resolve: (entry: KeyEntry | undefined) => void = () => {}
+  readonly #duplicates: ((entry: KeyEntry | undefined) => void)[] = []
   #deadlineMs: number
   #isShielded = false
   /** The digest of the arguments as the caller sent them. */
@@ -36,9 +35,6 @@ export class KeyLock implements Deadline {
     this.#locks = locks
     this.#call = call
     this.#deadlineMs = call.deadline
-    this.#released = new Promise((resolve) => {
-      this.#resolve = resolve
-    })
     locks.held.set(key, this)
     call.attach(this)
   }
@@ -53,7 +49,7 @@ export class KeyLock implements Deadline {
       this.#deadlineMs = duplicate.deadline
       if (this.#isShielded) this.#arm()
     }
-    return await this.#released
+    return await new Promise((resolve) => this.#duplicates.push(resolve))
   }
 
   /** Called before the key is looked up. `digest` covers the arguments of the handler. */
@@ -84,7 +80,7 @@ export class KeyLock implements Deadline {
     this.#locks.held.delete(this.key)
     this.#locks.deadlines.remove(this)
     this.#call.detach(this)
-    this.#resolve(entry)
+    for (const resolve of this.#duplicates) resolve(entry)
   }
 
   #arm(): void {

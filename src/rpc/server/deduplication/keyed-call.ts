@@ -6,7 +6,7 @@ import { publicFailureOf } from '../../public-failure.ts'
 import { OwnedStream } from '../../transport/owned-stream.ts'
 import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import { failureForCaller, type HandlerFailure } from '../call/failure.ts'
-import { type ProviderInterceptor, runIntercepted } from '../call/interceptors.ts'
+import { handlerResult, type ProviderInterceptor, runIntercepted } from '../call/interceptors.ts'
 import type { ServerCall } from '../call/server-call.ts'
 import { isAsyncIterable } from '../call/thenable.ts'
 import type { DedupeStore } from './dedupe-store.ts'
@@ -39,6 +39,13 @@ interface FirstClaim {
 
 /** The end of the whole interceptor chain. A value may be a stream. */
 type ChainEnd = PromiseSettledResult<unknown>
+
+const STREAM_OWNER = {
+  own: (source: AsyncIterable<unknown>): CallResult => ({
+    type: 'stream',
+    messages: new OwnedStream(source),
+  }),
+}
 
 /**
  * One call with an idempotency key, on its way through the interceptors. The key is claimed when the last interceptor first
@@ -73,8 +80,15 @@ export class KeyedCall {
   }
 
   async run(): Promise<unknown> {
-    const chain = runIntercepted(this.#interceptors, this.#call, (args, run) => this.#next(args, run))
-    const [end] = await Promise.allSettled([chain])
+    let end: ChainEnd
+    try {
+      const value = await (this.#interceptors.length === 0
+        ? this.#runAlone()
+        : runIntercepted(this.#interceptors, this.#call, (args, run) => this.#next(args, run)))
+      end = { status: 'fulfilled', value }
+    } catch (reason) {
+      end = { status: 'rejected', reason }
+    }
     this.#hasChainEnded = true
 
     try {
@@ -87,15 +101,25 @@ export class KeyedCall {
     }
   }
 
+  /** Runs a call without interceptors. An empty chain would only add promises, each of which is costly under async hooks. */
+  async #runAlone(): Promise<unknown> {
+    const call = this.#call
+    this.#claim = this.#claimKey(this.#sentDigest)
+    const claim = await this.#claim
+    if (claim.type === 'replay') return settleWith(decodeStored(claim.stored).handler)
+
+    const result = await handlerResult(call, call.args, STREAM_OWNER)
+    return result.type === 'stream' ? result.messages : result.value
+  }
+
   /** Runs in place of the handler, for each `next` of the last interceptor. */
   async #next(args: readonly unknown[], run: () => Promise<CallResult>): Promise<CallResult> {
     if (this.#hasChainEnded && this.#claim === undefined) return await this.#runInBackground(args)
 
-    this.#claim ??= this.#claimKey(args)
+    this.#claim ??= this.#claimKey(this.#digestOf(args))
     const claim = await this.#claim
     if (claim.type === 'replay')
       return { type: 'value', value: settleWith(decodeStored(claim.stored).handler) }
-    if (this.#interceptors.length === 0) return await run()
 
     try {
       const result = await run()
@@ -114,9 +138,8 @@ export class KeyedCall {
     return isAsyncIterable(value) ? { type: 'stream', messages: value } : { type: 'value', value }
   }
 
-  async #claimKey(args: readonly unknown[]): Promise<Claim> {
+  async #claimKey(digest: string): Promise<Claim> {
     const call = this.#call
-    const digest = this.#digestOf(args)
     const lock = this.#start
     if (!(lock instanceof KeyLock)) return this.#replayOf(lock, digest)
 
@@ -143,7 +166,6 @@ export class KeyedCall {
 
   /** The digest covers the handler's arguments, so that a user whom an interceptor adds to them is compared too. */
   #digestOf(args: readonly unknown[]): string {
-    if (this.#interceptors.length === 0) return this.#sentDigest
     try {
       return digestOf(args)
     } catch {
