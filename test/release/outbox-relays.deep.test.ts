@@ -1,12 +1,9 @@
-import { context, propagation, trace } from '@opentelemetry/api'
-import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
-import { W3CTraceContextPropagator } from '@opentelemetry/core'
-import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import * as current from '../../src/transaction/index.ts'
 import { openClient } from '../orm/clients.mjs'
 import { closing, openDatabase } from '../orm/databases.ts'
+import { inRequest, startSdk } from '../transaction/tracing.ts'
 import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 
 const VERSIONS = {
@@ -78,12 +75,7 @@ describe.each([
 
 describe.each(['postgres', 'mysql', 'sqlite'])(`on %s, a ${LATEST_RELEASE} relay`, (dialect) => {
   it('publishes an event with a trace, and leaves one with headers and the later ones of its key to a current relay', async () => {
-    trace.setGlobalTracerProvider(new BasicTracerProvider())
-    context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-    propagation.setGlobalPropagator(new W3CTraceContextPropagator())
-    onTestFinished(() => {
-      for (const api of [trace, context, propagation]) api.disable()
-    })
+    startSdk()
     const { url, query } = await openDatabase(dialect)
     const { client, transaction } = await closing(Promise.resolve(openClient('driver', url)))
     const sent = []
@@ -97,7 +89,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])(`on %s, a ${LATEST_RELEASE} relay
     const writer = await open('current')
     await writer.close()
     const headers = { tenant: 'a' }
-    await trace.getTracer('shop').startActiveSpan('request', () =>
+    await inRequest(() =>
       transaction(async (tx) => {
         await writer.publish(tx, plain, 'traced')
         await writer.publish(tx, plain, 'with headers', { headers })

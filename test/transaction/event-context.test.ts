@@ -1,12 +1,10 @@
-import { context, propagation, trace } from '@opentelemetry/api'
-import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
-import { W3CTraceContextPropagator } from '@opentelemetry/core'
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
+import { trace } from '@opentelemetry/api'
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
 import { openFileBank } from './file-bank.ts'
+import { inRequest, startSdk, stopSdk } from './tracing.ts'
 import { openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
 
 /** Each opens an outbox, and returns a function that commits one event. */
@@ -26,30 +24,6 @@ const OUTBOXES = {
     onTestFinished(() => transactions.close())
     return (event, options) => transactions.run((tx) => tx.publish(topic, event, options))
   },
-}
-
-function stopSdk() {
-  for (const api of [trace, context, propagation]) api.disable()
-}
-
-function startSdk(propagator = new W3CTraceContextPropagator()) {
-  const exported = new InMemorySpanExporter()
-  trace.setGlobalTracerProvider(
-    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exported)] }),
-  )
-  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-  propagation.setGlobalPropagator(propagator)
-  onTestFinished(stopSdk)
-  return exported
-}
-
-/** Runs `work` in a new trace, and returns its id. */
-function inRequest(work) {
-  return trace.getTracer('shop').startActiveSpan('request', async (span) => {
-    await work()
-    span.end()
-    return span.spanContext().traceId
-  })
 }
 
 /** A topic of the embedded broker. `handled` has the headers and the trace of each event that its subscriber gets. */

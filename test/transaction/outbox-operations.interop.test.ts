@@ -10,6 +10,7 @@ import { startRelay } from '../engines/relay.ts'
 import { openClient } from '../orm/clients.mjs'
 import { closing, openDatabase, restrictedUrl } from '../orm/databases.ts'
 import { openFileBank } from './file-bank.ts'
+import { inRequest, startSdk } from './tracing.ts'
 import { loggedEvents, openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
 
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
@@ -281,4 +282,19 @@ it.each([
     code,
     message: expect.stringMatching(/could not serialize.*步骤.*customer-7/),
   })
+})
+
+it('a role without rights on fenbu_event publishes within a trace, and its events carry none', async () => {
+  const database = await openDatabase('postgres')
+  await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
+  const url = await restrictedUrl('postgres', database)
+  await database.query(`revoke all on fenbu_event from ${new URL(url).username}`)
+  startSdk()
+  const { client, transaction } = await driver(url)
+  const { topics, sent } = topicsOf()
+  const outbox = await closing(openOutbox(client, { topics }))
+
+  await inRequest(() => transaction((tx) => outbox.publish(tx, topics[0], 'a')))
+  await outbox.flush()
+  expect([sent, outbox.problems]).toEqual([['a'], [expect.stringContaining('fenbu_event')]])
 })

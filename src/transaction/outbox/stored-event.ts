@@ -126,7 +126,7 @@ export function withKeyNamed(
   if (!hasCounter || !(error instanceof Error) || !isConflict(error)) return error
 
   const { message, stack } = error
-  const explained = `${message} (a concurrent transaction has also published to ${shown(topic)} with the key ${shown(options.key)}: retry this transaction; above read committed, the later of the two always fails)`
+  const explained = `${message} (a concurrent transaction has also published to ${shown(topic)} with the key ${shown(options.key)}: retry this transaction)`
   Reflect.set(error, 'message', explained)
   // Node prints the stack, which has a copy of the message.
   Reflect.set(

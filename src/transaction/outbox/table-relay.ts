@@ -1,4 +1,5 @@
 import { isFenbuError } from '../../base/index.ts'
+import { isSqlRefusal } from '../../engines/index.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'
@@ -21,7 +22,7 @@ const TABLE = 'fenbu_outbox'
 
 /** Timeout of one publish, in ms. It leaves time for the statements of a batch before the batch's deadline. */
 const SEND_MS = 20_000
-/** Most events in one batch. */
+/** Default of `batchSize`. */
 const SENDING_MAX = 100
 /** Poll intervals for which an idle poll of both tables replaces that of `fenbu_event`. The timers of the two relays are not exactly in step. */
 const KEYED_POLL_SLACK = 1.1
@@ -29,7 +30,7 @@ const KEYED_POLL_SLACK = 1.1
 export interface TableRelayOptions extends PollOptions {
   /** Duration of a coordinator lease, from which that of a work lease follows. */
   readonly leaseMs: number
-  /** Most events of `fenbu_outbox` in one batch. */
+  /** Most events in one batch. The following events of a key do not count. */
   readonly batchSize?: number
 }
 
@@ -92,7 +93,7 @@ export class TableRelay {
       ...options,
       topics: names,
       workLeaseMs,
-      batchSize: SENDING_MAX,
+      batchSize,
       failures: this.#failures,
       // Its own poll is needed only while the other relay is busy or failing, and so misses its idle polls.
       mayHaveDue: () => world.clock.monotonicMs() - this.#keyedPolledMs > KEYED_POLL_SLACK * options.pollMs,
@@ -110,7 +111,7 @@ export class TableRelay {
     try {
       await this.#keyed.open()
       this.#hasKeyedTables = true
-      if (this.#traces) storeTracesIn(this.#database, this.#traces)
+      if (this.#traces && (await this.#mayUseKeyedTable())) storeTracesIn(this.#database, this.#traces)
     } catch (error) {
       // A role that may not create tables keeps working with `fenbu_outbox` alone. Its events carry no trace, and those
       // with a delay or headers fail at their insert.
@@ -194,6 +195,20 @@ export class TableRelay {
       this.#keyed.closeSweep(),
       this.#monitor.close(),
     ])
+  }
+
+  /**
+   * PostgreSQL shows a table also to a role without rights on it. A trace must not move the events of such a role there. Its
+   * polls fail, so `problems` reports the missing rights.
+   */
+  async #mayUseKeyedTable(): Promise<boolean> {
+    try {
+      await this.#store.query(`select message_id from ${this.#store.nameOf('fenbu_event')} limit 0`, [])
+      return true
+    } catch (error) {
+      if (isSqlRefusal('postgres', error)) return false
+      throw error
+    }
   }
 
   /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
