@@ -13,6 +13,7 @@ export type SqlErrorKind =
   | 'duplicate-key'
   | 'foreign-key'
   | 'missing-table'
+  | 'missing-privilege'
   /** The server or the transaction is read-only, as on a standby or a demoted primary. */
   | 'read-only'
   /** The connection is unusable. `isSqlRefusal` decides whether the statement may have run. */
@@ -38,7 +39,6 @@ export type SqlErrorKind =
   | 'not-preparable'
   /** A scalar subquery returned several rows. */
   | 'subquery-rows'
-  | 'missing-privilege'
   | 'unknown-xid'
   | 'duplicate-xid'
   /** XAER_RMERR. MySQL also gives it for XA RECOVER without the privilege. */
@@ -151,6 +151,7 @@ const POSTGRES = kindsOf([
   ['26000', 'statement-name'], // invalid_sql_statement_name
   ['40001', 'serialization'],
   ['40P01', 'deadlock'],
+  ['42501', 'missing-privilege'], // insufficient_privilege
   ['42704', 'undefined-object'],
   ['42P01', 'missing-table'],
   ['42P05', 'statement-name'], // duplicate_prepared_statement

@@ -134,14 +134,14 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning:
       'A live or unfinished coordinator in the decision log uses a different database under this name.',
     remedy:
-      'Check the path or URL. If the old database is permanently gone, run fenbu tx resolve --replaced NAME.',
+      'Check the path or URL. If the old database is permanently gone, or was upgraded with pg_upgrade, run fenbu tx resolve --replaced NAME.',
   },
   TX_LOG_COPIED: {
     outcome: 'not-executed',
     meaning:
       'The decision log is a copy of one that was in use. Two coordinators with the same id could roll back what the other commits.',
     remedy:
-      'Configure the original log. If it is permanently gone and the copy is complete, run fenbu tx resolve --replaced :log.',
+      'Configure the original log. If it is permanently gone and the copy is complete, or after pg_upgrade, run fenbu tx resolve --replaced :log.',
   },
   TX_PART_FORGOTTEN: {
     outcome: 'unknown',

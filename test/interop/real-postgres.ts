@@ -1,6 +1,6 @@
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import { chown, rm } from 'node:fs/promises'
+import { chown, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
@@ -13,25 +13,31 @@ const FOLDER = existsSync(VERSIONS) ? join(VERSIONS, readdirSync(VERSIONS).sort(
 /** Until what is left of a killed server has ended, the next one does not start. */
 const RESTARTS_MAX = 30
 
+const INITDB = ['--username', 'postgres', '--auth', 'trust', '--no-sync', '--locale', 'C.UTF-8']
+
 export interface RealPostgres {
   readonly url: string
   /** Kills it with -9 and starts it again. */
   restart(): Promise<void>
   kill(): Promise<void>
   start(): Promise<void>
+  /** Shuts it down, moves its data to a new cluster with `pg_upgrade`, and starts that on the same port. */
+  upgrade(): Promise<void>
   stop(): Promise<void>
 }
 
 /** A real PostgreSQL on a free port of the loopback and a temporary folder. It refuses to run as root. */
 export function startRealPostgres(settings: readonly string[] = []): Promise<RealPostgres> {
-  const initdb = ['--username', 'postgres', '--auth', 'trust', '--no-sync', '--locale', 'C.UTF-8']
-  return startFrom('initdb', initdb, settings)
+  return startFrom('initdb', INITDB, settings)
 }
 
-/** A streaming replica of a running server. */
-export function startRealPostgresReplica({ url }: RealPostgres): Promise<RealPostgres> {
+/** A streaming replica of a running server. It needs the limits of the primary, such as `max_prepared_transactions`. */
+export function startRealPostgresReplica(
+  { url }: RealPostgres,
+  settings: readonly string[] = [],
+): Promise<RealPostgres> {
   const backup = ['--dbname', url, '--write-recovery-conf', '--checkpoint', 'fast', '--no-sync']
-  return startFrom('pg_basebackup', backup, [])
+  return startFrom('pg_basebackup', backup, settings)
 }
 
 /** Starts a server on a data directory that `program` has filled. */
@@ -44,10 +50,9 @@ async function startFrom(
   const port = await freePort()
   const user = process.getuid?.() === 0 ? systemUser() : undefined
   if (user) await chown(folder, user.uid, user.gid)
-  await promisify(execFile)(join(FOLDER, program), ['--pgdata', folder, ...programArgs], {
-    ...user,
-    cwd: '/',
-  })
+  const run = (tool: string, ...toolArgs: string[]) =>
+    promisify(execFile)(join(FOLDER, tool), toolArgs, { ...user, cwd: folder })
+  await run(program, '--pgdata', folder, ...programArgs)
   const args = ['-D', folder, '-p', String(port), '-h', '127.0.0.1', '-k', folder]
   // A killed server leaves its shared memory segments behind. As files, they are removed with its directory.
   args.push('-c', 'dynamic_shared_memory_type=mmap')
@@ -72,6 +77,17 @@ async function startFrom(
     restart: () => running.end().then(startAgain),
     kill: () => running.end(),
     start: startAgain,
+    async upgrade() {
+      const next = await engineFolder('postgres')
+      if (user) await chown(next, user.uid, user.gid)
+      await run('pg_ctl', '--pgdata', folder, '--mode', 'fast', 'stop')
+      await run('initdb', '--pgdata', next, ...INITDB)
+      const clusters = ['-b', FOLDER, '-B', FOLDER, '-d', folder, '-D', next]
+      await run('pg_upgrade', ...clusters, '--username', 'postgres', '--link', '--no-sync')
+      await rm(folder, { recursive: true })
+      await rename(next, folder)
+      await startAgain()
+    },
     async stop() {
       await running.end()
       await rm(folder, { recursive: true, force: true })

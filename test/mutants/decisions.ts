@@ -2,6 +2,8 @@ import type { Mutant } from './mutant.ts'
 
 const TREE = ['test/transaction/decisions.test.ts']
 const AGENT = ['test/transaction/last-agent.interop.test.ts']
+const FAILOVER = ['test/transaction/failover.interop.test.ts']
+const ROLES = ['test/transaction/roles.interop.test.ts']
 
 export const DECISION_MUTANTS: readonly Mutant[] = [
   {
@@ -148,5 +150,59 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     why: 'Nobody would compensate its steps.',
     tests: ['test/transaction/schema-option.interop.test.ts'],
     title: 'is refused while a process runs',
+  },
+  {
+    id: 'decision log is read on a standby',
+    file: 'src/transaction/log/postgres/log-schema.ts',
+    find: "text.startsWith('select ')",
+    replace: 'false',
+    why: 'A last agent that has committed would be taken for rolled back.',
+    tests: FAILOVER,
+    title: 'concludes nothing from a standby',
+  },
+  {
+    id: 'prepared branches are listed on a read-only server',
+    file: 'src/transaction/resource/postgres/primary.ts',
+    find: "when 'off' then true else",
+    replace: "when 'off' then true else true or",
+    why: 'A demoted primary lacks the latest branches and markers.',
+    tests: FAILOVER,
+    title: 'refuses a server that was made read-only',
+  },
+  {
+    id: 'epoch is a counter that a failover rewinds',
+    file: 'src/transaction/log/epochs.ts',
+    find: 'return `case when ',
+    replace: 'return `case when false and ',
+    why: 'New transactions would get the ids of lost ones.',
+    tests: FAILOVER,
+    title: 'repeats no transaction id',
+  },
+  {
+    id: 'deferred triggers run after the role is restored',
+    file: 'src/transaction/resource/postgres/roles.ts',
+    find: "'set constraints all immediate'",
+    replace: "'select'",
+    why: 'They would bypass the row-level security of the tenant.',
+    tests: ROLES,
+    title: 'runs the deferred triggers',
+  },
+  {
+    id: 'tenant does not get its role back after a publish',
+    file: 'src/transaction/resource/postgres/roles.ts',
+    find: 'if (role !== undefined)',
+    replace: 'if (false)',
+    why: 'Its later statements would bypass row-level security.',
+    tests: ROLES,
+    title: 'stays the tenant in between',
+  },
+  {
+    id: 'branch is prepared with the role of the tenant',
+    file: 'src/transaction/resource/postgres/roles.ts',
+    find: 'RESTORES_ROLE: string = `case when ',
+    replace: 'RESTORES_ROLE: string = `case when false and ',
+    why: 'The tenant has no privileges on the commit markers.',
+    tests: ROLES,
+    title: 'commits in two databases',
   },
 ]

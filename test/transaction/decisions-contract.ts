@@ -138,16 +138,25 @@ export function itIsALogOfDecisions(
     expect(await decisions.coordinators(REACH)).toHaveLength(1)
   })
 
+  it('removes the identities of a replaced server from a live lease, whose renewals do not bring them back', async () => {
+    const { log } = await open()
+    const lease = await (await join(log)).acquire()
+    const view = await viewOf(log)
+    await view.forgetIdentity('left', ['right@2'])
+    expect(await lease.renew()).toBe(true)
+    expect(await view.coordinators(['left', 'right'])).toMatchObject([{ lives: true, missing: ['left@1'] }])
+  })
+
   it('gives a lease only to a process with the same databases, until one is declared replaced', async () => {
     const { log, later } = await open()
     await (await join(log)).acquire()
     const reach = ['left', 'left@1', 'right', 'right@3']
     const [other, view] = [await join(log, reach), await viewOf(log)]
-    await view.forgetIdentity('right')
+    await view.forgetIdentity('right', [])
     await later(LEASE_MS + 1)
     expect(await view.coordinators(reach)).toMatchObject([{ lives: false, missing: ['right@2'] }])
     expect(await other.acquireExpired([], [])).toEqual([])
-    await view.forgetIdentity('right')
+    await view.forgetIdentity('right', [])
     expect(await other.acquireExpired([], [])).toHaveLength(1)
   })
 }

@@ -4,12 +4,15 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { startServer } from '../../src/testing/index.ts'
 import {
   connect,
+  listInDoubt,
   type Transaction,
   type Transactions,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
 import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { isPending } from '../../src/transaction/resource/mysql/ownership.ts'
+import { withSession } from '../../src/transaction/resource/operations.ts'
 import { isMySql, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
@@ -165,6 +168,28 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
   itDetectsHeuristicRollbacks(async () => {
     const { urls, left, right } = await openMixedBank(server, mariadb.url)
     return { log: urls.left, databases: { left, right } }
+  })
+
+  it('concludes nothing from a read-only server, even for a user who may write there', async () => {
+    const { transactions, urls, right, balances } = await openAccounts({ leaseMs: 600_000 })
+    const handler = transactions.idempotent('clerk', right, async () => {})
+    await handler({}, { messageId: 'before' })
+    const admin = await mysql.createConnection(mariadb.url)
+    onTestFinished(() => admin.query('set global read_only = 0').finally(() => admin.end()))
+    await admin.query('set global read_only = 1')
+
+    await expect(handler({}, { messageId: 'during' })).rejects.toThrow('READ ONLY')
+    await transactions.run(async (tx) => (await tx.use(right)).query('select * from account'))
+    const database = databaseOf('right', right)
+    const branchId = { transaction: 'lost/1/1', database: 'right' }
+    const checks = [
+      () => listInDoubt({ log: urls.left, databases: { right } }),
+      () => withSession(database, (session) => database.markers.has(session, branchId)),
+      () => withSession(database, (session) => database.dialect.complete(session, branchId, 'commit')),
+    ]
+    for (const check of checks)
+      await expect(check(), String(check)).rejects.toMatchObject({ code: 'TX_OUTCOME_UNKNOWN' })
+    expect(await balances()).toEqual([100, 100])
   })
 
   it('is not taken for pending when its commit marker is compacted while recovery reads it', async () => {

@@ -79,10 +79,12 @@ describe('two-phase commit replaces the pivot', () => {
     expect(transactions.problems).toEqual([])
   })
 
-  it('in a transaction that sets another role', async () => {
+  it('in a transaction that cannot return to the role of its connection', async () => {
     const { shop, role } = await openWithRole()
     const { buy } = await shop.start()
-    await expectTwoPhases(shop, () => buy((tx) => query(tx, shop.orders, `set local role ${role}`)))
+    await expectTwoPhases(shop, () =>
+      buy((tx) => query(tx, shop.orders, `set local session authorization ${role}`)),
+    )
   })
 
   it.each([

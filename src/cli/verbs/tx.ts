@@ -115,7 +115,7 @@ export function txCommand(): Command {
         )
         .option(
           '--replaced <name>',
-          'declare that the former database of this name and its prepared branches are permanently lost; use :log for the original of a copied log',
+          'declare that the former database of this name and its prepared branches are permanently lost, or that pg_upgrade has replaced its server; use :log for the original of a copied log',
         )
         .option(
           '--commit-branch <transaction>',
@@ -243,7 +243,8 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
       'give only one of --commit-…, --roll-back-…, --repaired and --steps-resolved',
     )
   const { forgetDatabase } = await import('../../transaction/index.ts')
-  if (flags.replaced !== undefined) await forgetDatabase(targets.log, flags.replaced, targets.schema)
+  if (flags.replaced !== undefined)
+    await forgetDatabase(targets.log, flags.replaced, targets.schema, targets.databases)
   if (chosen !== undefined && typeof chosen[1] === 'string') {
     const isResolved = await resolveManually(targets, chosen[0], chosen[1])
     print(isResolved ? '1 finished' : `${chosen[1]} has no pending steps`)

@@ -43,13 +43,38 @@ export function checkIdentities(
   const original = unfinished.find((coordinator) => missingNames(coordinator).includes(LOG))
   if (original) {
     const databases = identities.filter((each) => !each.includes('@')).join(', ')
-    const text = `the log is a copy, and ${original.name}/${original.epoch}/… in ${databases} may be decided in the original: configure the original; if it is permanently gone, run fenbu tx resolve --replaced ${LOG}`
+    const text = `the log is a copy, and ${original.name}/${original.epoch}/… in ${databases} may be decided in the original: configure the original; if it is permanently gone, or was upgraded with pg_upgrade, run fenbu tx resolve --replaced ${LOG}`
     throw txError('TX_LOG_COPIED', text)
   }
   const name = unfinished.flatMap(missingNames).find((each) => identities.includes(each))
   if (name === undefined) return
   throw txError(
     'TX_WRONG_DATABASE',
-    `${name} is not the database that the log knows by this name: check its path or URL; if the old database is permanently gone, run fenbu tx resolve --replaced ${name}`,
+    `${name} is not the database that the log knows by this name: check its path or URL; if the old database is permanently gone, or was upgraded with pg_upgrade, run fenbu tx resolve --replaced ${name}`,
   )
+}
+
+/**
+ * The stored identities that no longer exist because the PostgreSQL server of `name` was replaced, as by `pg_upgrade`: those of
+ * `name` and of the other databases on that server, if `identities` has them on another one. A running process reconnects to
+ * the new server, but its lease still names the old one.
+ */
+export function identitiesOnReplacedServer(
+  name: string,
+  coordinators: readonly CoordinatorInfo[],
+  identities: readonly string[],
+): readonly string[] {
+  const current = identities.flatMap(postgresIdentityOf)
+  const stored = [...new Set(coordinators.flatMap(({ missing }) => missing))].flatMap(postgresIdentityOf)
+  const moved = stored.filter((old) =>
+    current.some((now) => now.name === old.name && now.server !== old.server),
+  )
+  const servers = moved.filter((old) => old.name === name).map(({ server }) => server)
+  return moved.filter(({ server }) => servers.includes(server)).map(({ entry }) => entry)
+}
+
+/** Parses `NAME@SYSTEM_IDENTIFIER/OID`. Empty for any other entry. */
+function postgresIdentityOf(entry: string): readonly Readonly<Record<'entry' | 'name' | 'server', string>>[] {
+  const [, name, server] = /^(.+)@(-?\d+)\/\d+$/.exec(entry) ?? []
+  return name === undefined || server === undefined ? [] : [{ entry, name, server }]
 }

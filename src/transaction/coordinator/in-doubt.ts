@@ -16,7 +16,7 @@ import type { HeldLocks, ResourceManager } from '../resource/resource-manager.ts
 import { withMembers } from '../run/database-group.ts'
 import { databaseNameOf, isPivotDatabase, peekPivot } from '../saga/pivot-rows.ts'
 import { NODE_WORLD } from '../world.ts'
-import { checkIdentities, identitiesOf, LOG, missingNames } from './identities.ts'
+import { checkIdentities, identitiesOf, identitiesOnReplacedServer, LOG, missingNames } from './identities.ts'
 
 /**
  * A transaction with a prepared branch, a heuristic rollback, or saga steps that are not yet confirmed or compensated.
@@ -254,15 +254,22 @@ export async function forgetSteps(
 /**
  * Lets a new database use the name of one that is permanently gone. The old one's prepared branches are lost; the other
  * databases still receive the decisions. Sagas that its commits decided become `unknown`, and need an operator.
+ *
+ * After `pg_upgrade`, pass `databases` too. The call then covers all of them that were on the upgraded server, and also the
+ * leases of running processes.
  */
 export async function forgetDatabase(
   log: TransactionsOptions['log'],
   name: string,
   schema?: string,
+  databases: TransactionsOptions['databases'] = {},
 ): Promise<void> {
+  const targets = await withMembers({ log, databases })
+  const identities = await identitiesOf(log, [...(await resourceManagersOf(targets.databases)).values()])
   const view = await viewDecisionLog(log, schema)
   try {
-    await view.forgetIdentity(name)
+    const gone = identitiesOnReplacedServer(name, await view.coordinators(identities), identities)
+    await view.forgetIdentity(name, gone)
   } finally {
     await view.close()
   }

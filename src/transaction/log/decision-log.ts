@@ -26,8 +26,9 @@ export interface DecisionLogView extends AsyncClosable {
   coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]>
   /**
    * Removes a database's identity from the coordinators without a live lease, so that a replacement can use its name.
+   * The identities in `gone` are removed from all coordinators.
    */
-  forgetIdentity(database: string): Promise<void>
+  forgetIdentity(database: string, gone: readonly string[]): Promise<void>
   /** The commit decisions of a coordinator that are still in the log. */
   decided(coordinator: string): Promise<readonly CommitRecord[]>
   /** Returns those of `transactions` that have a commit decision. */

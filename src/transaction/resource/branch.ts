@@ -126,7 +126,7 @@ export class Branch {
     return this.#state === 'heuristic'
   }
 
-  /** Runs one of fenbu's own statements in the branch. */
+  /** Runs one of fenbu's own statements in the branch, with the role that the branch began with. */
   query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]> {
     const error = this.#revocation()
     if (error) return Promise.reject(error)
@@ -135,13 +135,15 @@ export class Branch {
       session.repeat && text.startsWith('insert ')
         ? session.repeat<Row>(text, values)
         : session.query<Row>(text, values)
-    return session.guard ? session.guard.send(isSingleDml(text) ? text : undefined, send) : send()
+    const { guard } = session
+    if (guard?.mayHaveSetRole) return this.#dialect.withOwnRole!(session, send)
+    return guard ? guard.send(isSingleDml(text) ? text : undefined, send) : send()
   }
 
   /** Runs one of fenbu's own inserts of one row. If no statement follows, it saves the commit a round trip. */
   insert(text: string, values: readonly unknown[]): Promise<unknown> {
     const [{ inspection }, guard] = [this.#dialect, this.#session?.guard]
-    if (!inspection || !guard) return this.query(text, values)
+    if (!inspection || !guard || guard.mayHaveSetRole) return this.query(text, values)
     const inserted = this.query(`${text} returning ${inspection.sql}`, values)
     const { sent } = guard
     return inserted.then(([row]) => {
@@ -152,7 +154,8 @@ export class Branch {
   /** Runs one of fenbu's own statements after the application's last one, together with the next one if possible. */
   defer(text: string, values: readonly string[]): Promise<unknown> | undefined {
     const session = this.#session
-    if (this.#isRevoked || !session?.defer || !session.guard?.isIdle) return this.query(text, values)
+    if (this.#isRevoked || !session?.defer || !session.guard?.isIdle || session.guard.mayHaveSetRole)
+      return this.query(text, values)
     session.defer(text, values)
     return undefined
   }

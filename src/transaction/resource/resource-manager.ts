@@ -57,8 +57,10 @@ export interface BranchLimits {
 export interface BranchChanges {
   /** The branch wrote or locked a row. */
   readonly hasChanged: boolean
-  /** The value of `Dialect.roleSql`. */
+  /** The role with which fenbu's statements in the branch run. */
   readonly role?: string
+  /** Changes at least whenever the server is restarted or replaced. */
+  readonly server?: string
 }
 
 /**
@@ -86,8 +88,10 @@ export interface Dialect {
   ): Promise<unknown> | undefined
   /** SQL condition that is false once the application has ended the branch. Absent if later statements are rejected. */
   readonly isBegunSql?: string
-  /** SQL expression for the current role, if a transaction can have one of its own. */
-  readonly roleSql?: string
+  /** SQL columns `role` and `server`, as in `BranchChanges`, for a branch that has just begun. */
+  readonly roleAndServerSql?: string
+  /** Calls `send` through the guard, with the role that the branch began with. Present if a transaction can have a role of its own. */
+  withOwnRole?<Result>(session: Session, send: () => Promise<Result>): Promise<Result>
   /** The statement that ends a local transaction, if a plain `rollback` does not. */
   readonly rollbackSql?: string
   /** Before a rollback: fails with `TX_ENDED_WITHIN` if the branch was ended past the guard, and may have committed. */
@@ -118,8 +122,8 @@ export interface Dialect {
   syncDecision?(decision: 'commit' | 'rollback'): Promise<void>
   /** Commits without preparing (`XA COMMIT … ONE PHASE`). */
   commitOnePhase(session: Session, branchId: BranchId): Promise<void>
-  /** Runs the insert, and commits durably, in one round trip. `inspect` comes first. */
-  commitAfter?(session: Session, branchId: BranchId, insert: RowInsert): Promise<void>
+  /** Runs the insert, and commits durably, in one round trip. `changes`: the result of `inspect`. */
+  commitAfter?(session: Session, branchId: BranchId, insert: RowInsert, changes: BranchChanges): Promise<void>
   /** Called on another connection if the reply to `commitOnePhase` was lost. Undefined while the outcome is unknown. */
   hasCommitted(session: Session, inspect: BranchChanges): Promise<boolean | undefined>
   /** Whether `rollBack` queues behind the application's statements. Closing the connection then rolls back sooner. */

@@ -25,9 +25,11 @@ export interface Pivot {
   readonly step: SagaStep
   /** Inserts the barrier row of the transaction `$1`. */
   readonly insert: string
-  /** The role whose privileges were checked. */
-  readonly role: string | undefined
+  /** The role whose privileges were checked, and the server that had the identity in `step`. */
+  readonly checked: Checked
 }
+
+type Checked = Pick<BranchChanges, 'role' | 'server'>
 
 /** Longest time for which the first transactions wait for the barrier tables, in ms. */
 const OPEN_MS = 1_000
@@ -98,6 +100,11 @@ export class Pivots {
     return this.#usable.get(database)
   }
 
+  /** Opens the table again. The server may have another identity now, as after `pg_upgrade`. */
+  reopen(database: ResourceManager): void {
+    if (!this.#isClosed) this.#openers[this.#databases.indexOf(database)]!.task.wake()
+  }
+
   /** Uses two-phase commit for this database until the process ends. */
   disable(database: ResourceManager, error: unknown): void {
     if (this.#usable.delete(database)) log('transaction.fallback', { database: database.name, error })
@@ -140,27 +147,27 @@ export class Pivots {
 
   async #openTable({ database, table }: Barrier<ResourceManager>, signal: AbortSignal): Promise<void> {
     await table.create(signal)
-    const identity = await withSession(database, (session) => database.dialect.identity(session), signal)
     // The check changes nothing, and the timeout of its transaction ends it.
-    const role = await abortable(this.#checkPrivileges(database, table.name), signal)
+    const checked = await abortable(this.#checkPrivileges(database, table.name), signal)
+    const identity = await withSession(database, (session) => database.dialect.identity(session), signal)
     // Only now, because the sweep of a role without the privileges would be a lasting problem.
     await abortable(table.open(), signal)
     const step = pivotStepOf(database, table.name, identity)
     const insert = `insert into ${table.name} (gid, branch, op) values ($1, '${PIVOT_NUMBER}', 'action')`
-    this.#usable.set(database, { database, step, insert, role })
+    this.#usable.set(database, { database, step, insert, checked })
   }
 
-  /** Returns the role that was checked. */
-  #checkPrivileges(database: ResourceManager, table: string): Promise<string | undefined> {
-    const { roleSql } = database.dialect
+  #checkPrivileges(database: ResourceManager, table: string): Promise<Checked> {
+    const { roleAndServerSql } = database.dialect
     return this.#run(database, async (branch) => {
       await branch.query(
         `insert into ${table} (gid, branch, op) select gid, branch, op from ${table} where 1 = 0`,
       )
       // `sql_safe_updates` refuses a constant condition.
       await branch.query(`delete from ${table} where gid is null`)
-      if (roleSql === undefined) return undefined
-      return (await branch.query<{ role: string }>(`select ${roleSql} as role`))[0]?.role
+      return roleAndServerSql === undefined
+        ? {}
+        : (await branch.query<Checked>(`select ${roleAndServerSql}`))[0]!
     })
   }
 }
@@ -174,6 +181,7 @@ export class PivotAgent implements LastAgent {
   hasSent = false
   readonly #pivots: Pivots
   readonly #pivot: Pivot
+  #changes: BranchChanges | undefined
 
   constructor(pivots: Pivots, pivot: Pivot) {
     this.database = pivot.database.name
@@ -182,9 +190,12 @@ export class PivotAgent implements LastAgent {
   }
 
   async inspect(session: Session, branchId: BranchId, known?: BranchChanges): Promise<BranchChanges> {
-    const changes = known ?? (await this.#pivot.database.dialect.inspect(session, branchId))
-    // A role that the application has set may lack the privileges on the barrier table.
-    this.hasDeclined = changes.role !== this.#pivot.role
+    const { database, checked } = this.#pivot
+    const changes = known ?? (await database.dialect.inspect(session, branchId))
+    // The connections of a pool can have different roles, and another one may lack the privileges on the barrier table.
+    this.hasDeclined = changes.role !== checked.role
+    if (changes.server !== checked.server) this.#pivots.reopen(database)
+    this.#changes = changes
     return changes
   }
 
@@ -193,7 +204,8 @@ export class PivotAgent implements LastAgent {
     const branchId = { transaction, database: this.database }
     this.hasSent = true
     const { insert: text } = this.#pivot
-    if (dialect.commitAfter) return dialect.commitAfter(session, branchId, { text, values: [transaction] })
+    if (dialect.commitAfter)
+      return dialect.commitAfter(session, branchId, { text, values: [transaction] }, this.#changes!)
     await session.query(text, [transaction])
     await dialect.commitOnePhase(session, branchId)
   }

@@ -63,6 +63,19 @@ export const CONDITIONS = {
     },
   },
 
+  // The standby is synchronous: it has received every commit, but does not show the last ones before its promotion.
+  'lagging standby': {
+    async run(workload: Workload, { lag, failOver, promote }) {
+      const [earlier, calls] = [await workload.prepare(), await workload.prepare()]
+      await lag()
+      await workload.succeed(earlier)
+      await failOver()
+      await workload.attempt(calls)
+      await promote()
+      await workload.succeed(calls)
+    },
+  },
+
   restart: {
     async run(workload: Workload, { kill, start }) {
       const calls = await workload.prepare()

@@ -7,6 +7,7 @@
 //   large    writes about `LARGE_BYTES`, and returns a check that reads them
 // `history` is shared by the clients of one test.
 import { randomBytes, randomUUID } from 'node:crypto'
+import pg from 'pg'
 import { expect } from 'vitest'
 import { isFenbuError } from '../../../src/base/index.ts'
 import { openRedis, redisScript } from '../../../src/engines/index.ts'
@@ -16,6 +17,8 @@ import { connectDataSets } from '../../../src/kv/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { connect as connectSessions } from '../../../src/session/index.ts'
+import { connect as connectTransactions } from '../../../src/transaction/index.ts'
+import { sharedPostgres } from '../../interop/shared-engines.ts'
 import { eventually, NotYet, notYetUnless, within } from './waiting.ts'
 
 export const LARGE_BYTES = 170_000
@@ -37,6 +40,7 @@ export const MODULES = {
   rules,
   limits,
   'data sets': dataSets,
+  transactions,
 }
 
 export type ModuleName = keyof typeof MODULES
@@ -125,6 +129,47 @@ async function ids(url, { ttlMs }, history) {
     if (id > (history.highestId ?? 0n)) history.highestId = id
   }
   return { calls: { 'take id': async () => take }, close: () => sources.close() }
+}
+
+/** The log and `orders` are in the engine, and `stock` is on another server. */
+async function transactions(url, { timeoutMs }, history) {
+  history.stockUrl ??= (await sharedPostgres()).url
+  const [orders, stock] = [url, history.stockUrl].map((connectionString) =>
+    new pg.Pool({ connectionString }).on('error', () => {}),
+  )
+  for (const pool of [orders, stock]) await pool.query('create table if not exists sale (id text)')
+  const databases = { orders, stock }
+  const manager = await connectTransactions({
+    log: url,
+    databases,
+    keys: { database: orders },
+    commitTimeoutMs: timeoutMs,
+  })
+
+  // `run` passes on the errors of the application's statements, which are the driver's.
+  const fromDriver = (error) => Promise.reject(isFenbuError(error) ? error : new NotYet(error.message))
+  const isSoldOnce = (id) => async (client) => {
+    for (const pool of Object.values(client.databases)) {
+      const { rowCount } = await pool.query('select from sale where id = $1', [id]).catch(fromDriver)
+      notYetUnless(rowCount > 0, 'the sale is not visible')
+      expect(rowCount).toBe(1)
+    }
+  }
+  return {
+    databases,
+    calls: {
+      async sell() {
+        const id = randomUUID()
+        const sell = async (tx) => {
+          for (const pool of [orders, stock])
+            await (await tx.use(pool)).query('insert into sale values ($1)', [id])
+        }
+        return () => manager.run({ key: id }, sell).then(() => isSoldOnce(id), fromDriver)
+      },
+    },
+    problem: () => manager.problems[0],
+    close: () => manager.close().finally(() => Promise.all([orders.end(), stock.end()])),
+  }
 }
 
 async function registry(url, { timeoutMs, ttlMs, verifyMs }) {

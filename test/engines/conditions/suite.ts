@@ -13,6 +13,8 @@ export interface Scenario {
   start(own): Promise<object>
   /** Modules that do not support this topology. */
   readonly without?: readonly ModuleName[]
+  /** Modules that take part only in this scenario. */
+  readonly also?: readonly ModuleName[]
   /** The calls that a full store refuses. */
   readonly refused?: readonly string[]
   /** The engine's error, which a refused call has to quote. */
@@ -45,7 +47,7 @@ export function describeConditions(engines: readonly EngineTable[], { concurrent
           const workload = new Workload(options.timeoutMs)
           onTestFinished(() => workload.close())
           await workload.open(
-            modules.filter((module) => !scenario.without?.includes(module)),
+            [...modules.filter((module) => !scenario.without?.includes(module)), ...(scenario.also ?? [])],
             setup,
             options,
           )

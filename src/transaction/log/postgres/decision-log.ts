@@ -168,8 +168,8 @@ export class PostgresLogView implements DecisionLogView {
     return selectJson<CoordinatorInfo>(this.#engine, statements.COORDINATORS, [databases])
   }
 
-  async forgetIdentity(database: string): Promise<void> {
-    await this.#engine.query(statements.FORGET_IDENTITY, [database])
+  async forgetIdentity(database: string, gone: readonly string[]): Promise<void> {
+    await this.#engine.query(statements.FORGET_IDENTITY, [database, gone])
   }
 
   async decided(coordinator: string): Promise<readonly CommitRecord[]> {

@@ -139,10 +139,11 @@ export const COORDINATORS = `select name, epoch, coalesce(lease_ends > now(), fa
   array(select unnest(databases) except select unnest($1::text[])) as missing
 from fenbu_coordinator`
 
-/** Parameter: database name. */
-export const FORGET_IDENTITY = `update fenbu_coordinator
-set databases = array(select entry from unnest(databases) as entry where strpos(entry, $1::text || '@') <> 1)
-where lease_ends is null or lease_ends <= now()`
+/** Parameters: database name, identities that are removed from live leases too. */
+export const FORGET_IDENTITY = `update fenbu_coordinator set databases = array(
+  select entry from unnest(databases) as entry
+  where entry <> all($2::text[]) and (strpos(entry, $1::text || '@') <> 1 or lease_ends > now())
+)`
 
 /** Parameters: coordinator id, lease in ms, epoch. */
 export const RENEW: string = `update fenbu_coordinator set lease_ends = ${LEASE_ENDS}

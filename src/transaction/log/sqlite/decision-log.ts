@@ -85,10 +85,11 @@ lease_ends_ms is null as finished, (
   select json_group_array(value) from json_each(databases) where value not in (select value from json_each($1))
 ) as missing from fenbu_coordinator`
 
-/** Parameter: database name. */
-const FORGET_IDENTITY = `update fenbu_coordinator
-set databases = (select json_group_array(value) from json_each(databases) where instr(value, $1 || '@') <> 1)
-where lease_ends_ms is null or lease_ends_ms <= ${NOW_MS}`
+/** Parameters: database name, identities that are removed from live leases too. */
+const FORGET_IDENTITY = `update fenbu_coordinator set databases = (
+  select json_group_array(value) from json_each(databases)
+  where value not in (select value from json_each($2)) and (instr(value, $1 || '@') <> 1 or lease_ends_ms > ${NOW_MS})
+)`
 
 /** Parameter: coordinator id. */
 const DECIDED = 'select gid, databases from fenbu_decision where coordinator = $1'
@@ -182,8 +183,8 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
     })
   }
 
-  async forgetIdentity(database: string): Promise<void> {
-    await this.#file.query(FORGET_IDENTITY, [database])
+  async forgetIdentity(database: string, gone: readonly string[]): Promise<void> {
+    await this.#file.query(FORGET_IDENTITY, [database, JSON.stringify(gone)])
   }
 
   async decided(coordinator: string): Promise<readonly CommitRecord[]> {

@@ -110,14 +110,26 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     }))
   }
 
-  async forgetIdentity(database: string): Promise<void> {
-    for (const { name, value, version, lives } of (await this.#leases()).nodes) {
-      if (lives) continue
-      const databases = value.databases.filter((each) => !each.startsWith(`${database}@`))
-      // The duration becomes 0, because the write would otherwise restart the lease.
-      const data = encoded({ ...value, databases, leaseMs: value.leaseMs === null ? null : 0 })
-      await unlessCode(this.#tree.client.set(`${HOLDERS}/${name}`, data, { version }), ...CAS_FAILED)
+  async forgetIdentity(database: string, gone: readonly string[]): Promise<void> {
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      let isDone = true
+      for (const { name, value, version, lives } of (await this.#leases()).nodes) {
+        const isKept = (each: string): boolean =>
+          !gone.includes(each) && (lives || !each.startsWith(`${database}@`))
+        if (value.databases.every(isKept)) continue
+
+        // An expired lease gets the duration 0, because the write would otherwise restart it.
+        const leaseMs = lives || value.leaseMs === null ? value.leaseMs : 0
+        const data = encoded({ ...value, databases: value.databases.filter(isKept), leaseMs })
+        const written = this.#tree.client.set(`${HOLDERS}/${name}`, data, { version })
+        if ((await unlessCode(written, ...CAS_FAILED)) === undefined) isDone = false
+      }
+      if (isDone) return
     }
+    throw txError(
+      'TX_UNAVAILABLE',
+      'the coordinator leases in the decision log change faster than they can be written',
+    )
   }
 
   decided(coordinator: string): Promise<readonly CommitRecord[]> {

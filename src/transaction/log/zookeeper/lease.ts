@@ -8,7 +8,7 @@ import { isFenbuError, unlessCode } from '../../../base/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
 import type { CoordinatorLease } from '../decision-log.ts'
 import type { CommitRecord } from '../last-agent.ts'
-import { DECISIONS, encoded, inBatches, type LogTree } from './log-tree.ts'
+import { CAS_FAILED, DECISIONS, encoded, HOLDERS, inBatches, type LogTree } from './log-tree.ts'
 
 /** The JSON data of a lease znode. The stored key `office` holds the coordinator id. */
 export interface LeaseData {
@@ -29,7 +29,8 @@ export class ZooKeeperLease implements CoordinatorLease {
   readonly records: readonly CoordinatorRecord[]
   readonly #tree: LogTree
   readonly #path: string
-  readonly #data: LeaseData
+  #data: LeaseData
+  #version = 0
   readonly #ended = new Set<TransactionId>()
 
   private constructor(tree: LogTree, path: string, data: LeaseData, decided: readonly CoordinatorRecord[]) {
@@ -79,9 +80,22 @@ export class ZooKeeperLease implements CoordinatorLease {
     await this.#writeLease(isFinished ? null : 0)
   }
 
+  /** The write is conditional, so that it does not bring back an identity that an operator has removed. */
   async #writeLease(leaseMs: number | null): Promise<boolean> {
-    const set = this.#tree.client.set(this.#path, encoded({ ...this.#data, leaseMs }))
-    return (await unlessCode(set, 'COORDINATION_NO_NODE')) !== undefined
+    const { client } = this.#tree
+    for (;;) {
+      const set = client.set(this.#path, encoded({ ...this.#data, leaseMs }), { version: this.#version })
+      const written = await unlessCode(set, ...CAS_FAILED)
+      if (written) {
+        this.#version = written.version
+        return true
+      }
+
+      const node = await this.#tree.read<LeaseData>(HOLDERS, this.#path.slice(HOLDERS.length + 1))
+      if (node === undefined) return false
+      this.#data = { ...this.#data, databases: node.value.databases }
+      this.#version = node.version
+    }
   }
 
   /** Deletes completed decisions. This needs no fencing: they stay complete under any lease owner. */

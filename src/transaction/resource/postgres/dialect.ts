@@ -1,3 +1,4 @@
+import { isFenbuError } from '../../../base/index.ts'
 import {
   classifySqlError,
   isSqlRefusal,
@@ -12,20 +13,22 @@ import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } 
 import type { Session } from '../session.ts'
 import type { Statement } from '../tables.ts'
 import { gidOf, parseGid } from './gid.ts'
-import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql } from './limits.ts'
+import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql, OWN_ROLE } from './limits.ts'
 import { selectOnPrimary } from './primary.ts'
 import { queryAfter, selectJson } from './queries.ts'
+import { completeAsOwner, IS_SWITCHED, RESTORES_ROLE, RUN_DEFERRED, withOwnRole } from './roles.ts'
 import { postgresTables } from './tables.ts'
 
 interface PostgresChanges extends BranchChanges {
   /** The server's transaction id. Null while nothing was written and no row was locked. */
   readonly xid: string | null
   readonly server: string
+  /** The application has switched to another role than `role`. */
+  readonly isSwitched?: boolean
 }
 
-const ROLE = 'current_user::text'
-/** Without it, the commit of a failed transaction would roll back and still report success. */
-const UNLESS_FAILED: Statement = ['select', []]
+/** They also fail in a failed transaction, whose prepare would roll back and still report success. */
+const TO_OWN_ROLE: readonly Statement[] = [RUN_DEFERRED, [`select where ${RESTORES_ROLE}`, []]]
 /**
  * Changes when the server recovers from a crash. It then reuses the ids of lost transactions, so their status proves
  * nothing.
@@ -64,15 +67,16 @@ join pg_class on pg_class.oid = held.relation and relkind in ('r', 'p') and reln
 where gid = $1 and held.mode <> 'AccessShareLock' having not bool_or(pg_table_is_visible(pg_class.oid))`
 
 /** An expression for the JSON text that `changesOf` reads. */
-const INSPECT = `json_build_array(${IS_BEGUN}, txid_current_if_assigned()::text, ${SERVER}, ${ROLE})::text as inspected`
+const INSPECT = `json_build_array(${IS_BEGUN}, txid_current_if_assigned()::text, ${SERVER},
+  case when ${IS_SWITCHED} then ${OWN_ROLE} end, current_user)::text as inspected`
 const SELECT_CHANGES = `select ${INSPECT}`
 
-/** Like `UNLESS_FAILED`. It also fails if the application has ended the transaction. */
+/** Fails if the transaction has failed, or if the application has ended it. A `commit` would report success in both cases. */
 const UNLESS_ENDED: Statement = [`select where ${FAILS_IF_ENDED} is null`, []]
 
-/** Fails with a division by zero unless the branch has changes and is still open. */
+/** Fails with a division by zero unless the branch has changes and is still open. Otherwise it restores the role. */
 const IF_CHANGED: Statement = [
-  `select where 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int = 0`,
+  `select where 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int = 0 or ${RESTORES_ROLE}`,
   [],
 ]
 
@@ -92,10 +96,11 @@ const identified = new WeakMap<Session, PostgresChanges>()
 export const postgresDialect: Dialect = {
   tables: postgresTables,
   isBegunSql: IS_BEGUN,
-  roleSql: ROLE,
+  roleAndServerSql: `current_user::text as role, ${SERVER} as server`,
+  withOwnRole,
   detachesPrepared: true,
   queuesStatements: true,
-  isRefusal: (error) => isSqlRefusal('postgres', error),
+  isRefusal: (error) => isSqlRefusal('postgres', isFenbuError(error, 'TX_UNAVAILABLE') ? error.cause : error),
 
   whyCannotPrepare: async (session) => whyUnfit(await postgresFindings((text) => session.query(text))),
 
@@ -134,25 +139,38 @@ export const postgresDialect: Dialect = {
   async prepare(session: Session, branchId: BranchId, marker?: RowInsert): Promise<void> {
     await queryAfter(
       session,
-      [marker ? checked(marker) : UNLESS_FAILED],
+      marker ? [...TO_OWN_ROLE, checked(marker)] : TO_OWN_ROLE,
       `prepare transaction '${gidOf(branchId)}'`,
     )
   },
 
   async complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean> {
+    const gid = gidOf(branchId)
+    const statement = `${decision} prepared '${gid}'`
     try {
-      await session.query(`${decision} prepared '${gidOf(branchId)}'`)
+      await session.query(statement)
       return true
     } catch (error) {
-      // No such prepared transaction, as after an earlier attempt whose reply was lost.
-      if (classifySqlError('postgres', error) === 'undefined-object') return false
-      throw error
+      if (classifySqlError('postgres', error) !== 'missing-privilege') return falseIfMissing(error)
+      return completeAsOwner(
+        session,
+        gid,
+        () => session.query(statement).then(() => true, falseIfMissing),
+        error,
+      )
     }
   },
 
-  commitOnePhase: (session, branchId) => commit(session, branchId, UNLESS_ENDED),
+  commitOnePhase: (session, branchId) => commit(session, branchId, [UNLESS_ENDED]),
 
-  commitAfter: (session, branchId, insert) => commit(session, branchId, checked(insert, ON_DISK)),
+  commitAfter(session, branchId, insert, changes) {
+    const last = checked(insert, ON_DISK)
+    return commit(
+      session,
+      branchId,
+      (changes as PostgresChanges).isSwitched ? [...TO_OWN_ROLE, last] : [last],
+    )
+  },
 
   async hasCommitted(session: Session, look: BranchChanges): Promise<boolean | undefined> {
     const { xid, server } = look as PostgresChanges
@@ -209,9 +227,9 @@ function checked({ text, values }: RowInsert, also = 'true'): Statement {
   return [checkedTexts.get(text)!, values]
 }
 
-async function commit(session: Session, branchId: BranchId, check: Statement): Promise<void> {
+async function commit(session: Session, branchId: BranchId, before: readonly Statement[]): Promise<void> {
   try {
-    await queryAfter(session, [check], 'commit')
+    await queryAfter(session, before, 'commit')
   } catch (error) {
     throw classifySqlError('postgres', error) === 'undefined-object' && String(error).includes(ENDED)
       ? endedWithin(branchId)
@@ -219,15 +237,25 @@ async function commit(session: Session, branchId: BranchId, check: Statement): P
   }
 }
 
+/** False if there is no such prepared transaction, as after an earlier attempt whose reply was lost. */
+function falseIfMissing(error: unknown): false {
+  if (classifySqlError('postgres', error) === 'undefined-object') return false
+  throw error
+}
+
 /** Undefined if the application has ended the transaction. */
 function changesOf(row: unknown): PostgresChanges | undefined {
-  const [isBegun, xid, server, role] = JSON.parse((row as { inspected: string }).inspected) as [
-    boolean,
-    string | null,
-    string,
-    string,
-  ]
-  return isBegun ? { hasChanged: xid !== null, xid, server, role } : undefined
+  const [isBegun, xid, server, restorable, current] = JSON.parse(
+    (row as { inspected: string }).inspected,
+  ) as [boolean, string | null, string, string | null, string]
+  if (!isBegun) return undefined
+  return {
+    hasChanged: xid !== null,
+    xid,
+    server,
+    role: restorable ?? current,
+    isSwitched: restorable !== null,
+  }
 }
 
 export function endedWithin({ database }: BranchId): Error {
@@ -244,7 +272,11 @@ async function prepareIfChanged(
 ): Promise<boolean> {
   try {
     const inserts = marker ? [checked(marker)] : []
-    await queryAfter(session, [SAVEPOINT, IF_CHANGED, RELEASE, ...inserts], `prepare transaction '${gid}'`)
+    await queryAfter(
+      session,
+      [RUN_DEFERRED, SAVEPOINT, IF_CHANGED, RELEASE, ...inserts],
+      `prepare transaction '${gid}'`,
+    )
     return true
   } catch (error) {
     if (classifySqlError('postgres', error) === 'no-transaction') return false

@@ -3,8 +3,11 @@ import type { BranchLimits } from '../resource-manager.ts'
 /** Largest timeout that the server accepts. */
 const INT_MAX = 2 ** 31 - 1
 
+/** SQL expression for the role with which `limitsSql` ran. Null once that transaction has ended. */
+export const OWN_ROLE = `nullif(current_setting('fenbu.begun', true), '')`
+
 /** SQL condition that is true while the transaction in which `limitsSql` ran is open. */
-export const IS_BEGUN = `coalesce(current_setting('fenbu.begun', true) = 'yes', false)`
+export const IS_BEGUN: string = `(${OWN_ROLE} is not null)`
 
 /** The unknown setting that the error of `FAILS_IF_ENDED` names. */
 export const ENDED = 'fenbu.ended_within'
@@ -23,7 +26,7 @@ export function limitsSql(limits: BranchLimits): string {
   const { lockTimeoutMs, timeoutMs } = limits
   // This process enforces the timeout. The server's longer one applies if the process is frozen.
   const idleMs = Math.min(2 * timeoutMs, INT_MAX)
-  return `set_config('fenbu.begun', 'yes', true) is null or set_config('lock_timeout', '${lockTimeoutMs}', true) is null
+  return `set_config('fenbu.begun', current_user, true) is null or set_config('lock_timeout', '${lockTimeoutMs}', true) is null
   or set_config('idle_in_transaction_session_timeout', '${idleMs}', true) is null
   or case when current_setting('statement_timeout') = '0' then set_config('statement_timeout', '${timeoutMs}', true) is null end`
 }

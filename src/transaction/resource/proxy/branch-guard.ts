@@ -18,6 +18,9 @@ export interface GuardedConnection {
 /** Replaces a statement that has nothing to do, so that the results of the others keep their positions. */
 const NO_OP = { postgres: 'select where false', mysql: 'do 0', sqlite: 'select 1 where 0' }
 
+/** A false match only costs a round trip. */
+const SETS_ROLE = /\bset\s+(?:(?:local|session)\s+)?role\b|\bset_config\s*\(\s*(?:.role\b|\$)/i
+
 /**
  * The guard of an XA branch (ADR 0141). BEGIN, COMMIT and ROLLBACK become savepoint statements, and everything else that would
  * end the transaction is refused.
@@ -32,6 +35,8 @@ export class BranchGuard extends StatementGuard {
   mayHaveDeallocated = false
   /** PostgreSQL: the application has sent a statement that mentions NOTIFY or `pg_notify`. */
   mayHaveNotified = false
+  /** PostgreSQL: the application has sent a statement that looks like a switch of the role. */
+  mayHaveSetRole = false
   readonly #connection: GuardedConnection
   /** Savepoint of the open inner transaction. */
   #savepoint: string | undefined
@@ -47,7 +52,10 @@ export class BranchGuard extends StatementGuard {
 
   override send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.sent++
-    this.mayHaveNotified ||= this.syntax === 'postgres' && typeof text === 'string' && /notify/i.test(text)
+    if (this.syntax === 'postgres' && typeof text === 'string') {
+      this.mayHaveNotified ||= /notify/i.test(text)
+      this.mayHaveSetRole ||= SETS_ROLE.test(text)
+    }
     return super.send(text, send)
   }
 

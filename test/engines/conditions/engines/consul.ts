@@ -16,6 +16,7 @@ export const CONSUL: EngineTable = {
     ...commonConditions(async (own) => own(await startRealConsul())),
     'full store': 'It has no quota.',
     'read-only store': 'It has no such mode.',
+    'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
     'planned fail-over': 'Not tested. It needs three servers.',
     compaction: 'Its clients do not read a history.',
     'documented rights': {

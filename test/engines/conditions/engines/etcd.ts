@@ -23,6 +23,7 @@ export const ETCD: EngineTable = {
       },
     },
     'read-only store': 'It refuses writes only when it is full.',
+    'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
     'planned fail-over': {
       async start(own) {
         const { members } = own(await startRealEtcdCluster())

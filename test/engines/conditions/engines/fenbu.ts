@@ -55,6 +55,7 @@ export const FENBU: EngineTable = {
       },
     },
     'read-only store': 'It refuses writes only when it is full.',
+    'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
     'planned fail-over': {
       async start(own) {
         const cluster = await startBrokerCluster()

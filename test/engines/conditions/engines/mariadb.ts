@@ -33,6 +33,7 @@ export const MARIADB: EngineTable = {
         return { ...urls, begin: () => setReadOnly(1), end: () => setReadOnly(0) }
       },
     },
+    'lagging standby': 'Not tested. It needs a replica, and a proxy that switches.',
     'planned fail-over': 'Not tested. It needs a replica, and a proxy that switches.',
     compaction: {
       async start(own) {

@@ -1,7 +1,6 @@
-import pg from 'pg'
+import { firstValue, startFailoverPair, until } from '../../../interop/postgres-failover.ts'
 import { startRealPostgres, startRealPostgresReplica } from '../../../interop/real-postgres.ts'
 import { behindRelay, commonConditions, type EngineTable } from '../suite.ts'
-import { eventually, notYetUnless } from '../waiting.ts'
 
 /** Only processes are killed here, so what the server has written survives without a sync. */
 const start = async (own) => own(await startRealPostgres(['fsync=off', 'shared_buffers=16MB']))
@@ -41,6 +40,7 @@ export const POSTGRES: EngineTable = {
         }
       },
     },
+    'lagging standby': { also: ['transactions'], start: (own) => startFailoverPair(own, 'synchronous') },
     compaction: {
       async start(own) {
         const { url } = await start(own)
@@ -63,18 +63,6 @@ export const POSTGRES: EngineTable = {
       },
     },
   },
-}
-
-/** Runs a statement over a connection of its own, and returns its first value. */
-async function firstValue(url, text) {
-  const client = new pg.Client(url)
-  await client.connect()
-  const { rows } = await client.query({ text, rowMode: 'array' }).finally(() => client.end())
-  return rows?.[0]?.[0]
-}
-
-function until(url, text) {
-  return eventually(text, async () => notYetUnless(await firstValue(url, text), 'false'))
 }
 
 async function setReadOnly(url, value) {

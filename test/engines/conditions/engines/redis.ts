@@ -43,6 +43,7 @@ export const REDIS: EngineTable = {
         return { url, begin: () => replicaOf('127.0.0.1', port), end: () => replicaOf('no', 'one') }
       },
     },
+    'lagging standby': 'Replication is asynchronous, so a replica that lags loses acknowledged writes.',
     'planned fail-over': {
       without: ['ids'],
       async start(own) {
@@ -127,6 +128,7 @@ export const REDIS_CLUSTER: EngineTable = {
         return { url, ...setting(ports, 'min-replicas-to-write', 1) }
       },
     },
+    'lagging standby': 'Replication is asynchronous, so a replica that lags loses acknowledged writes.',
     'planned fail-over': {
       async start(own) {
         const { url, ports } = await startCluster(own, { replicas: true })

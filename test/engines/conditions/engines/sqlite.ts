@@ -33,6 +33,7 @@ export const SQLITE: EngineTable = {
         return { url, begin: () => exec('begin immediate'), end: () => exec('rollback') }
       },
     },
+    'lagging standby': NO_SERVER,
     'planned fail-over': NO_SERVER,
     compaction: {
       async start(own) {
