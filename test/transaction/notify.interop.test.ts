@@ -1,5 +1,5 @@
 import pg from 'pg'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/transaction/index.ts'
 import { closing, openDatabase } from '../orm/databases.ts'
 
@@ -8,7 +8,9 @@ async function open(options = {}) {
   const [shopDatabase, stockDatabase] = [await openDatabase('postgres'), await openDatabase('postgres')]
   await stockDatabase.query('create table seat (id int unique deferrable initially deferred)')
   await shopDatabase.query('create table booking (id int)')
-  const [shop, stock] = [shopDatabase, stockDatabase].map(({ url }) => new pg.Pool({ connectionString: url }))
+  const [shop, stock] = [shopDatabase, stockDatabase].map(({ url }) =>
+    new pg.Pool({ connectionString: url }).on('error', () => {}),
+  )
   const listener = new pg.Client(shopDatabase.url)
   onTestFinished(async () => void (await Promise.all([shop.end(), stock.end(), listener.end()])))
   const payloads = []
@@ -21,6 +23,7 @@ async function open(options = {}) {
 
   return {
     shop,
+    stock,
     book: (inShop, inStock) =>
       transactions.run(async (tx) => {
         await (await tx.use(shop)).query(inShop)
@@ -47,6 +50,28 @@ describe('a NOTIFY in a transaction over two databases', () => {
 
     expect(await delivered()).toEqual(['beside a write', 'beside a read'])
     await expect.poll(() => shop.totalCount - shop.idleCount).toBe(0)
+  })
+
+  it('is reported as lost if its connection closes before the decision', async () => {
+    const { shop, stock, book } = await open()
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    const [{ name }] = (await shop.query('select current_database() as name')).rows
+    // The prepare of `stock` waits until the other branch has been inspected for its vote, and ends that connection.
+    await stock.query(`create function disconnect() returns trigger language plpgsql as $$ begin loop
+        perform pg_stat_clear_snapshot();
+        perform pg_terminate_backend(pid, 10000) from pg_stat_activity
+          where datname = '${name}' and state = 'idle in transaction' and query like '%as inspected%';
+        if found then return null; end if;
+        perform pg_sleep(0.01);
+      end loop; end $$;
+      create constraint trigger disconnect after insert on seat initially deferred for each row execute function disconnect()`)
+
+    await book(`notify booked, 'a'`, 'insert into seat values (1)')
+    expect((await stock.query('select id from seat')).rows).toEqual([{ id: 1 }])
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('NOTIFY in shop'), {
+      type: 'FenbuNotificationLost',
+    })
   })
 
   it('rolls the transaction back if its branch has also written', async () => {
