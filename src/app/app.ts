@@ -107,7 +107,7 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   drain(options?: ShutdownOptions): Promise<void>
   /**
    * Shuts down in three steps. Intake stops: consumers, calls from other processes, the terms of leaders, saga recovery
-   * and outbox polling. Handlers, leaders, holders of locks and transactions finish within the drain time, and can still
+   * and outbox polling. Handlers, leaders and transactions finish within the drain time, and can still
    * use every client. Then registrations, sessions and connections close. Idempotent.
    */
   close(options?: ShutdownOptions): Promise<void>

@@ -29,7 +29,7 @@ import { idMetrics } from './id-metrics.ts'
 import { mqMetrics } from './mq-metrics.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import { untilListed } from './own-instance.ts'
-import { drainWork, finishLateWork } from './running-work.ts'
+import { drainWork } from './running-work.ts'
 import type { AppSessions } from './sessions.ts'
 import { type CloseOnSignalOptions, SignalShutdown } from './signal-shutdown.ts'
 import {
@@ -366,7 +366,8 @@ export class ConnectedApp implements App {
 
     const lastSteps = time.extendedBy(LAST_STEPS_MS)
     const closeFailures = await closeAll([
-      () => finishLateWork(this.#parts, time, lastSteps),
+      // Transactions may have begun since the drain, as in an HTTP request.
+      () => lastSteps.waitFor(transactions?.client.flush()),
       // With `ownWork`, calls in flight can still call the application's other services.
       async () => this.#openServer?.drain({ timeoutMs: lastSteps.leftMs, ownWork: Promise.resolve() }),
       async () => {

@@ -19,12 +19,8 @@ export class DrainTime {
 
   /** The time that is left, in ms. Undefined if the application has set no drain time. */
   get leftMs(): number | undefined {
-    return this.#timeoutMs === undefined ? undefined : this.leftOf(this.#timeoutMs)
-  }
-
-  /** The time that is left for work whose limit is `defaultMs` unless the application has set a drain time, in ms. */
-  leftOf(defaultMs: number): number {
-    const dueMs = this.#startMs + (this.#timeoutMs ?? defaultMs)
+    if (this.#timeoutMs === undefined) return undefined
+    const dueMs = this.#startMs + this.#timeoutMs
     return Math.max(0, Math.ceil(dueMs - nodeClock.monotonicMs()))
   }
 

@@ -31,7 +31,7 @@ export interface ConnectOptions {
   readonly sessionTimeoutMs?: number
   /**
    * The drain time: how long all running work gets to finish at shutdown, in ms. By default calls get 10 000, message
-   * handlers `mq.drainTimeoutMs`, leaders their `ttlMs`, and other holders of locks 3 000.
+   * handlers `mq.drainTimeoutMs`, and leaders their `ttlMs`.
    */
   readonly drainTimeoutMs?: number
   /**

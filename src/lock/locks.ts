@@ -83,13 +83,6 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
    * @internal
    */
   resignLeaders(timeoutMs?: number): Promise<void>
-  /**
-   * Waits up to `timeoutMs` until no request waits for a lock or holds one. Returns the names of the locks that are
-   * still in use. The leases of worker ids do not count.
-   *
-   * @internal
-   */
-  waitForUsers(timeoutMs: number): Promise<readonly string[]>
   /** Cancels all waits and ends every term of `lead`, waits up to `ttlMs` for their `work`, then releases all locks. */
   close(): Promise<void>
 }

@@ -127,10 +127,6 @@ async function appWithClients(options = {}) {
 describe('the work of an application', () => {
   const starters = {
     'a leader': (app, work) => void app.locks.lead('job', work).catch(() => {}),
-    async 'the holder of a lock'(app, work) {
-      await using _lease = await app.lock('job')
-      await work()
-    },
     'a transaction': (app, work) => app.transaction(work),
   }
 
@@ -154,24 +150,6 @@ describe('the work of an application', () => {
       expect(events).toEqual([1, 'drained'])
     },
   )
-
-  it('includes a lock that is taken during the drain', async () => {
-    const { app, useClients } = await appWithClients({ drainTimeoutMs: 600_000 })
-    const [started, hold] = [gate(), gate()]
-    const transaction = app.transaction(() => {
-      started.open()
-      return hold.opened
-    })
-    await started.opened
-    const events = []
-    const drained = app.drain().then(() => events.push('drained'))
-    const lease = await app.lock('job')
-    hold.open()
-    await transaction
-    for (let step = 0; step < 3; step++) events.push(await useClients())
-    await Promise.all([lease.close(), drained])
-    expect(events).toEqual([1, 1, 1, 'drained'])
-  })
 
   it('keeps its clients and own services between the drain and the close', async () => {
     const { app, useClients } = await appWithClients()
@@ -213,9 +191,7 @@ describe('the work of an application', () => {
     ['connect', { drainTimeoutMs: 0 }, undefined],
     ['close', { drainTimeoutMs: 600_000 }, { timeoutMs: 0 }],
   ])('is abandoned after the drain time of %s', async (_where, options, closeOptions) => {
-    const warnings = []
-    const logger = { info() {}, error() {}, warn: (_message, { problem }) => warnings.push(problem) }
-    const { app } = await appWithClients({ ...options, logger, mq: { drainTimeoutMs: 600_000 } })
+    const { app } = await appWithClients({ ...options, mq: { drainTimeoutMs: 600_000 } })
     const hold = gate()
     const signals = []
     const work = ({ signal }) => {
@@ -235,9 +211,6 @@ describe('the work of an application', () => {
 
     await app.close(closeOptions)
     expect(signals.map(({ aborted }) => aborted)).toEqual([true, true, true, true, true])
-    expect(warnings).toContainEqual(
-      expect.stringMatching(/waits for the locks (leader, holder|holder, leader),/),
-    )
     hold.open()
     await running
     await app.transactions.close()

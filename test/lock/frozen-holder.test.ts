@@ -38,7 +38,7 @@ it('refuses the write of a holder that was frozen past its lease', async () => {
 
   // A paused process is indistinguishable from a dead one, so the lock goes to the next waiter.
   holder.kill('SIGSTOP')
-  await using lease = await app.lock('ledger', { timeoutMs: 60_000 })
+  const lease = await app.lock('ledger', { timeoutMs: 60_000 })
   await app.service<Ledger>('ledger', { metadata: fenceMetadata(lease.token) }).write('written by the next')
   holder.kill('SIGCONT')
 

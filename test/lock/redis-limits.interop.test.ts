@@ -55,7 +55,7 @@ describe('locks on Redis', () => {
     const lock = redis.url as `redis://${string}`
     const app = await connectApp({ registry: 'static:order=127.0.0.1:1', lock })
     onTestFinished(() => app.close())
-    await using lease = await app.lock('sku/42')
+    const lease = await app.lock('sku/42')
     // @ts-expect-error a guard does not compile without a token
     expect(lease.token).toBeUndefined()
     const others = connect(lock)

@@ -11,7 +11,7 @@ it('waits for a lock no longer than the call that it is taken for', async () => 
   onTestFinished(() => server.close())
   const app = await connect(server.url, { registry: { cacheFolder: false } })
   onTestFinished(() => app.close())
-  await using held = await app.lock('stock')
+  const held = await app.lock('stock')
   let isBegun = false
   let ended: (reason: unknown) => void = () => {}
   const waiting = new Promise((resolve) => {

@@ -37,7 +37,6 @@ import { CancellationToken } from './cancellation-token.ts'
 import { Candidate } from './election.ts'
 import { Hold } from './hold.ts'
 import { jointLease } from './joint-lease.ts'
-import { LockUsers } from './lock-users.ts'
 import { type LockSpec, ReentrantHolds } from './reentrant-holds.ts'
 import { WaitLimit } from './wait-limit.ts'
 
@@ -58,7 +57,6 @@ export class QueueLocks implements Locks<FencedLease> {
   readonly #closed = new CancellationToken()
   /** Cancelled before `#closed`, when the leaders resign. */
   readonly #campaigns = new CancellationToken()
-  readonly #users = new LockUsers()
   readonly #candidates = new Set<Candidate>()
   #closing: Promise<void> | undefined
 
@@ -159,8 +157,7 @@ export class QueueLocks implements Locks<FencedLease> {
       const records = this.#records(what, ttlMs)
       await waitLimit.await(records.resolveStore())
       if (layout !== undefined) await waitLimit.await(agreeOnLayout(records, space, layout))
-      const tryLock = (name: string): Promise<FencedLease> =>
-        this.#acquire('workerNumber', name, 'exclusive', { ttlMs, timeoutMs: 0 })
+      const tryLock = (name: string): Promise<FencedLease> => this.lock(name, { ttlMs, timeoutMs: 0 })
       return await takeWorkerNumber({ records, tryLock }, space, numbers, waitLimit, this.#world)
     } finally {
       waitLimit.end()
@@ -186,11 +183,6 @@ export class QueueLocks implements Locks<FencedLease> {
     const reason = closedError()
     this.#campaigns.cancel(() => reason)
     await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason, timeoutMs)))
-  }
-
-  async waitForUsers(timeoutMs: number): Promise<readonly string[]> {
-    await this.#users.idle(this.#world.timers, timeoutMs)
-    return [...new Set(this.#users.names.values())]
   }
 
   close(): Promise<void> {
@@ -288,36 +280,27 @@ export class QueueLocks implements Locks<FencedLease> {
 
   /** Acquires the lock, and retries with a new entry if the current one expires meanwhile. */
   async #hold(
-    { what, name, queue, kind, permits, isWorkerId }: LockSpec,
+    { what, queue, kind, permits }: LockSpec,
     ttlMs: number,
     waitLimit: WaitLimit,
     onQueued: (() => void) | undefined,
   ): Promise<Hold> {
-    const removeUser = isWorkerId ? undefined : this.#users.add(name)
-    try {
-      for (;;) {
-        waitLimit.cancellation.throwIfCancelled()
-        const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
-        const entry = { id: newEntryId(), kind, permits }
-        const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
-        if (granted === undefined) continue
-        const { expiry } = granted
-        if (!expiry.alive || waitLimit.cancellation.isCancelled) {
-          void session.dequeue(queue, entry)
-          continue
-        }
-        const token = kind === 'exclusive' ? granted.token : undefined
-        const hold = new Hold({ session, queue, entry, token, expiry })
-        const node = this.#holds.add(hold)
-        hold.onReleased(() => {
-          this.#holds.remove(node)
-          removeUser?.()
-        })
-        return hold
+    for (;;) {
+      waitLimit.cancellation.throwIfCancelled()
+      const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
+      const entry = { id: newEntryId(), kind, permits }
+      const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
+      if (granted === undefined) continue
+      const { expiry } = granted
+      if (!expiry.alive || waitLimit.cancellation.isCancelled) {
+        void session.dequeue(queue, entry)
+        continue
       }
-    } catch (error) {
-      removeUser?.()
-      throw error
+      const token = kind === 'exclusive' ? granted.token : undefined
+      const hold = new Hold({ session, queue, entry, token, expiry })
+      const node = this.#holds.add(hold)
+      hold.onReleased(() => this.#holds.remove(node))
+      return hold
     }
   }
 }
@@ -330,7 +313,6 @@ function lockSpec(method: string, name: string, kind: LockMode, permits?: number
     queue: `${kind === 'permit' ? 'permit' : 'lock'}:${checked}`,
     kind,
     permits,
-    isWorkerId: method === 'workerNumber',
   }
 }
 

@@ -10,8 +10,6 @@ export interface LockSpec {
   readonly queue: string
   readonly kind: LockMode
   readonly permits: number | undefined
-  /** True for the lease of a worker id, which is held until its generator closes. */
-  readonly isWorkerId: boolean
 }
 
 interface Acquisition {
