@@ -102,6 +102,8 @@ it('concludes nothing from a standby that lags, and completes every commit after
   const xid = await firstValue(pair.url, 'select txid_current()')
   await pair.failOver()
   moved.open()
+  // If an assertion fails, `close` waits for the runs. A second promotion is refused.
+  onTestFinished(() => pair.promote().catch(() => {}))
 
   // The standby shows none of them, and each coordinator keeps asking.
   const standby = poolOf(pair.url)
