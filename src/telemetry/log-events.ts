@@ -39,7 +39,10 @@ export const LOG_EVENTS = {
   'connections.limited': { level: 'warn', message: 'too many connections; a port refuses further clients' },
   'login.refused': { level: 'warn', message: 'a login was refused' },
   'amqp.channel.closed': { level: 'warn', message: 'the broker closed a channel' },
-  'amqp.check.failed': { level: 'info', message: 'the broker closed a channel that checked for a missing queue or exchange' },
+  'amqp.check.failed': {
+    level: 'info',
+    message: 'the broker closed a channel that checked for a missing queue or exchange',
+  },
   'amqp.connection.closed': { level: 'warn', message: 'the broker closed a connection' },
   'amqp.message.dropped': { level: 'warn', message: 'the broker dropped a message from a dead-letter cycle' },
   'management.changed': { level: 'info', message: 'a user made a change through the management API' },

@@ -3,7 +3,12 @@ import { log } from '../../telemetry/index.ts'
 import type { AmqpConnection, Peer } from '../core/index.ts'
 
 /** Logs why the broker has closed a channel. Clients check for queues routinely, so that has an event and a rate limit of its own. */
-export function logChannelClosed(client: AmqpConnection, channel: number, error: FenbuError, isCheck: boolean): void {
+export function logChannelClosed(
+  client: AmqpConnection,
+  channel: number,
+  error: FenbuError,
+  isCheck: boolean,
+): void {
   log(isCheck ? 'amqp.check.failed' : 'amqp.channel.closed', {
     ...identityOf(client.link.peer, client),
     channel,
