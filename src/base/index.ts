@@ -1,4 +1,6 @@
 export { recogniseAcrossCopies } from './across-copies.ts'
+export { ConnectionHolder, type Permit } from './admission/holder.ts'
+export { PoolAdmission } from './admission/pool-admission.ts'
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
 export {
   abortable,

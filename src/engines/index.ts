@@ -70,4 +70,5 @@ export {
   sqlitePathOf,
 } from './sqlite/sqlite.ts'
 export { type ModuleTables, missingTable, type SqlDialect, type TableDefinition } from './tables.ts'
+export { TimeLimitError } from './time-limit.ts'
 export type { ZooKeeperEngine } from './zookeeper/zookeeper.ts'

@@ -19,6 +19,7 @@ export type TransactionErrorCode =
   | 'TX_NOT_IN_TRANSACTION'
   | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
+  | 'TX_POOL_EXHAUSTED'
   | 'TX_PREPARE_DISABLED'
   | 'TX_DISK_FULL'
   | 'TX_FILE_FAILED'
@@ -91,6 +92,13 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning:
       'The transaction did not begin: a database or the decision log is unreachable, too many are in flight, or close() was called.',
     remedy: 'Retry later. The message names the cause.',
+  },
+  TX_POOL_EXHAUSTED: {
+    outcome: 'not-executed',
+    meaning:
+      "A transaction got no connection: every connection of the pool was held by a transaction that waited for another one, or the pool's connectionTimeoutMillis had passed.",
+    remedy:
+      'The message names the pool. It needs one connection for a transaction, and one more for each level of steps or nested transactions.',
   },
   TX_PREPARE_DISABLED: {
     outcome: 'not-executed',

@@ -3,6 +3,7 @@ import {
   type AsyncClosable,
   checkFunction,
   invalidOption,
+  type PoolAdmission,
   shownError,
   TIMER_MS_MAX,
   wholeNumberOption,
@@ -60,6 +61,7 @@ type Work<Result> = (tx: Transaction) => Promise<Result>
 export class Transactions implements AsyncClosable {
   readonly #log: DecisionLog
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
+  readonly #admissions: readonly PoolAdmission[]
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
@@ -90,6 +92,8 @@ export class Transactions implements AsyncClosable {
     this.#options = options
     this.#world = world
     const all = [...databases.values()]
+    this.#admissions = all.flatMap(({ pool }) => pool?.admission ?? [])
+    for (const admission of this.#admissions) admission.link(this.#admissions[0]!)
     this.#barriers = new Map(all.map((database) => [database, new Barrier(database, world)]))
     this.#pivots = new Pivots(
       [...this.#barriers.values()],
@@ -340,7 +344,13 @@ export class Transactions implements AsyncClosable {
    * ```
    */
   step<Input, Result>(name: string, functions: StepFunctions<Input, Result>): Step<Input, Result> {
+    this.#expectNesting()
     return this.#steps.define(name, functions)
+  }
+
+  /** A step may run a transaction on a pool of which its own transaction already holds a connection. */
+  #expectNesting(): void {
+    for (const admission of this.#admissions) admission.expectNesting()
   }
 
   /**
@@ -388,9 +398,10 @@ export class Transactions implements AsyncClosable {
     methods: Methods,
   ): ParticipantOf<Methods> {
     const own = this.#databaseOf('participant', database)
+    own.pool?.admission.expectNesting()
     const host: RemoteBranchHost = {
       owner: this,
-      open: (name) => {
+      open: (name, holder) => {
         if (this.#closing) throw txError('TX_UNAVAILABLE', `${name} was not begun: close() was called`)
         return new SubordinateTransaction(
           own,
@@ -400,6 +411,7 @@ export class Transactions implements AsyncClosable {
           this.#topics,
           this.#steps,
           this.#options,
+          holder,
         )
       },
       run: (work) => this.#start(work),
@@ -415,6 +427,7 @@ export class Transactions implements AsyncClosable {
    * process that uses the same log and has a service of this name can complete its branches.
    */
   service<Service extends Participant>(name: string, client: Client<Service>): ParticipatingService<Service> {
+    this.#expectNesting()
     const participant = client as unknown as Client<Participant>
     return new RemoteService<Service>(name, participant, this.#steps, this.#options, this.#world)
   }

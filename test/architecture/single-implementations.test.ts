@@ -9,6 +9,7 @@ import { Syntax } from './syntax.ts'
 const REPEATING_TIMERS = {
   'the task and the timers themselves': ['base/background-task.ts', 'host/world.ts'],
   'ticks of protocol state machines, which are synchronous so that the simulator can drive them': [
+    'base/admission/pool-admission.ts',
     'cluster/replica.ts',
     'coordination/core/serving/proposer.ts',
     'coordination/core/serving/reaper.ts',
@@ -51,6 +52,7 @@ const REPEATING_TIMERS = {
     'storage/segment-set.ts',
     'transaction/coordinator/decision-writer.ts',
     'transaction/coordinator/last-agent-writer.ts',
+    'transaction/resource/pool-size-probe.ts',
   ],
 }
 

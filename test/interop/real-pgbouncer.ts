@@ -7,7 +7,7 @@ import { startEngine } from './engine-process.ts'
 /** PgBouncer refuses to run as root. */
 const NOBODY = { uid: 65534, gid: 65534 }
 
-/** Debian's PgBouncer in transaction mode, in front of the database of a URL. */
+/** Debian's PgBouncer in transaction mode, in front of the database of a URL. The name `log` is a second pool for it. */
 export async function startRealPgBouncer(database: string): Promise<{ url: string; stop(): Promise<void> }> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-pgbouncer-'))
   await chmod(folder, 0o755)
@@ -16,6 +16,7 @@ export async function startRealPgBouncer(database: string): Promise<{ url: strin
     file,
     `[databases]
 * = host=127.0.0.1 port=${url.port} user=${url.username}
+log = host=127.0.0.1 port=${url.port} user=${url.username} dbname=${url.pathname.slice(1)}
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = ${port}

@@ -16,6 +16,7 @@ import { type Certificates, MemoryBudget, renewedTls } from '../../host/index.ts
 import type { Registry } from '../../registry/index.ts'
 import type { MetricSource } from '../../telemetry/index.ts'
 import { ambientCall } from '../call-context.ts'
+import { HOLDERS_KEY, outgoingHolders } from '../connection-holders.ts'
 import {
   type AnyServiceDefinition,
   type Codec,
@@ -349,7 +350,9 @@ class CallingClient implements RpcClient {
     const span = this.#startSpan(target, method, own.metadata)
     // Providers of other protocols have no use for the key, which may identify a user.
     const sendsKey = options.key !== '' && this.#world.foreign === undefined
-    const carried = sendsKey ? { ...span?.carried, [LIMIT_KEY]: boundedKey(options.key) } : span?.carried
+    let carried = sendsKey ? { ...span?.carried, [LIMIT_KEY]: boundedKey(options.key) } : span?.carried
+    const holders = this.#world.foreign === undefined ? outgoingHolders(parent) : undefined
+    if (holders !== undefined) carried = { ...carried, [HOLDERS_KEY]: holders }
     const { metadata, metadataBytes } = encodeSent(own, carried)
     const request: Request = {
       target,

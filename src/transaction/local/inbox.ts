@@ -2,7 +2,9 @@ import { type AsyncClosable, checkFunction, checkKnownOptions, invalidOption } f
 import type { TransactionOf } from '../../orm/internal.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
+import { ApplicationPool } from '../resource/application-pool.ts'
 import { InboxBypassWarning } from '../run/bypass-warning.ts'
+import { admitted } from '../run/holders.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { oncePerDatabase } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
@@ -76,16 +78,25 @@ export async function openInbox<Client extends object>(
   const database = await LocalDatabase.open(where, client, options, ['fenbu_barrier'])
   const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))
   await reaching(where, () => barrier.table.open())
-  return new LocalInbox<Client>(database, barrier)
+
+  const { orm } = database
+  const pool =
+    orm.dialect === 'sqlite'
+      ? undefined
+      : ApplicationPool.of(client, orm.checkout, (work) => orm.transaction(work))
+  return new LocalInbox<Client>(database, barrier, pool)
 }
 
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
+  /** Undefined for SQLite. */
+  readonly #pool: ApplicationPool | undefined
   readonly #bypass: InboxBypassWarning
   #lastTransaction: Promise<unknown> = Promise.resolve()
 
-  constructor(database: LocalDatabase, barrier: Barrier) {
+  constructor(database: LocalDatabase, barrier: Barrier, pool: ApplicationPool | undefined) {
+    this.#pool = pool
     this.#database = database
     this.#barrier = barrier
     this.#bypass = new InboxBypassWarning(database.orm)
@@ -172,10 +183,18 @@ class LocalInbox<Client> implements Inbox<Client> {
   }
 
   #transaction<Result>(work: (tx: TransactionOf<Client>) => Promise<Result>): Promise<Result> {
-    const begin = (): Promise<Result> => this.#database.transaction((tx) => work(tx as TransactionOf<Client>))
-    if (this.#database.orm.dialect !== 'sqlite') return begin()
+    const begin = (onConnected?: () => void): Promise<Result> =>
+      this.#database.transaction((tx) => {
+        onConnected?.()
+        return work(tx as TransactionOf<Client>)
+      })
+    if (this.#pool) return admitted(this.#pool, this.#database.orm.name, begin)
+
     // SQLite has one writer, and some drivers fail with SQLITE_BUSY instead of waiting for it.
-    const done = this.#lastTransaction.then(begin, begin)
+    const done = this.#lastTransaction.then(
+      () => begin(),
+      () => begin(),
+    )
     this.#lastTransaction = done
     return done
   }

@@ -1,11 +1,20 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
-import { boundedWait, isFenbuError, sleep, type Timer, withTimeout } from '../../base/index.ts'
+import {
+  boundedWait,
+  ConnectionHolder,
+  isFenbuError,
+  onAbort,
+  sleep,
+  type Timer,
+  withTimeout,
+} from '../../base/index.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { checkCanPrepare, preparedIn } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
+import { TransactionHolder, waitingHolder } from '../run/holders.ts'
 import type { OpenTransaction } from '../run/open-transaction.ts'
 import { enclose } from '../run/propagation.ts'
 import type { TransactionWorld } from '../world.ts'
@@ -25,12 +34,19 @@ const RETRY_MS = 100
 type BranchMethod = 'prepare' | 'commit' | 'abort' | 'detach'
 type Work<Result> = (tx: OpenTransaction) => Promise<Result>
 
+interface HeldBranch {
+  readonly branch: Branch
+  readonly expiry: Timer
+  /** Stands for the caller's transaction in the admission to the pool. */
+  readonly caller: ConnectionHolder
+}
+
 /** The services that `RemoteBranches` needs from the `Transactions` that owns the database. */
 export interface RemoteBranchHost {
   /** The `Transactions` whose `run` joins a remote branch. */
   readonly owner: object
   /** Creates the subordinate transaction. Fails once `close` was called. */
-  open(name: TransactionId): OpenTransaction
+  open(name: TransactionId, holder: TransactionHolder): OpenTransaction
   /** Runs a separate local transaction. */
   run<Result>(work: Work<Result>): Promise<Result>
   sendEvents(): void
@@ -52,7 +68,7 @@ export class RemoteBranches {
    * Prepared branches that keep their connection, because all other connections of the pool may be waiting for their
    * locks.
    */
-  readonly #held = new Map<string, { readonly branch: Branch; readonly expiry: Timer }>()
+  readonly #held = new Map<string, HeldBranch>()
 
   constructor(
     database: ResourceManager,
@@ -108,15 +124,20 @@ export class RemoteBranches {
   }
 
   async #prepare<Result>(name: TransactionId, signal: AbortSignal, work: Work<Result>): Promise<Result> {
-    const transaction = this.#host.open(name)
+    const caller = this.#callerOf(name)
+    const isRemote = !(caller instanceof TransactionHolder)
+    const transaction = this.#host.open(name, new TransactionHolder(caller, isRemote))
     await this.#checkNotHeldByCaller(name)
     await this.table.open()
-    const branch = await transaction.branch(this.#database)
+    const branch = await this.#begin(transaction, signal)
     let result: Result
     try {
       result = await this.#perform(transaction, signal, async () => {
         if (!(await this.#insertOutcome(branch, name, 'committed'))) throw cameTooLate(name)
-        return work(transaction)
+        const returned = await work(transaction)
+        // Before the transaction ends, which would tell the admission that its connection is about to be returned.
+        branch.handOver(caller)
+        return returned
       })
     } catch (error) {
       transaction.revoke()
@@ -132,8 +153,33 @@ export class RemoteBranches {
     // The decision may reach another instance, and MariaDB lets that complete the branch only once this connection
     // closes.
     const expiry = this.#world.timers.after(this.#options.lockTimeoutMs, () => void this.#detach(name))
-    this.#held.set(name, { branch, expiry })
+    this.#held.set(name, { branch, expiry, caller })
     return result
+  }
+
+  /** A prepared branch keeps its connection until the caller ends, so the caller's further calls must not queue behind it. */
+  #callerOf(name: TransactionId): ConnectionHolder {
+    const gid = callerOf(name)
+    for (const [other, { caller }] of this.#held) if (callerOf(other) === gid) return caller
+    return waitingHolder() ?? new ConnectionHolder()
+  }
+
+  /** The wait for admission ends after `timeoutMs`, or when the caller gives up. */
+  #begin(transaction: OpenTransaction, signal: AbortSignal): Promise<Branch> {
+    const { gid } = transaction
+    const { timeoutMs } = this.#options
+    const begun = transaction.branch(this.#database)
+    if (transaction.holder.permits.every(({ isGranted }) => isGranted)) return begun
+
+    const timer = this.#world.timers.after(timeoutMs, () => {
+      const text = `the branch of ${gid} did not begin within ${timeoutMs} ms: ${transaction.poolWait}`
+      transaction.leaveQueues(new TxAborted('TX_ABORTED', gid, text))
+    })
+    const removeListener = onAbort(signal, (reason) => transaction.leaveQueues(reason))
+    return begun.finally(() => {
+      timer.cancel()
+      removeListener()
+    })
   }
 
   #unanswered(gid: TransactionId, cause: unknown): Error {
@@ -148,7 +194,8 @@ export class RemoteBranches {
     const { timeoutMs } = this.#options
     const timedOut = (): Error => {
       const text = `the branch of ${gid} in ${this.#database.name} took more than ${timeoutMs} ms`
-      return new TxAborted('TX_ABORTED', gid, text)
+      const { poolWait } = transaction
+      return new TxAborted('TX_ABORTED', gid, poolWait ? `${text}; ${poolWait}` : text)
     }
     return boundedWait(this.#world.timers, { timeoutMs, signal, timedOut }, (resolve, reject) => {
       enclose(this.#host.owner, transaction, () => transaction.perform(work)).then(resolve, reject)

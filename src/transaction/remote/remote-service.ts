@@ -88,6 +88,8 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     const client = this.#client.with({ sticky: true })
     const expiry = this.#world.timers.after(timeoutMs + 2 * commitTimeoutMs, () => this.#calls.delete(secret))
     this.#calls.set(secret, { transaction, method, values, client, expiry, isSent: false })
+    // In this process, the prepared branch would keep a connection for the transaction, even if that has none yet.
+    transaction.holder.announce()
     return transaction.call(this.#step, { gid: transaction.gid, secret })
   }
 

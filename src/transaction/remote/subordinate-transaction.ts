@@ -1,6 +1,5 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
 import { txError } from '../errors.ts'
-import type { Branch } from '../resource/branch.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { OpenTransaction } from '../run/open-transaction.ts'
 import { callerOf } from './protocol.ts'
@@ -21,8 +20,9 @@ export class SubordinateTransaction extends OpenTransaction {
   }
 
   /** Other resources are refused: the caller's log knows only this branch, so they would never receive the decision. */
-  override async branch(database: ResourceManager): Promise<Branch> {
-    if (database === this.#database) return super.branch(database)
+  protected override checkMayBegin(database: ResourceManager): void {
+    super.checkMayBegin(database)
+    if (database === this.#database) return
     const what = database.dialect.tables ? database.name : 'steps or further services'
     const text = `the branch of ${this.gid} in ${this.#database.name} cannot use ${what}: leave that to the caller, or publish an event`
     throw txError('TX_NESTED', text)

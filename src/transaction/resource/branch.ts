@@ -1,5 +1,5 @@
 import type { TransactionId, Vote } from '../../atomic-commit/index.ts'
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { type ConnectionHolder, isFenbuError, type Permit, shownError } from '../../base/index.ts'
 import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
@@ -13,6 +13,7 @@ import type { Session } from './session.ts'
 /** The application's function, which uses the connections of a transaction. */
 export interface Work {
   readonly hasReturned: boolean
+  readonly holder: ConnectionHolder
   /** Calls `listener`, at once or later, if the transaction is rolled back while the function is still running. */
   onRevoked?(listener: () => void): void
 }
@@ -51,6 +52,8 @@ export class Branch {
   /** The coordinator has started to complete the branch, so the application may no longer use the connection. */
   #isRevoked = false
   #session: Session | undefined
+  /** The admission for the connection on which the branch began. A later one takes none, so that a decision never queues. */
+  #permit: Permit | undefined
   #changes: BranchChanges | undefined
   /** The changes as of the `sent`-th statement. */
   #inspected: { readonly changes: BranchChanges | undefined; readonly sent: number } | undefined
@@ -62,7 +65,7 @@ export class Branch {
   private constructor(
     database: ResourceManager,
     branchId: BranchId,
-    begun?: { readonly session: Session; readonly work: Work },
+    begun?: { readonly session: Session; readonly work: Work; readonly permit: Permit | undefined },
   ) {
     this.database = database.name
     this.#database = database
@@ -71,6 +74,7 @@ export class Branch {
     this.#markers = callerOf(branchId.transaction) ? undefined : database.markers
     this.#id = branchId
     this.#session = begun?.session
+    this.#permit = begun?.permit
     this.#work = begun?.work
     this.#state = begun ? 'active' : 'prepared'
     this.ended = new Promise((resolve) => {
@@ -85,8 +89,18 @@ export class Branch {
     limits: BranchLimits,
     mayDefer = false,
   ): Promise<Branch> {
-    const session = await database.open()
-    const branch = new Branch(database, { transaction, database: database.name }, { session, work })
+    const permit = database.pool?.request(work.holder, database.name)
+    let session: Session
+    try {
+      if (permit?.granted) await permit.granted
+      session = await database.open()
+    } catch (error) {
+      permit?.release()
+      throw error
+    }
+    if (permit) database.pool!.connected(permit)
+
+    const branch = new Branch(database, { transaction, database: database.name }, { session, work, permit })
     let stage: 'unused' | 'beginning' | 'begun' = 'unused'
     // The coordinator does not know the branch yet, so nothing else would end a wait for a silent connection.
     if (database.dialect.queuesStatements)
@@ -124,6 +138,11 @@ export class Branch {
 
   get isHeuristic(): boolean {
     return this.#state === 'heuristic'
+  }
+
+  /** Counts the connection as one of `holder` from now on. The caller must end or detach the branch in time. */
+  handOver(holder: ConnectionHolder): void {
+    this.#permit?.handOver(holder)
   }
 
   /** Runs one of fenbu's own statements in the branch, with the role that the branch began with. */
@@ -421,6 +440,7 @@ export class Branch {
   #release(isLost: boolean): void {
     this.#session?.release(isLost)
     this.#session = undefined
+    this.#permit?.release()
     this.#seenAtMs = undefined
   }
 

@@ -10,11 +10,13 @@ import {
 } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { inContext, NO_CONTEXT } from '../run/context.ts'
+import { ApplicationPool } from './application-pool.ts'
 import { CommitMarkers } from './commit-markers.ts'
 import type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool } from './handle.ts'
 import { mysqlMarkers } from './mysql/commit-markers.ts'
 import { mysqlDialect } from './mysql/dialect.ts'
 import { mysqlSession } from './mysql/session.ts'
+import { withSession } from './operations.ts'
 import { borrowedSession } from './orm/borrowed-session.ts'
 import { checkSendsXa, kyselySession, prismaSession } from './orm/held-session.ts'
 import { postgresMarkers } from './postgres/commit-markers.ts'
@@ -71,8 +73,11 @@ export function databasesOf(
       )
     const orm = orms?.get(handle)
     const database = orm ? databaseOfOrm(name, handle, orm) : databaseOf(name, handle)
+    const pool = database.file
+      ? undefined
+      : ApplicationPool.of(handle, database.checkout, (work) => withSession(database, work))
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
-    databases.set(handle, { ...database, open: () => inContext(NO_CONTEXT, database.open) })
+    databases.set(handle, { ...database, pool, open: () => inContext(NO_CONTEXT, database.open) })
   }
   return databases
 }

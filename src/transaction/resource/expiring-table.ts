@@ -1,5 +1,6 @@
 import { type BackgroundTask, runWithTimeout, type TaskReporter, type TaskWorld } from '../../base/index.ts'
 import { txError } from '../errors.ts'
+import { admitted, isNested } from '../run/holders.ts'
 import { checkNotHeld } from '../run/propagation.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import { ensureTable, withSession } from './operations.ts'
@@ -35,6 +36,7 @@ export class ExpiringTable {
   readonly #world: TaskWorld
   readonly #sweep: BackgroundTask
   #opened: Promise<void> | undefined
+  #isOpen = false
 
   constructor(
     database: TableDatabase,
@@ -64,8 +66,12 @@ export class ExpiringTable {
   /** Creates the table and starts the sweep, once. Must be called before a transaction uses the database. */
   async open(): Promise<void> {
     checkNotHeld(this.#database)
-    this.#opened ??= this.#open()
-    await this.#opened
+    if (this.#isOpen) return
+
+    const { name, pool } = this.#database
+    const opened = (): Promise<void> => (this.#opened ??= this.#open())
+    // Without a permit, nested work on a pool that is too small would wait here instead of being refused.
+    await (pool && isNested() ? admitted(pool, name, opened) : opened())
   }
 
   /** Creates the table if it is absent. */
@@ -92,6 +98,7 @@ export class ExpiringTable {
       this.#opened = undefined
       throw error
     }
+    this.#isOpen = true
     this.#sweep.wake()
   }
 

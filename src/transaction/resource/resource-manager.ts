@@ -1,4 +1,5 @@
 import type { Method } from '../../orm/internal.ts'
+import type { ApplicationPool } from './application-pool.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
 import type { Session } from './session.ts'
@@ -10,6 +11,8 @@ export interface TableDatabase {
   readonly dialect: Pick<Dialect, 'tables' | 'isRefusal' | 'rollbackSql' | 'isBegunSql'>
   /** Path of the file, if a transaction locks the whole database (SQLite). */
   readonly file?: string
+  /** Absent if the database has no pool, or if each statement takes a connection of its own. */
+  readonly pool?: ApplicationPool | undefined
   /** False if a missing table is an error. Default true. */
   readonly createsTables?: boolean
   /** PostgreSQL: the schema of the tables, if the application has chosen one. */

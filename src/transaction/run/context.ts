@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { AsyncContext } from '../../async-context/index.ts'
+import type { ConnectionHolder } from '../../base/index.ts'
 import type { RunningStep } from '../saga/step.ts'
 import type { AmbientTransaction } from './transaction.ts'
 
@@ -17,6 +18,8 @@ export interface Context {
   }
   /** All transactions whose functions have called this code and may be waiting for it. */
   readonly enclosing: readonly AmbientTransaction[]
+  /** The holder of the connections of the innermost transaction or inbox handler that has called this code. */
+  readonly holder?: ConnectionHolder | undefined
 }
 
 export const NO_CONTEXT: Context = { enclosing: [] }

@@ -14,6 +14,8 @@ import { callsOf } from '../saga/saga-resource.ts'
 import type { Step } from '../saga/step.ts'
 import type { Steps } from '../saga/steps.ts'
 import { groupOf } from './database-group.ts'
+import { TransactionHolder } from './holders.ts'
+import { poolWaitOf } from './pool-wait.ts'
 import { checkNotHeld } from './propagation.ts'
 import type { AmbientTransaction, Transaction } from './transaction.ts'
 
@@ -26,6 +28,7 @@ interface Limits extends BranchLimits {
  */
 export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly gid: TransactionId
+  readonly holder: TransactionHolder
   hasReturned = false
   /** The function has returned in time, and so have all nested runs. */
   hasSucceeded = false
@@ -47,6 +50,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly #name: TransactionId
   /** The branches that have a connection. */
   readonly #begun: Branch[] = []
+  /** The database whose branch starts with a statement that has not been answered. */
+  #deferredIn: string | undefined
   #events = 0
   /** The check of the last event, once a topic with an asynchronous schema was used. */
   #lastCheck: Promise<void> | undefined
@@ -70,8 +75,10 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     topics: ReadonlyMap<string, EventTopic>,
     steps: Steps,
     limits: Limits,
+    holder: TransactionHolder = TransactionHolder.inCurrentChain(),
   ) {
     this.gid = gid
+    this.holder = holder
     this.#name = gid
     this.#coordinator = coordinator
     this.#databases = databases
@@ -167,6 +174,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
 
   /** Begins the branch in a database. The caller must send a statement on it before the application can use it. */
   beginWithStatement(database: ResourceManager): Promise<Branch> {
+    this.#deferredIn = database.name
     return this.#ofBranch(database, (branch) => branch, true)
   }
 
@@ -191,6 +199,21 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   revoke(): void {
     this.#isRevoked = true
     for (const refuse of this.#waiting) refuse()
+    this.leaveQueues()
+  }
+
+  /** Withdraws the requests for connections that are still waiting for admission. */
+  leaveQueues(reason?: unknown): void {
+    this.holder.end()
+    for (const permit of this.holder.permits.filter(({ isGranted }) => !isGranted))
+      permit.cancel(reason ?? txError('TX_OVER', `${this.gid} ended before it got ${permit.label}`))
+  }
+
+  /** Says which pool the transaction is waiting for, if any. */
+  get poolWait(): string | undefined {
+    const isStarting = (name: string): boolean =>
+      name === this.#deferredIn || !this.#begun.some(({ database }) => database === name)
+    return poolWaitOf(this.holder, this.#databases.values(), [...this.branches.keys()].filter(isStarting))
   }
 
   onRevoked(listener: () => void): void {
@@ -231,10 +254,12 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
    */
   async perform<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     let result: Result
+    this.#deferredIn = undefined
     try {
       result = await work(this)
     } finally {
       this.hasReturned = true
+      this.holder.end()
     }
     this.#checkJoined()
     this.hasSucceeded = !this.#isRevoked
@@ -294,6 +319,11 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     return branch && callsOf(branch).loss
   }
 
+  /** Fails if the transaction cannot have a branch in this database. */
+  protected checkMayBegin(database: ResourceManager): void {
+    checkNotHeld(database)
+  }
+
   #checkJoined(): void {
     if (this.#failure === undefined && this.#joined === 0) return
     const cause = this.#failure?.cause
@@ -303,7 +333,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   }
 
   #begin(database: ResourceManager, mayDefer: boolean): Promise<Branch> {
-    checkNotHeld(database)
+    this.checkMayBegin(database)
     const branch = Branch.begin(database, this.#name, this, this.#limits, mayDefer)
     this.branches.set(database.name, branch)
     // If the transaction has ended meanwhile, the coordinator rolls this branch back.

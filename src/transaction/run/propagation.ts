@@ -34,7 +34,7 @@ export function enclose<Result>(owner: object, transaction: AmbientTransaction, 
   const { step, enclosing } = currentContext()
   const working = enclosing.filter(({ isWorking }) => isWorking)
   const joinable = { transaction, owner, caller: AsyncContext.current() }
-  return inContext({ step, joinable, enclosing: [...working, transaction] }, work)
+  return inContext({ step, joinable, enclosing: [...working, transaction], holder: transaction.holder }, work)
 }
 
 /**

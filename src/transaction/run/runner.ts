@@ -79,7 +79,9 @@ export class Runner {
     return new Promise((resolve, reject) => {
       let isWorking = true
       // The error is created only if needed, because that costs more than everything else here.
-      void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], coordinator)))
+      void begun.ended.then(
+        (end) => isWorking && reject(errorOf(begun, end, [], coordinator, transaction.poolWait)),
+      )
       enclose(this.#host.owner, transaction, () => transaction.perform(work)).then((result) => {
         isWorking = false
         resolve(result)
@@ -94,6 +96,7 @@ export class Runner {
     error: unknown,
   ): Promise<unknown> {
     coordinator.abort(transaction.gid)
+    transaction.leaveQueues()
     // After a timeout, the function may still be running.
     if (transaction.hasReturned) await this.#settled(transaction)
     else transaction.revoke()
@@ -141,6 +144,7 @@ function errorOf(
   end: TransactionEnd,
   branches: readonly Branch[],
   coordinator: TransactionCoordinator,
+  poolWait?: string,
 ): Error {
   const reason = end.type === 'committed' ? 'it has ended' : end.reason
   const problems = branches.map(({ problem }) => problem).filter((problem) => problem !== undefined)
@@ -155,5 +159,6 @@ function errorOf(
   const advice = coordinator.isFenced
     ? `; the coordinator lease expired (leaseMs) and nothing was committed in ${where}: retry the transaction`
     : ''
-  return new TxAborted(code, id, `${id} was rolled back: ${because}${advice}`, problem)
+  const waited = poolWait === undefined ? '' : `; ${poolWait}`
+  return new TxAborted(code, id, `${id} was rolled back: ${because}${advice}${waited}`, problem)
 }

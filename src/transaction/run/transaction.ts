@@ -1,3 +1,4 @@
+import type { ConnectionHolder } from '../../base/index.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
 import type { PublishOptions } from '../outbox/stored-event.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
@@ -32,6 +33,7 @@ export interface Transaction {
 /** An enclosing transaction, as nested runs see it. `OpenTransaction` implements and documents the members. */
 export interface AmbientTransaction {
   readonly gid: string
+  readonly holder: ConnectionHolder
   readonly hasSucceeded: boolean
   readonly isWorking: boolean
   holds(path: string): boolean

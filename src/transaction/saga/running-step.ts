@@ -12,9 +12,10 @@ export function runStep<Result>(
   step: RunningStep,
   action: (call: StepCall) => Promise<Result>,
 ): Promise<Result> {
+  const context = currentContext()
   // Only an action runs inside the function of its transaction.
-  const enclosing = step.operation === 'action' ? currentContext().enclosing : []
-  return inContext({ step, enclosing }, () => action(callOf(step)))
+  const enclosing = step.operation === 'action' ? context.enclosing : []
+  return inContext({ step, enclosing, holder: context.holder }, () => action(callOf(step)))
 }
 
 /**

@@ -1,6 +1,7 @@
 import { copyUnlessFrozen } from '../../../base/index.ts'
 import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
 import { LastGoodAnswers } from '../../../governance/internal.ts'
+import { HOLDERS_KEY } from '../../connection-holders.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
 import type { SentMetadata } from '../call/sent-metadata.ts'
 import type { FallbackAnswer } from '../policy-options.ts'
@@ -60,6 +61,7 @@ function keyOf({ method, key, own, args }: FallbackRequest): string {
 const PER_CALL_KEYS: readonly string[] = [
   'traceparent',
   'tracestate',
+  HOLDERS_KEY,
   IDEMPOTENCY_KEY,
   PRIORITY_KEY,
   STREAM_TIMEOUT_KEY,

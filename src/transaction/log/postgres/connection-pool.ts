@@ -1,5 +1,6 @@
 import { openPostgres, type PostgresClient } from '../../../engines/index.ts'
 import { inSchema, type LogEngine } from './log-schema.ts'
+import { withPoolerAdvice } from './pooler-advice.ts'
 
 const CONNECTIONS_MAX = 8
 
@@ -22,7 +23,7 @@ export class ConnectionPool {
     const count = typeof to === 'string' ? CONNECTIONS_MAX : 1
     // Each connects on first use.
     const engines = await Promise.all(Array.from({ length: count }, () => openPostgres(to)))
-    return new ConnectionPool(engines.map((engine) => inSchema(engine, schema)))
+    return new ConnectionPool(engines.map((engine) => inSchema(withPoolerAdvice(engine), schema)))
   }
 
   query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {

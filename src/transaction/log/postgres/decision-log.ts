@@ -22,6 +22,7 @@ import {
   type LogQueries,
   readingOnPrimary,
 } from './log-schema.ts'
+import { withPoolerAdvice } from './pooler-advice.ts'
 import * as statements from './statements.ts'
 
 /** Number of completed decisions at which they are deleted. */
@@ -207,7 +208,7 @@ async function openEngine(
   const engine = await openPostgres(to)
   try {
     if (databases) await checkNoLogLeftBehind(engine, schema, databases)
-    return inSchema(engine, schema)
+    return inSchema(withPoolerAdvice(engine), schema)
   } catch (error) {
     await engine.close()
     throw error

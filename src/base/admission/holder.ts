@@ -1,0 +1,74 @@
+/** The right to one connection of a pool, or the request for it. */
+export interface Permit {
+  /** Identifies the pool. */
+  readonly pool: object
+  /** The name by which the requester knows the pool, for messages. */
+  readonly label: string
+  readonly isGranted: boolean
+  /** Undefined if it was granted at once. Rejects if the request is refused or cancelled. */
+  readonly granted: Promise<void> | undefined
+  /** Returns a granted permit. Further calls do nothing. */
+  release(): void
+  /** Rejects the request if it is still waiting. */
+  cancel(reason: unknown): void
+  /** Passes a granted permit to another holder. The caller must release it after a bounded time, whatever that holder does. */
+  handOver(holder: ConnectionHolder): void
+}
+
+/**
+ * A unit of work that holds pooled connections, such as a transaction. A holder, its parent and the further ancestors form a
+ * chain: each may be waiting for the one below it, so the chain must be able to hold all its connections at once.
+ */
+export class ConnectionHolder {
+  /** Its own permits, granted or waiting. */
+  readonly permits: Permit[] = []
+  /** True if its caller is in another process, and may hold connections there. */
+  readonly hasRemoteCaller: boolean
+  #parent: ConnectionHolder | undefined
+  #hasEnded = false
+  #children = 0
+
+  constructor(parent?: ConnectionHolder, hasRemoteCaller = false) {
+    this.#parent = parent
+    if (parent) parent.#children++
+    this.hasRemoteCaller = hasRemoteCaller
+  }
+
+  /** The holder that has started this one, for as long as it may be waiting for it. */
+  get parent(): ConnectionHolder | undefined {
+    return this.#parent?.hasEnded ? undefined : this.#parent
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  /** Whether a holder that it has started has not ended. */
+  get hasChildren(): boolean {
+    return this.#children > 0
+  }
+
+  /** Declares that it no longer waits for the work that it has started. It keeps its permits until they are released. */
+  end(): void {
+    this.#hasEnded = true
+    if (this.#parent) this.#parent.#children--
+    this.#parent = undefined
+  }
+
+  /** The number of connections that the chain holds in a pool, or in all pools. */
+  held(pool?: object): number {
+    let count = this.parent?.held(pool) ?? 0
+    for (const permit of this.permits) if (permit.isGranted && (pool ?? permit.pool) === permit.pool) count++
+    return count
+  }
+
+  /** The nearest holder of the chain that has a permit. */
+  get nearestWithPermit(): ConnectionHolder | undefined {
+    return this.permits.length > 0 ? this : this.parent?.nearestWithPermit
+  }
+
+  /** Whether `other` is this holder or one of its ancestors. */
+  isWithin(other: ConnectionHolder): boolean {
+    return this === other || this.parent?.isWithin(other) === true
+  }
+}

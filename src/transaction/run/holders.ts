@@ -1,0 +1,88 @@
+// Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
+import { randomBytes } from 'node:crypto'
+import { ConnectionHolder } from '../../base/index.ts'
+import { incomingHolders, nameHoldersWith } from '../../rpc/internal.ts'
+import type { ApplicationPool } from '../resource/application-pool.ts'
+import { currentContext, inContext } from './context.ts'
+
+/** The holders that have made RPC calls, until they end. */
+const byId = new Map<string, TransactionHolder>()
+
+/** The holder of the connections of one transaction. RPC calls carry its id, because the async context ends at a call. */
+export class TransactionHolder extends ConnectionHolder {
+  #id: string | undefined
+
+  /** Creates the holder of a transaction that the running code starts. */
+  static inCurrentChain(): TransactionHolder {
+    // Only now, so that the calls of a process without transactions look nothing up.
+    nameHoldersWith(currentId)
+    const parent = waitingHolder()
+    return new TransactionHolder(parent, parent === undefined && incomingHolders() !== undefined)
+  }
+
+  /** The id for its calls. Undefined if its chain has no connection, unless `announce` was called. */
+  get id(): string | undefined {
+    if (this.nearestWithPermit) this.announce()
+    return this.#id
+  }
+
+  /** Makes its calls carry an id from now on. */
+  announce(): void {
+    if (this.#id !== undefined || this.hasEnded) return
+    this.#id = nextId()
+    byId.set(this.#id, this)
+  }
+
+  override end(): void {
+    super.end()
+    if (this.#id !== undefined) byId.delete(this.#id)
+  }
+}
+
+/** Runs `work`, which takes one connection and then calls `onConnected`, as a holder of its own in the current chain. */
+export async function admitted<Result>(
+  pool: ApplicationPool,
+  name: string,
+  work: (onConnected: () => void) => Promise<Result>,
+): Promise<Result> {
+  const holder = TransactionHolder.inCurrentChain()
+  const permit = pool.request(holder, name)
+  try {
+    if (permit.granted) await permit.granted
+    return await inContext({ ...currentContext(), holder }, () => work(() => pool.connected(permit)))
+  } finally {
+    holder.end()
+    permit.release()
+  }
+}
+
+/** The innermost holder of this process that may be waiting for the running code, also across RPC calls. */
+export function waitingHolder(): TransactionHolder | undefined {
+  const enclosing = currentHolder()
+  if (enclosing) return enclosing
+
+  const callerId = incomingHolders()?.findLast((id) => byId.has(id))
+  return callerId === undefined ? undefined : byId.get(callerId)
+}
+
+/** Whether a transaction of this process holds a connection while it waits for the running code. */
+export function isNested(): boolean {
+  return (waitingHolder()?.held() ?? 0) > 0
+}
+
+function currentHolder(): TransactionHolder | undefined {
+  const { holder } = currentContext()
+  return holder?.hasEnded === false ? (holder as TransactionHolder) : undefined
+}
+
+function currentId(): string | undefined {
+  return currentHolder()?.id
+}
+
+let prefix: string | undefined
+let ids = 0
+
+function nextId(): string {
+  prefix ??= randomBytes(9).toString('base64url')
+  return `${prefix}.${(++ids).toString(36)}`
+}

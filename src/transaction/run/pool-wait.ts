@@ -1,0 +1,38 @@
+import type { ConnectionHolder } from '../../base/index.ts'
+import { isPostgres } from '../resource/databases.ts'
+import type { ResourceManager } from '../resource/resource-manager.ts'
+
+/**
+ * Explains the timeout of a transaction that was waiting for a connection, by itself or through work that it had started.
+ * `starting`: the names of the databases that have not answered the start of its branch.
+ */
+export function poolWaitOf(
+  holder: ConnectionHolder,
+  databases: Iterable<ResourceManager>,
+  starting: readonly string[],
+): string | undefined {
+  const pooled = [...databases].filter(({ pool }) => pool)
+  for (const { name, pool } of pooled) {
+    const { size, granted, waiting } = pool!.admission
+    if ([...waiting].some((request) => request.holder.isWithin(holder)))
+      return `it was waiting for the pool of ${name} (size ${size}), with ${granted.size} in use by transactions: raise its size, or shorten the transactions`
+  }
+
+  const silent = pooled.filter(({ name }) => starting.includes(name))
+  if (silent.length > 0)
+    return `it was waiting for a connection from ${poolsOf(silent)}: check that the server answers, and what else holds connections${poolerRemedy(silent)}`
+  if (holder.hasChildren && pooled.length > 0)
+    return `it was waiting for a nested transaction, such as that of a step, which may have got no connection from ${poolsOf(pooled)}${poolerRemedy(pooled)}`
+  return undefined
+}
+
+function poolsOf(databases: readonly ResourceManager[]): string {
+  return `the pool of ${databases.map(({ name }) => name).join(' or ')}`
+}
+
+/** PgBouncer accepts a client at once, and holds its first statement back until a server connection is free. */
+function poolerRemedy(databases: readonly ResourceManager[]): string {
+  return databases.some(isPostgres)
+    ? ". Behind PgBouncer, keep the application's pools together within pool_size, and give the log a pool of its own"
+    : ''
+}

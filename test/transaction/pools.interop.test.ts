@@ -1,0 +1,266 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect, openInbox } from '../../src/transaction/index.ts'
+import { repeatsInDeepRun } from '../effort.ts'
+import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
+import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
+import { openClient } from '../orm/clients.mjs'
+import { failuresOf, KINDS, openShop, provideHere } from './pool-load.ts'
+import { openMysqlPool, openPgPool } from './pools.ts'
+import { read } from './services-contract.ts'
+
+const ENGINES = {
+  PostgreSQL: [sharedPostgres, (connectionString, max) => openPgPool({ connectionString, max })],
+  MariaDB: [sharedMariaDb, (uri, connectionLimit) => openMysqlPool({ uri, connectionLimit })],
+}
+
+/** Both pools lead to one new database. */
+async function shopOn(engine, size, options = {}) {
+  const [openDatabase, openPool] = ENGINES[engine]
+  const { url } = await openDatabase()
+  const log = engine === 'PostgreSQL' ? url : (await sharedPostgres()).url
+  const shop = await openShop(log, await openPool(url, size), await openPool(url, size), options)
+  await shop.first.query('create table item (id int)')
+  return shop
+}
+
+async function itemsIn(pool): Promise<number> {
+  return (await read(pool, 'select id from item')).length
+}
+
+/** A transaction that holds a connection of the pool until `end` is called. */
+async function occupy({ transactions, write }) {
+  const [begun, ending] = [meetingOf(2), meetingOf(2)]
+  const ended = transactions.run((tx) => write(tx).then(begun).then(ending))
+  await begun()
+  return () => Promise.all([ending(), ended])
+}
+
+/** Returns a function that resolves when it has been called `count` times. */
+function meetingOf(count) {
+  const waiting = []
+  return () =>
+    new Promise<void>((resolve) => {
+      if (waiting.push(resolve) === count) for (const each of waiting) each()
+    })
+}
+
+describe('with ten times as many callers as connections', () => {
+  const smallest = KINDS.map((each) => ({ ...each, engine: 'PostgreSQL' }))
+  const others = KINDS.flatMap((each) => [
+    { ...each, engine: 'PostgreSQL', size: 10 },
+    { ...each, engine: 'MariaDB' },
+  ])
+  const keyed = others.filter(({ kind }) => kind === 'a keyed saga')
+
+  it.each([...smallest, ...keyed, ...repeatsInDeepRun(...others.filter((each) => !keyed.includes(each)))])(
+    'completes $kind on $engine pools of $size',
+    async ({ engine, size, rows, prepare }) => {
+      const shop = await shopOn(engine, size)
+      expect(await failuresOf(10 * size, await prepare(shop))).toEqual([])
+      // A run does not wait long for its phase two.
+      await expect.poll(() => itemsIn(shop.first)).toBe(10 * size * rows)
+    },
+  )
+
+  const clients = ['typeorm', 'knex', 'drizzle', 'prisma'].flatMap((name) => [
+    [name, 'PostgreSQL'],
+    [name, 'MariaDB'],
+  ])
+  it.each([['kysely', 'PostgreSQL'], ...repeatsInDeepRun(['kysely', 'MariaDB'], ...clients)])(
+    'a keyed saga completes on the pool of %s for %s',
+    async (name, engine) => {
+      await thirdPartyPackage('kysely')
+      const { client, close } = await openClient(name, (await ENGINES[engine][0]()).url)
+      onTestFinished(close)
+      const log = (await sharedPostgres()).url
+      const transactions = await connect({ log, databases: { client }, keys: { database: client } })
+      onTestFinished(() => transactions.close())
+      const step = transactions.step('step', {
+        action: transactions.guarded(client, async () => {}),
+        cancel() {},
+      })
+
+      expect(
+        await failuresOf(100, (at) => transactions.run({ key: `${at}` }, (tx) => tx.call(step, null))),
+      ).toEqual([])
+    },
+  )
+
+  it.each(['sequelize', ...repeatsInDeepRun('drizzlePostgresJs', 'prisma')])(
+    'nested inbox handlers complete on the pool of %s',
+    async (name) => {
+      await thirdPartyPackage('kysely')
+      const { client, close } = await openClient(name, (await sharedPostgres()).url)
+      onTestFinished(close)
+      const inbox = await openInbox(client)
+      onTestFinished(() => inbox.close())
+      const inner = inbox.idempotent('inner', async () => {})
+      const outer = inbox.idempotent('outer', (message, _, context) => inner(message, context))
+
+      expect(await failuresOf(50, (at) => outer(at, { messageId: `${at}` }))).toEqual([])
+    },
+  )
+})
+
+describe('a pool of one connection', () => {
+  it.each(KINDS.filter(({ kind }) => /^(a keyed saga$|an independent transaction$|a call)/.test(kind)))(
+    'refuses $kind, and names the pool',
+    async ({ prepare }) => {
+      const shop = await shopOn('PostgreSQL', 1)
+      const refusal = {
+        code: 'TX_POOL_EXHAUSTED',
+        message: expect.stringContaining('the pool of first (size 1)'),
+      }
+      expect(await failuresOf(3, await prepare(shop))).toMatchObject([refusal, refusal, refusal])
+      expect(await itemsIn(shop.first)).toBe(0)
+    },
+  )
+
+  it('runs an independent transaction that the enclosing one does not wait for', async () => {
+    const { transactions, write, first } = await shopOn('PostgreSQL', 1)
+    let audit: Promise<unknown>
+    await transactions.run(async (tx) => {
+      await write(tx)
+      audit = transactions.run({ independent: true }, (inner) => write(inner))
+      await write(tx)
+    })
+    await audit
+    expect(await itemsIn(first)).toBe(3)
+  })
+
+  it('does not limit transactions that use no database', async () => {
+    const shop = await shopOn('PostgreSQL', 1)
+    const notify = shop.step(async () => 'sent')
+    await shop.transactions.pivotsOpened
+    const end = await occupy(shop)
+    expect(await failuresOf(10, () => shop.transactions.run((tx) => tx.call(notify, null)))).toEqual([])
+    await end()
+  })
+
+  it('is named by a transaction that times out in its queue', async () => {
+    const shop = await shopOn('PostgreSQL', 1)
+    const hasty = await connect({ log: shop.log, databases: { alias: shop.first }, timeoutMs: 50 })
+    onTestFinished(() => hasty.close())
+    const end = await occupy(shop)
+    await expect(hasty.run((tx) => shop.write(tx))).rejects.toMatchObject({
+      code: 'TX_ABORTED',
+      message: expect.stringContaining('waiting for the pool of alias (size 1)'),
+    })
+    await end()
+    await shop.transactions.run((tx) => shop.write(tx))
+    expect(await itemsIn(shop.first)).toBe(2)
+  })
+
+  it('keeps its connectionTimeoutMillis', async () => {
+    const { url } = await sharedPostgres()
+    const first = await openPgPool({ connectionString: url, max: 1, connectionTimeoutMillis: 1_500 })
+    await first.query('create table item (id int)')
+    const shop = await openShop(url, first, await openPgPool({ connectionString: url }))
+    const end = await occupy(shop)
+    await expect(shop.transactions.run((tx) => shop.write(tx))).rejects.toMatchObject({
+      code: 'TX_POOL_EXHAUSTED',
+      message: expect.stringContaining('connectionTimeoutMillis'),
+    })
+    await end()
+  })
+
+  it('drops a remote branch from its queue when the caller gives up', async () => {
+    const shop = await shopOn('PostgreSQL', 1)
+    const methods = shop.transactions.participant(shop.first, { take: (tx) => shop.write(tx) })
+    const giveUp = new AbortController()
+    let handled: Promise<unknown>
+    const own = await provideHere({
+      take(isAbandoned) {
+        handled = methods.take()
+        if (isAbandoned) giveUp.abort()
+        return handled
+      },
+    })
+    const take = (number, options = {}) =>
+      own
+        .with({ metadata: { 'fenbu-part': `aaaaaaaaaaaa/caller/1/${number}` }, ...options })
+        .take(number === 2)
+
+    // The first branch stays prepared, and keeps the connection.
+    await take(1)
+    await expect(take(2, { signal: giveUp.signal })).rejects.toMatchObject({ name: 'AbortError' })
+    await expect(handled).rejects.toMatchObject({ code: 'RPC_CANCELLED' })
+    await shop.transactions.close()
+    await shop.first.query(
+      `rollback prepared '${(await shop.first.query('select gid from pg_prepared_xacts where database = current_database()')).rows[0].gid}'`,
+    )
+  })
+})
+
+it('gives the whole pool to plain transactions that wait for each other', async () => {
+  const { url } = await sharedPostgres()
+  const pool = await openPgPool({ connectionString: url, max: 3 })
+  const transactions = await connect({ log: url, databases: { pool } })
+  onTestFinished(() => transactions.close())
+  const meet = meetingOf(3)
+
+  expect(await failuresOf(3, () => transactions.run((tx) => tx.use(pool).then(meet)))).toEqual([])
+})
+
+it('refuses a second database in a remote branch, whose connection would never be returned', async () => {
+  const { transactions, write, first, second } = await shopOn('PostgreSQL', 2)
+  const own = await provideHere(transactions.participant(first, { take: (tx) => write(tx, second) }))
+  const service = transactions.service('own', own)
+  await expect(transactions.run((tx) => service.in(tx).take())).rejects.toMatchObject({ code: 'TX_NESTED' })
+})
+
+describe('behind PgBouncer with four server connections', () => {
+  /** `logPool`: the database name under which the log reaches PgBouncer. */
+  async function openBehindPgBouncer(max, logPool, options = {}) {
+    const { url } = await sharedPostgres()
+    const bouncer = await startRealPgBouncer(url)
+    onTestFinished(() => bouncer.stop())
+    const log = logPool ? Object.assign(new URL(bouncer.url), { pathname: logPool }).href : bouncer.url
+    const first = await openPgPool({ connectionString: bouncer.url, max })
+    await first.query('create table item (id int)')
+    return openShop(log, first, await openPgPool({ connectionString: url }), options)
+  }
+  const keyedSaga = KINDS.find(({ kind }) => kind === 'a keyed saga')
+
+  it('completes keyed sagas if the log has a pool of its own, and the application has four connections', async () => {
+    const shop = await openBehindPgBouncer(4, 'log')
+    expect(await failuresOf(40, keyedSaga.prepare(shop))).toEqual([])
+  })
+
+  it('completes steps without a database on a larger pool, if the log has a pool of its own', async () => {
+    const { transactions, write, step } = await openBehindPgBouncer(20, 'log')
+    const charge = step(async () => {})
+    expect(
+      await failuresOf(200, () => transactions.run((tx) => write(tx).then(() => tx.call(charge, null)))),
+    ).toEqual([])
+  })
+
+  /** Starts four transactions that take all server connections, and then call the step. */
+  async function failuresOfFour({ transactions, write }, step) {
+    await transactions.pivotsOpened
+    const meet = meetingOf(4)
+    return failuresOf(4, () =>
+      transactions.run((tx) =>
+        write(tx)
+          .then(meet)
+          .then(() => tx.call(step, null)),
+      ),
+    )
+  }
+
+  it('names the remedy if the log shares the pool', async () => {
+    const shop = await openBehindPgBouncer(20, undefined)
+    const [failure] = await failuresOfFour(
+      shop,
+      shop.step(async () => {}),
+    )
+    expect(failure.message).toMatch(/behind PgBouncer.*give the log a pool of its own/)
+  })
+
+  it("names the remedy if steps need more connections than PgBouncer's pool has", async () => {
+    const shop = await openBehindPgBouncer(20, 'log', { timeoutMs: 2_000 })
+    const [failure] = await failuresOfFour(shop, shop.step(shop.guarded()))
+    expect(failure.message).toMatch(/the pool of first.*Behind PgBouncer.*within pool_size/)
+  })
+})
