@@ -38,7 +38,7 @@ it('PostgreSQL refuses the row of a pivot and a commit marker outside of their t
   const session = { query: (text) => query(text.split('; ').find((each) => each.startsWith('insert'))) }
   const id = { transaction: 'c/1/1', database: 'shop' }
   const marker = { text: 'insert into own values ($1)', values: ['marker'] }
-  await expect(postgresDialect.commitAfter(session, id, marker)).rejects.toMatchObject({
+  await expect(postgresDialect.commitAfter(session, id, marker, {})).rejects.toMatchObject({
     code: 'TX_ENDED_WITHIN',
   })
   await expect(postgresDialect.prepare(session, id, marker)).rejects.toThrow('fenbu.ended_within')
