@@ -64,16 +64,14 @@ class NoteSession {
     // Without the barrier table, a transaction with steps uses two-phase commit.
     if (statements.includes('fenbu_barrier')) throw Object.assign(new Error('denied'), { code: '42501' })
     if (statements === `select where ${IS_BEGUN}`) return [{}]
-    const isQuestion = statements.startsWith('savepoint')
-    // The leading statement only checks whether the transaction has failed, and here none does.
-    const text = statements.replace(
-      /^(select; |select where current_setting.*? is null; |savepoint.*?release fenbu; )/s,
-      '',
-    )
+    const isQuestion = statements.includes('savepoint fenbu; ')
+    // The statements before a prepare or a commit only check the transaction and restore its role.
+    const text = statements.replace(/^.*; (?=prepare transaction |commit$)/s, '')
     if (isQuestion && this.#notes.length === 0) throw Object.assign(new Error('nothing'), { code: '22012' })
     await database.onStatement(text, 'before')
     const rows = this.#answer(text)
     await database.onStatement(text, 'after')
+    if (text.includes('json_agg')) return [{ json: JSON.stringify(rows) }]
     return text.startsWith('select to_json') ? rows.map((row) => ({ json: JSON.stringify(row) })) : rows
   }
 
