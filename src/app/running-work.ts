@@ -1,9 +1,17 @@
+import type { BrokerEngine } from '../engines/index.ts'
+import type { Locks } from '../lock/index.ts'
 import type { RpcServer } from '../rpc/index.ts'
-import type { AppParts } from './connected-app.ts'
 import type { DrainTime } from './drain-time.ts'
+import type { ResolvedConnectOptions } from './options.ts'
+import type { AppTransactions } from './transactions.ts'
 
 /** The parts of an application that run its code. */
-type Workers = Pick<AppParts, 'mq' | 'locks' | 'transactions' | 'options'>
+interface Workers {
+  readonly mq: BrokerEngine | undefined
+  readonly locks: Locks | undefined
+  readonly transactions: AppTransactions | undefined
+  readonly options: ResolvedConnectOptions
+}
 
 /**
  * Stops every source of new work at once, and waits for the work in flight. Closes nothing that this work may use: the

@@ -54,10 +54,11 @@ export {
   type UnhealthyReason,
 } from './core/index.ts'
 export * from './deprecated.ts'
-export { type Guard, govern, type RunContext, type RunOptions } from './guard/guard.ts'
+export { type Guard, govern, type RunContext } from './guard/guard.ts'
 export type { GuardEvent, GuardStatus } from './guard/guard-events.ts'
 export type { FallbackOptions, GuardOptions, MockOptions } from './guard/guard-options.ts'
 export type { GuardWorld } from './guard/guard-world.ts'
+export type { RunOptions } from './guard/guarded-run.ts'
 export type { RetryOptions } from './guard/retrier.ts'
 export { type CodeRules, rulesFromCode } from './rules/code-rules.ts'
 export { type FileRulesOptions, rulesFromFile } from './rules/file-rules.ts'

@@ -16,7 +16,6 @@ import {
   mayHedge,
   OWN_PAUSE_MS,
   PRIORITIES,
-  type Priority,
   RETRY_BUDGET_DEFAULTS,
   RetryBudget,
 } from '../core/index.ts'
@@ -25,7 +24,7 @@ import { type GuardCounters, type GuardEvent, type GuardStatus, newCounters } fr
 import { type GuardOptions, type ResolvedGuardOptions, resolveGuardOptions } from './guard-options.ts'
 import { type GuardWorld, nodeGuardWorld } from './guard-world.ts'
 import { GuardedCall } from './guarded-call.ts'
-import { GuardedRun } from './guarded-run.ts'
+import { GuardedRun, type RunOptions } from './guarded-run.ts'
 import { hedgedRace } from './hedged-race.ts'
 import { BreakerHooks } from './hooks/breaker-hooks.ts'
 import { BulkheadHook } from './hooks/bulkhead-hook.ts'
@@ -34,17 +33,6 @@ import type { Hook } from './hooks/hook.ts'
 import { LimitHook } from './hooks/limit-hook.ts'
 import { AdaptiveHook, SheddingHook } from './hooks/overload-hooks.ts'
 import { Retrier } from './retrier.ts'
-
-export interface RunOptions {
-  /** Key for per-key limits and the `last-good` fallback. */
-  readonly key?: string
-  /** Aborting rejects with the signal's reason, releases the call's permits and aborts the function's signal. */
-  readonly signal?: AbortSignal
-  /** Default `normal`. */
-  readonly priority?: Priority
-  /** Rate-limit permits that the call consumes. Default 1. */
-  readonly permits?: number
-}
 
 /** The argument of a governed function. */
 export interface RunContext {

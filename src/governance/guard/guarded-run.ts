@@ -1,6 +1,16 @@
 import { isNotExecuted, withOverallOutcome } from '../../base/index.ts'
-import { callerCauseOf, causedByCaller } from '../core/index.ts'
-import type { RunOptions } from './guard.ts'
+import { callerCauseOf, causedByCaller, type Priority } from '../core/index.ts'
+
+export interface RunOptions {
+  /** Key for per-key limits and the `last-good` fallback. */
+  readonly key?: string
+  /** Aborting rejects with the signal's reason, releases the call's permits and aborts the function's signal. */
+  readonly signal?: AbortSignal
+  /** Default `normal`. */
+  readonly priority?: Priority
+  /** Rate-limit permits that the call consumes. Default 1. */
+  readonly permits?: number
+}
 
 /** One call of `guard.run`, with all its retries and hedges. It knows whether the function may have had an effect. */
 export class GuardedRun {

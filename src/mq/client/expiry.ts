@@ -1,6 +1,13 @@
 import type { Clock } from '../../base/index.ts'
-import type { Delivery } from './delivery.ts'
+import type { ReceivedMessage } from './content.ts'
 import { HEADER } from './message-headers.ts'
+
+/** The members of a delivery that decide its expiry. */
+interface Expiring {
+  readonly message: ReceivedMessage
+  readonly hasOwnExpiry: boolean
+  readonly receivedMs: number
+}
 
 /** Least time that a message may wait in the process if the clocks disagree about its expiry, in ms. */
 const DISPUTED_WAIT_MS_MIN = 1_000
@@ -9,7 +16,7 @@ const DISPUTED_WAIT_MS_MIN = 1_000
  * True if the message has expired where the broker cannot discard it: in this process, or as a copy or delayed message,
  * whose expiry is only in a header.
  */
-export function isExpired(delivery: Delivery, clock: Clock): boolean {
+export function isExpired(delivery: Expiring, clock: Clock): boolean {
   const { expiration } = delivery.message.properties
   const { hasOwnExpiry } = delivery
   if (expiration === undefined && !hasOwnExpiry) return false
@@ -27,7 +34,7 @@ export function isExpired(delivery: Delivery, clock: Clock): boolean {
 }
 
 /** Wall-clock time at which the message expires; infinite if it never does. */
-export function expiresAtMs({ message, hasOwnExpiry, receivedMs }: Delivery, clock: Clock): number {
+export function expiresAtMs({ message, hasOwnExpiry, receivedMs }: Expiring, clock: Clock): number {
   const { expiration, timestamp, headers } = message.properties
   const header = headers?.get(HEADER.EXPIRES_AT)
   if (typeof header === 'number' && (hasOwnExpiry || expiration !== undefined)) return header
