@@ -37,6 +37,7 @@ export {
   stringifyExactJson,
 } from './exact-json.ts'
 export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
+export { isHttpAnswer } from './http-exception.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
 export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'
 export {

@@ -20,6 +20,18 @@ function warningsOf(type) {
   return problems
 }
 
+it('a caller learns that it has no registry, or that its static one lacks the service', async () => {
+  await using server = await startServer({ only: ['mq'] })
+  await using app = await connect({ mq: server.amqpUrl })
+  await expect(app.invoke('stock', 'left', [])).rejects.toMatchObject({
+    code: 'RPC_NO_INSTANCE',
+    message: expect.stringContaining('this application has no registry'),
+  })
+
+  await using direct = await connect({ registry: `static:price=${new URL(server.amqpUrl).host}` })
+  await expect(direct.invoke('stock', 'left', [])).rejects.toThrow('the static: URL does not list it')
+})
+
 describe('a provider', () => {
   it('without a registry causes one warning, and serves', async () => {
     const problems = warningsOf('FenbuNoRegistry')

@@ -190,6 +190,24 @@ describe('a guard with a breaker', () => {
     expect(guard.status().refused).toMatchObject({ GOVERNANCE_BREAKER_OPEN: 9, GOVERNANCE_LIMITED: 0 })
   })
 
+  const httpException = (status: number): Error =>
+    Object.assign(new Error('refused'), { getStatus: () => status, getResponse: () => ({}) })
+
+  it.each([
+    ['an HttpException below 500', 'closed', httpException(404)],
+    [
+      'an HttpException of another service',
+      'closed',
+      new FenbuError('RPC_HTTP_EXCEPTION', 'unknown', 'refused'),
+    ],
+    ['an HttpException from 500 on', 'open', httpException(503)],
+  ])('after %s, the breaker is %s', async (_what, state, error) => {
+    const guard = govern({ breaker: BREAKER }, new FakeWorld())
+    for (let call = 0; call < 30; call++)
+      await expect(guard.run(() => Promise.reject(error))).rejects.toThrow()
+    expect(guard.status().breaker).toBe(state)
+  })
+
   it('counts time-outs as failures, what isFailure excuses as success, and given up calls not at all', async () => {
     const world = new FakeWorld()
     const guard = govern({ breaker: BREAKER, timeoutMs: 100, isFailure: isNot('not found') }, world)

@@ -48,6 +48,48 @@ it('an instance with an unavailable dependency does not win against a parallel a
   ).toBe(0)
 })
 
+it('a dependency that all instances lack for most calls opens no breaker', async () => {
+  const shop = { buy: (shard) => (shard === 0 ? 'bought' : Promise.reject(passedOn('DAL_UNAVAILABLE'))) }
+  const pair = new VirtualPair([shop, shop])
+  const proxy = pair.client.service('s')
+  const results = new Set()
+  for (let call = 0; call < 2 * CALLS; call++)
+    results.add(`${call % 4}: ${await pair.soon(proxy.buy(call % 4).catch(({ code }) => code))}`)
+  expect([...results]).toEqual([
+    '0: bought',
+    '1: DAL_UNAVAILABLE',
+    '2: DAL_UNAVAILABLE',
+    '3: DAL_UNAVAILABLE',
+  ])
+})
+
+it('instances with an unavailable dependency get few calls, also if they are too many to eject', async () => {
+  const healthy = { buy: () => new Promise((done) => pair.time.after(10, done)) }
+  const broken = { buy: () => Promise.reject(passedOn('DAL_UNAVAILABLE')) }
+  const pair = new VirtualPair([healthy, healthy, healthy, broken, broken])
+  const shop = pair.client.service('s')
+  let failed = 0
+  for (let call = 0; call < 2 * CALLS; call++) await pair.soon(shop.buy().catch(() => failed++))
+  expect(failed).toBeLessThan(CALLS / 3)
+})
+
+it.each(['DAL_UNAVAILABLE', 'RPC_OVERLOADED'])(
+  'a sticky proxy stays with an instance that passes on %s',
+  async (code) => {
+    const called = new Set()
+    const shop = (name) => ({
+      buy() {
+        called.add(name)
+        throw passedOn(code)
+      },
+    })
+    const pair = new VirtualPair([shop('a'), shop('b')])
+    const proxy = pair.client.service('s', { loadBalance: 'round-robin' }).with({ sticky: true })
+    for (let call = 0; call < 4; call++) await expect(pair.soon(proxy.buy())).rejects.toMatchObject({ code })
+    expect(called.size).toBe(1)
+  },
+)
+
 it('the codes that count against an instance exist', () => {
   const tables = globSync('src', (path) => /errors?\.ts$/.test(path)).map((path) =>
     readFileSync(path, 'utf8'),

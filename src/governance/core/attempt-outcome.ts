@@ -2,10 +2,11 @@
  * Outcome of an attempt, as evidence about the instance.
  *
  * - `ok`: it answered, possibly with an error that the method declares.
- * - `error`: it answered with an undeclared error, or with one that says that a dependency is unavailable.
+ * - `error`: it answered with an undeclared error.
+ * - `degraded`: it answered that a dependency of the method is unavailable.
  * - `late`: it responds to heartbeats, but the call timed out.
  * - `failed`: the connection could not be made, was lost, or is unresponsive.
  * - `refused`: it is overloaded or draining, and the method did not run; or a dependency of the method is overloaded.
  * - `withdrawn`: the caller cancelled or shortened the timeout, or another attempt of the same call won.
  */
-export type AttemptOutcome = 'ok' | 'error' | 'late' | 'failed' | 'refused' | 'withdrawn'
+export type AttemptOutcome = 'ok' | 'error' | 'degraded' | 'late' | 'failed' | 'refused' | 'withdrawn'

@@ -13,7 +13,7 @@ export const LATENCY_FLOOR_MS = 1
 const SAMPLES_MIN = 2
 /** Cost of an instance with unknown latency and a call in flight, in ms; higher than any known cost. */
 const UNKNOWN_MS = 1_000_000
-/** A rejection doubles the latency estimate, within these bounds, in ms. */
+/** A rejection, or the failure of a dependency, doubles the latency estimate, within these bounds, in ms. */
 const REFUSED_MS_MIN = 50
 const REFUSED_MS_MAX = 1_000
 
@@ -40,7 +40,7 @@ export class Load {
     this.#inFlight--
     if (outcome === 'failed') return // No evidence about latency; `Health` handles it.
     if (outcome === 'ok' || outcome === 'late') this.#observe(nowMs, durationMs)
-    else if (outcome === 'refused')
+    else if (outcome === 'refused' || outcome === 'degraded')
       this.#raise(nowMs, Math.min(Math.max(2 * this.#latencyMs, REFUSED_MS_MIN), REFUSED_MS_MAX))
     // A fast error must not lower the estimate, and a cancelled attempt gives only a lower bound.
     else this.#raise(nowMs, durationMs)

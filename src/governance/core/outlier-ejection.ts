@@ -15,8 +15,8 @@ interface Record {
 }
 
 /**
- * Temporarily ejects instances after consecutive undeclared errors or timeouts. It never ejects the last instance or a
- * large share: if most fail, the cause is elsewhere. Connection failures are handled by `Health`.
+ * Temporarily ejects instances after consecutive undeclared errors, timeouts or failures of a dependency. It never ejects
+ * the last instance or a large share: if most fail, the cause is elsewhere. Connection failures are handled by `Health`.
  */
 export class OutlierEjection<Choice extends object> {
   /** Instances that failed their last call or were ejected recently. */
@@ -44,7 +44,7 @@ export class OutlierEjection<Choice extends object> {
   }
 
   onEnd(member: Choice, nowMs: number, outcome: AttemptOutcome): void {
-    if (outcome === 'error' || outcome === 'late') this.#failed(member, nowMs)
+    if (outcome === 'error' || outcome === 'degraded' || outcome === 'late') this.#failed(member, nowMs)
     else if (outcome === 'ok' && this.#records.size > 0) this.#answered(member, nowMs)
   }
 

@@ -1,3 +1,4 @@
+import { isFenbuError, isHttpAnswer } from '../../base/index.ts'
 import {
   Fields,
   type HedgeOptions,
@@ -45,7 +46,7 @@ export interface GuardOptions<Answer = never> extends PolicyOptions {
   /** Selects the errors that use the fallback. Default: all. The caller's own abort never does. */
   readonly fallbackWhen?: (error: unknown) => boolean
   readonly mock?: MockOptions<Answer>
-  /** Selects the errors that the breaker counts as failures. Default: all. */
+  /** Selects the errors that the breaker counts as failures. Default: all but a NestJS `HttpException` below 500, also as `RPC_HTTP_EXCEPTION`. */
   readonly isFailure?: (error: unknown) => boolean
   /** Event listener. An error that it throws becomes an uncaught exception. */
   readonly on?: (event: GuardEvent) => void
@@ -106,9 +107,13 @@ export function resolveGuardOptions<Answer>(options: GuardOptions<Answer>): Reso
     fallback: options.fallback,
     fallbackWhen: options.fallbackWhen ?? (() => true),
     mock: options.mock,
-    isFailure: options.isFailure ?? (() => true),
+    isFailure: options.isFailure ?? isFailureByDefault,
     on: options.on,
   }
+}
+
+function isFailureByDefault(error: unknown): boolean {
+  return !isHttpAnswer(error) && !isFenbuError(error, 'RPC_HTTP_EXCEPTION')
 }
 
 function checkAnswer(path: string, input: unknown, types: readonly string[]): void {

@@ -345,7 +345,8 @@ export class Attempt implements ChannelCall {
     const { breaker, service, method } = this.#method
     const openings = breaker?.openings
     breaker?.onEnd(nowMs, this.#ticket, breakerOutcome(outcome), durationMs, this.#call.request.shortened)
-    if (outcome === 'ok' || outcome === 'error') this.#method.shortTimeouts.onResponse()
+    if (outcome === 'ok' || outcome === 'error' || outcome === 'degraded')
+      this.#method.shortTimeouts.onResponse()
     if (breaker?.openings !== openings)
       log('breaker.opened', {
         service,
@@ -356,7 +357,11 @@ export class Attempt implements ChannelCall {
   }
 }
 
-/** The breaker ignores connection failures and rejections: health tracking and push-back handle those. */
+/**
+ * The breaker ignores connection failures and rejections: health tracking and push-back handle those. It also ignores the
+ * failure of a dependency, which usually hits all instances. Their open breakers would refuse the calls that do not need
+ * that dependency, such as those for another shard, and would stay open after its recovery.
+ */
 function breakerOutcome(outcome: AttemptOutcome): CallOutcome {
   if (outcome === 'ok') return 'success'
   return outcome === 'error' || outcome === 'late' ? 'failure' : 'ignored'

@@ -123,8 +123,10 @@ export class Attempts {
   ): number {
     this.#endedMayHaveRun ||= attempt.mayHaveRun
     const { policy, sticky } = this.#call.request
-    if (sticky !== undefined && outcome !== 'withdrawn')
-      sticky.instanceId = outcome === 'ok' || outcome === 'error' ? attempt.instance.id : undefined
+    if (sticky !== undefined && outcome !== 'withdrawn') {
+      const hasAnswered = outcome === 'ok' || outcome === 'error' || handlerMicros !== undefined
+      sticky.instanceId = hasAnswered ? attempt.instance.id : undefined
+    }
     const durationMs = attempt.end(result, outcome, handlerMicros, nowMs)
     policy.governance.onEnd(attempt.instance, nowMs, durationMs, outcome)
     if (outcome === 'ok') policy.latencies?.record(nowMs, durationMs)

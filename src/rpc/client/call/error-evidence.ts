@@ -67,7 +67,7 @@ export const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
 
 /**
  * The errors with which a handler fails because a dependency is overloaded. They count like the instance's own overload:
- * it gets fewer calls, but an ejection or an open breaker would turn a busy minute into an outage.
+ * it gets fewer calls, but an ejection would only add load to the other instances.
  */
 export const OVERLOADED_CODES: ReadonlySet<string> = new Set([
   'COORDINATION_THROTTLED',
@@ -91,6 +91,6 @@ export function evidenceOf(
   if (handlerMicros === undefined) return 'withdrawn'
   // The provider ends a stream with this code at the caller's own `streamTimeoutMs`.
   if (isStream && code === 'RPC_DEADLINE_EXCEEDED') return 'ok'
-  if (UNAVAILABLE_CODES.has(code)) return 'error'
+  if (UNAVAILABLE_CODES.has(code)) return 'degraded'
   return OVERLOADED_CODES.has(code) ? 'refused' : 'ok'
 }

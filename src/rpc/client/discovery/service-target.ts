@@ -44,6 +44,7 @@ export class ServiceTarget {
   readonly policies: Policies
   readonly failback: Failback
   readonly #world: RpcWorld
+  readonly #registry: Registry
   readonly #watch: ServiceWatch
   readonly #channels: Channels
   readonly #unsubscribe: () => void
@@ -69,6 +70,7 @@ export class ServiceTarget {
     this.policies = new Policies(options.service, options.group, options.choices, book, options.limitStore)
     this.#maxQueued = options.maxQueued
     this.#channels = channels
+    this.#registry = registry
     this.#watch = registry.watch(options.service)
     this.#unsubscribe = this.#watch.subscribe((list) => this.#update(list))
     if (this.#watch.current !== undefined) this.#update(this.#watch.current)
@@ -167,10 +169,19 @@ export class ServiceTarget {
     return rpcError(
       'RPC_NO_INSTANCE',
       `no instance of service ${this.service} (${version}, group ${this.group}) accepts calls; ` +
-        (others.length === 0
-          ? 'the registry lists none: start a provider, or correct the name'
-          : `listed: ${others.slice(0, 5).join(', ')}`),
+        (others.length === 0 ? this.#whyNoneIsListed() : `listed: ${others.slice(0, 5).join(', ')}`),
     )
+  }
+
+  #whyNoneIsListed(): string {
+    // An application's own registry may have only `watch`.
+    const url = this.#registry.status?.().url
+    // `connect` opens an empty static registry if no URL names any.
+    if (url === 'static:')
+      return 'this application has no registry: name one in connect({ registry: URL, … }) or FENBU_REGISTRY_URL'
+    return url?.startsWith('static:')
+      ? 'the static: URL does not list it: add its address there, or correct the name'
+      : 'the registry lists none: start a provider, or correct the name'
   }
 
   /** Calls that wait for a list fail with `reason`. */
