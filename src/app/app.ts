@@ -102,13 +102,19 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   closeOnSignal(options?: CloseOnSignalOptions): void
   /**
    * The first two steps of `close`: stops intake and waits for the work in flight. Outgoing calls, calls to the
-   * application's own services, publishing, locks and transactions keep working until `close`. Idempotent.
+   * application's own services, publishing, locks, leaders and transactions keep working until `close`. Idempotent.
    */
   drain(options?: ShutdownOptions): Promise<void>
   /**
-   * Shuts down in three steps. Intake stops: consumers, calls from other processes, the terms of leaders, saga recovery
-   * and outbox polling. Handlers, leaders and transactions finish within the drain time, and can still
-   * use every client. Then registrations, sessions and connections close. Idempotent.
+   * The step between the drain and the closing of the clients: ends the terms of leaders and waits for their work.
+   *
+   * @internal
+   */
+  resignLeaders(): Promise<void>
+  /**
+   * Shuts down in three steps. Intake stops: consumers, calls from other processes, saga recovery and outbox polling.
+   * Handlers and transactions finish within the drain time. Then the terms of leaders end, and when their work has
+   * finished, registrations, sessions and connections close. Until then, every client works. Idempotent.
    */
   close(options?: ShutdownOptions): Promise<void>
 }

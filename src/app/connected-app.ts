@@ -42,7 +42,7 @@ import {
 } from './status.ts'
 import type { AppTransactions } from './transactions.ts'
 
-/** Time for the last answers, events and confirms when the drain time is used up, in ms. */
+/** Time for each step after the drain (leaders, events, last answers and confirms) when the drain time is used up, in ms. */
 const LAST_STEPS_MS = 1_000
 
 /** The engines that connect() opened. */
@@ -285,6 +285,15 @@ export class ConnectedApp implements App {
     return this.#draining
   }
 
+  async resignLeaders(): Promise<void> {
+    const { locks, transactions } = this.#parts
+    const time = this.#timeOf('drain', undefined)
+    const timeoutMs = time.extendedBy(LAST_STEPS_MS).leftMs
+    await locks?.resignLeaders({ timeoutMs, willClose: this.#closing !== undefined })
+    // Transactions may have begun since the drain, as in a leader or an HTTP request.
+    await time.extendedBy(LAST_STEPS_MS).waitFor(transactions?.client.flush())
+  }
+
   close(options?: ShutdownOptions): Promise<void> {
     const time = this.#timeOf('close', options)
     this.#closing ??= this.#close(time)
@@ -362,12 +371,10 @@ export class ConnectedApp implements App {
   /** Closes nothing that the application's work may use before that work has ended or exceeded the drain time. */
   async #close(time: DrainTime): Promise<void> {
     const { embedded, mq, transactions } = this.#parts
-    const drainFailures = await closeAll([() => this.drain()])
+    const drainFailures = await closeAll([() => this.drain(), () => this.resignLeaders()])
 
     const lastSteps = time.extendedBy(LAST_STEPS_MS)
     const closeFailures = await closeAll([
-      // Transactions may have begun since the drain, as in an HTTP request.
-      () => lastSteps.waitFor(transactions?.client.flush()),
       // With `ownWork`, calls in flight can still call the application's other services.
       async () => this.#openServer?.drain({ timeoutMs: lastSteps.leftMs, ownWork: Promise.resolve() }),
       async () => {

@@ -1,5 +1,4 @@
 import type { BrokerEngine } from '../engines/index.ts'
-import type { Locks } from '../lock/index.ts'
 import type { RpcServer } from '../rpc/index.ts'
 import type { DrainTime } from './drain-time.ts'
 import type { ResolvedConnectOptions } from './options.ts'
@@ -8,17 +7,16 @@ import type { AppTransactions } from './transactions.ts'
 /** The parts of an application that run its code. */
 interface Workers {
   readonly mq: BrokerEngine | undefined
-  readonly locks: Locks | undefined
   readonly transactions: AppTransactions | undefined
   readonly options: ResolvedConnectOptions
 }
 
 /**
  * Stops every source of new work at once, and waits for the work in flight. Closes nothing that this work may use: the
- * server still accepts the application's own calls.
+ * server still accepts the application's own calls. Leaders keep their terms, because this work may be waiting for `lead`.
  */
 export async function drainWork(
-  { mq, locks, transactions, options }: Workers,
+  { mq, transactions, options }: Workers,
   opening: Promise<RpcServer | undefined>,
   time: DrainTime,
 ): Promise<void> {
@@ -26,8 +24,6 @@ export async function drainWork(
   if (leftMs !== undefined) mq?.client.setDrainTimeout(leftMs)
   const ownWork = Promise.all([
     mq?.client.stopConsuming(),
-    // Not in this tick: a leader's abort listener may call `close`, which must find the drain begun.
-    Promise.resolve().then(() => locks?.resignLeaders(leftMs)),
     transactions?.client.stopRecovery({ timeoutMs: leftMs }),
   ])
 

@@ -77,12 +77,16 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   /** Resolves once the engine has answered; fails with `LOCK_UNREACHABLE`. */
   ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
   /**
-   * The first step of an application's shutdown: ends every term and campaign of `lead`, and waits for their `work` up
-   * to `timeoutMs`, by default its `ttlMs`. All other methods keep working.
+   * A step of an application's shutdown: ends every term and campaign of `lead`, and waits for their `work` up to
+   * `timeoutMs`, by default its `ttlMs`. All other methods keep working. `willClose` promises that `close` follows without
+   * waiting for the application, and `lead` then fails only at that point.
    *
    * @internal
    */
-  resignLeaders(timeoutMs?: number): Promise<void>
+  resignLeaders(options: {
+    readonly timeoutMs: number | undefined
+    readonly willClose: boolean
+  }): Promise<void>
   /** Cancels all waits and ends every term of `lead`, waits up to `ttlMs` for their `work`, then releases all locks. */
   close(): Promise<void>
 }

@@ -74,6 +74,8 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   /** Never rejects: `close` reports a failed drain. */
   #stop(): Promise<void> {
     this.#stopping ??= Promise.allSettled([this.#app.drain()]).then(async () => {
+      // A test's substitute for the application has only the public methods.
+      await Promise.allSettled([this.#app.resignLeaders?.()])
       await Promise.allSettled(this.#databaseUsers.map((user) => user.close()))
     })
     return this.#stopping

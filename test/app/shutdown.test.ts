@@ -125,31 +125,23 @@ async function appWithClients(options = {}) {
 }
 
 describe('the work of an application', () => {
-  const starters = {
-    'a leader': (app, work) => void app.locks.lead('job', work).catch(() => {}),
-    'a transaction': (app, work) => app.transaction(work),
-  }
-
-  it.each(Object.entries(starters))(
-    'ends before the drain does, and keeps its clients: %s',
-    async (_kind, start) => {
-      const { app, useClients } = await appWithClients({ drainTimeoutMs: 600_000 })
-      const [started, hold] = [gate(), gate()]
-      const events = []
-      void start(app, async () => {
-        started.open()
-        await hold.opened
-        events.push(await useClients().catch((error) => error))
-      })
-      await started.opened
-      const drained = app.drain().then(() => events.push('drained'))
-      const closed = app.close()
-      for await (const list of app.registry.watch('stock')) if (list.instances[0]?.state !== 'up') break
-      hold.open()
-      await Promise.all([drained, closed])
-      expect(events).toEqual([1, 'drained'])
-    },
-  )
+  it('ends before the drain does, and keeps its clients: a transaction', async () => {
+    const { app, useClients } = await appWithClients({ drainTimeoutMs: 600_000 })
+    const [started, hold] = [gate(), gate()]
+    const events = []
+    void app.transaction(async () => {
+      started.open()
+      await hold.opened
+      events.push(await useClients().catch((error) => error))
+    })
+    await started.opened
+    const drained = app.drain().then(() => events.push('drained'))
+    const closed = app.close()
+    for await (const list of app.registry.watch('stock')) if (list.instances[0]?.state !== 'up') break
+    hold.open()
+    await Promise.all([drained, closed])
+    expect(events).toEqual([1, 'drained'])
+  })
 
   it('keeps its clients and own services between the drain and the close', async () => {
     const { app, useClients } = await appWithClients()
@@ -157,33 +149,46 @@ describe('the work of an application', () => {
     expect(await useClients()).toBe(1)
   })
 
-  it('hands over its leadership in the drain, and wins no other', async () => {
-    const { app, server } = await appWithClients()
+  it('gets the result of lead during the drain and after it', async () => {
+    const { app } = await appWithClients()
+    const [started, hold] = [gate(), gate()]
+    const results = []
+    await app.queue('jobs').consume(async () => {
+      started.open()
+      await hold.opened
+      results.push(await app.locks.lead('job', async () => 'in a handler'))
+    })
+    await app.queue('jobs').send(1)
+    await started.opened
+
+    const drained = app.drain()
+    hold.open()
+    await drained
+    results.push(await app.locks.lead('job', async () => 'after the drain'))
+    expect(results).toEqual(['in a handler', 'after the drain'])
+  })
+
+  it('ends a term before the clients close, and fails lead only after the last leader has finished', async () => {
+    const { app, server, useClients } = await appWithClients()
     await using other = await connect(server.url)
     const held = await other.lock('standby')
     const [elected, standbyWork] = [gate(), vi.fn()]
-    const outcomes = []
+    const events = []
     const work = async (term) => {
       elected.open()
       await once(term.signal, 'abort')
+      await held.close()
+      events.push(await useClients())
     }
+    // A rejection at the top level of a program would end it before the close.
     const leading = [app.locks.lead('job', work), app.locks.lead('standby', standbyWork)].map((lead) =>
-      lead.catch(({ code }) => outcomes.push(code)),
+      lead.catch(({ code }) => events.push(code)),
     )
     await elected.opened
 
-    await app.drain()
-    await held.close()
-    for (const name of ['job', 'standby']) await (await other.lock(name, { timeoutMs: 60_000 })).close()
-    await expect(app.locks.lead('job', standbyWork, { timeoutMs: 0 })).rejects.toMatchObject({
-      code: 'LOCK_CLOSED',
-    })
-    // A rejection at the top level of a program would end it before the close.
-    expect(outcomes).toEqual([])
-
     await app.close()
     await Promise.all(leading)
-    expect(outcomes).toEqual(['LOCK_CLOSED', 'LOCK_CLOSED'])
+    expect(events).toEqual([1, 'LOCK_CLOSED', 'LOCK_CLOSED'])
     expect(standbyWork).not.toHaveBeenCalled()
   })
 

@@ -295,11 +295,15 @@ export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, se
       })
     },
 
-    async 'ends leaders and holders of locks before a database module closes'() {
+    async 'ends leaders before a database module closes, and lets its hook wait for lead'() {
       for (const order of ['slice', 'toReversed']) {
         const events = []
+        let leading
         class Pool {
-          onModuleDestroy = () => events.push('pool closed')
+          async onModuleDestroy() {
+            events.push('pool closed')
+            await leading
+          }
         }
         const Database = moduleOf('Database', { providers: [Pool] })
         common.Global()(Database)
@@ -310,22 +314,16 @@ export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, se
         const imports = [Database, moduleOf('Jobs', { providers: [Billing] })][order]()
         await withNest({ imports, options: { drainTimeoutMs: 60_000 } }, async ({ nest, app }) => {
           const billing = app.service('billing')
-          const lease = await app.lock('report')
-          let leading
           await new Promise((elected) => {
             const work = async (term) => {
               elected()
               await once(term.signal, 'abort')
               events.push(`leader ${await billing.charge()}`)
-              setImmediate(async () => {
-                events.push(`holder ${await billing.charge()}`)
-                await lease.close()
-              })
             }
             leading = assert.rejects(app.locks.lead('run', work), { code: 'LOCK_CLOSED' })
           })
           await Promise.all([nest.close(), leading])
-          assert.deepEqual(events, ['leader charged', 'holder charged', 'pool closed'])
+          assert.deepEqual(events, ['leader charged', 'pool closed'])
         })
       }
     },

@@ -58,6 +58,7 @@ export class QueueLocks implements Locks<FencedLease> {
   /** Cancelled before `#closed`, when the leaders resign. */
   readonly #campaigns = new CancellationToken()
   readonly #candidates = new Set<Candidate>()
+  #willClose = false
   #closing: Promise<void> | undefined
 
   constructor(engine: LockEngine, options: ResolvedLocksOptions, world: LockWorld = NODE_WORLD) {
@@ -133,8 +134,8 @@ export class QueueLocks implements Locks<FencedLease> {
     try {
       return await candidate.lead(work, resolved.signal)
     } catch (error) {
-      // A program that awaits `lead` at its top level ends with the rejection, which must not cut its drain short.
-      const hasResigned = this.#campaigns.isCancelled && isFenbuError(error, 'LOCK_CLOSED')
+      // A program that awaits `lead` at its top level ends with the rejection, which must not cut its shutdown short.
+      const hasResigned = this.#willClose && isFenbuError(error, 'LOCK_CLOSED')
       if (hasResigned && options.timeoutMs === undefined)
         await this.#untilClosed({ ...resolved, timeoutMs }, spec.what)
       throw error
@@ -179,7 +180,8 @@ export class QueueLocks implements Locks<FencedLease> {
     }
   }
 
-  async resignLeaders(timeoutMs?: number): Promise<void> {
+  async resignLeaders({ timeoutMs, willClose }: Parameters<Locks['resignLeaders']>[0]): Promise<void> {
+    this.#willClose = willClose
     const reason = closedError()
     this.#campaigns.cancel(() => reason)
     await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason, timeoutMs)))
@@ -197,7 +199,7 @@ export class QueueLocks implements Locks<FencedLease> {
   async #close(): Promise<void> {
     this.#closed.cancel(closedError)
     // Leaders resign before any lock is released, because their work may hold other locks.
-    await this.resignLeaders()
+    await this.resignLeaders({ timeoutMs: undefined, willClose: true })
     await Promise.all(this.#holds.values().map((hold) => hold.close()))
     await this.#sessions.close()
     await this.#engine.close()
