@@ -60,10 +60,9 @@ describe('an application', () => {
     const { stat } = await one.coordination.get(`/fenbu/locks/lock%3Asku%2F42/${node}`)
     expect(stat).toMatchObject({ ephemeralOwner: one.coordination.session?.id, czxid: lease.token.value })
     const next = two.locks.lock('sku/42')
-    await one.close({ timeoutMs: 0 })
+    await one.close()
     expect(lease.isHeld()).toBe(false)
-    await using successor = fenced(await next)
-    expect(successor.token.value).toBeGreaterThan(lease.token.value)
+    expect(fenced(await next).token.value).toBeGreaterThan(lease.token.value)
   })
 
   it('makes ids that no other application makes', async () => {

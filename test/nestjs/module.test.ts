@@ -106,8 +106,7 @@ describe('FenbuModule', () => {
     await shop.placed.publish('an order')
     await expect(shop.mails.send(4)).rejects.toMatchObject({ code: 'MQ_BODY_INVALID' })
     await expect.poll(() => shop.got.toSorted()).toEqual(['a mail', 'an order'])
-    await using lease = await shop.locks.lock('job')
-    expect(lease.isHeld()).toBe(true)
+    expect((await shop.locks.lock('job')).isHeld()).toBe(true)
   })
 
   it('drains before any provider is destroyed, and closes last', async () => {

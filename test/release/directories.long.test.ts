@@ -92,9 +92,7 @@ async function expectCoordination(url, expected, expect) {
       mode: 'persistent-sequential',
     })
     expect(path).toBe('/orders/order-0000000050')
-    const lease = await app.lock('sku/42')
-    await lease.close()
-    expect(lease.token.value).toBeGreaterThan(BigInt(expected.token))
+    expect((await app.lock('sku/42')).token.value).toBeGreaterThan(BigInt(expected.token))
     expect(BigInt(await app.idSources.segment('bill').take())).toBeGreaterThan(BigInt(expected.lastId))
   } finally {
     await app.close()

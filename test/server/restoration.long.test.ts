@@ -108,10 +108,7 @@ test('a restored standalone server repeats no token, and keeps its nodes and que
       await server.close()
     }
   }
-  const token = async (app) => {
-    await using lease = await app.lock('sku')
-    return lease.token.value
-  }
+  const token = async (app) => (await app.lock('sku')).token.value
   await withApp('backup', async (app, tree) => {
     await token(app)
     await tree.create('/kept', new Uint8Array())
