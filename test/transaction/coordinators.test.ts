@@ -1,4 +1,4 @@
-import { copyFile, symlink } from 'node:fs/promises'
+import { copyFile, readFile, symlink } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { forgetDatabase, openSqlite, type Transactions } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
@@ -95,4 +95,14 @@ it('takes over in an SQLite log from before leases had a length', async () => {
     `select epoch from fenbu_coordinator where name = 'old'`,
   )
   expect(rows).toEqual([{ epoch: 8 }])
+})
+
+it('uses a stored coordinator id of version 2 again, with a later epoch', async () => {
+  const bank = await openFileBank()
+  await (await open(bank.log)).make(
+    await readFile(new URL('fixtures/coordinator-2.sql', import.meta.url), 'utf8'),
+  )
+  const [name, epoch] = await (await bank.start()).run(async ({ gid }) => gid.split('/'))
+  expect(name).toBe('5f1c9a0be27d4438')
+  expect(Number(epoch)).toBeGreaterThan(1_700_000_000_001)
 })

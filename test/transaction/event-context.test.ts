@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { trace } from '@opentelemetry/api'
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -103,4 +104,19 @@ it('the metrics count events with and without headers under their topic', async 
 
   await advance(10_100)
   expect(samplesOf(outbox.metrics, 'fenbu_outbox_events')).toEqual({ placed: 2 })
+})
+
+it('publishes the stored rows of version 3', async () => {
+  const db = new Libsql(':memory:')
+  const topic = { name: 'placed', publish: vi.fn(async () => {}) }
+  await (await openOutbox(db, { topics: [topic] })).close()
+  db.exec(readFileSync(new URL('fixtures/event-rows-3.sql', import.meta.url), 'utf8'))
+
+  await OUTBOXES.openOutbox(topic, db)
+  await expect
+    .poll(() => Object.fromEntries(topic.publish.mock.calls))
+    .toMatchObject({
+      'with headers': { headers: { tenant: '租户' } },
+      traced: { headers: { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01' } },
+    })
 })
