@@ -158,7 +158,8 @@ export class Transactions implements AsyncClosable {
   warnOfBypass(handles: readonly DatabaseHandle[]): void {
     for (const handle of handles) {
       const database = this.#databases.get(handle)
-      if (database?.checkout) this.#stopWarnings.push(warnOfBypass(this, database.name, database.checkout))
+      if (database?.checkout)
+        this.#stopWarnings.push(warnOfBypass(this, database.name, database.checkout, database.pool))
     }
   }
 

@@ -38,7 +38,35 @@ describe('the reserve', () => {
 
     const nesting = openPools(3)
     nesting.pools[0].expectNesting()
-    expect(nesting.askFor(3).slice(1).map(nesting.timeOf)).toEqual([3_000, 3_250])
+    expect(nesting.askFor(3).slice(1).map(nesting.timeOf)).toEqual([500, 3_000])
+  })
+
+  it('is kept for longer if the pool is too small for all requests', () => {
+    const { askFor, timeOf } = openPools(3)
+    expect(timeOf(askFor(4)[2])).toBe(3_000)
+  })
+
+  /** Queues 30 plain transactions where nesting is expected, ends the first four, and returns how many then run. */
+  function runningAfterFour(size: number, prepare: (pool: PoolAdmission, permits) => void = () => {}) {
+    const { pools, askFor } = openPools(size)
+    pools[0].seesOtherWork = true
+    pools[0].expectNesting()
+    const permits = askFor(30)
+    for (const permit of permits.slice(0, 4)) {
+      prepare(pools[0], permit)
+      permit.release()
+    }
+    return pools[0].granted.size
+  }
+
+  it('of a small pool is dropped when four chains have not needed it', () => {
+    expect([2, 3, 5, 10].map((size) => runningAfterFour(size))).toEqual([2, 3, 4, 8])
+  })
+
+  it('of a small pool keeps a connection for nested work, and for other work', () => {
+    expect(runningAfterFour(3, (_, permit) => permit.nest().release())).toBe(2)
+    expect(runningAfterFour(3, (pool) => pool.noteOtherWork())).toBe(2)
+    expect(runningAfterFour(3, (pool) => Object.assign(pool, { seesOtherWork: false }))).toBe(2)
   })
 
   it('is not given up while connections are released', () => {
@@ -121,7 +149,7 @@ describe('a deadlock', () => {
 it('completes random chains that fit without a refusal, a stall or an excess connection', async () => {
   for (let seed = firstSeed; seed < firstSeed + 200 * effort; seed++) {
     const random = seededRandom(seed)
-    const { pools } = openPools(...Array.from({ length: 1 + below(random, 3) }, () => 1 + below(random, 6)))
+    const { pools } = openPools(...Array.from({ length: 1 + below(random, 3) }, () => 1 + below(random, 9)))
     const isDeclared = below(random, 2) === 1
     for (const pool of pools) {
       pool.link(pools[0])
@@ -134,7 +162,9 @@ it('completes random chains that fit without a refusal, a stall or an excess con
     const work = async (parent, used: PoolAdmission[]) => {
       const holder = new ConnectionHolder(parent)
       const fitting = pools.filter(
-        (pool) => used.filter((each) => each === pool).length < Math.min(pool.size, isDeclared ? 3 : 2),
+        (pool) =>
+          used.filter((each) => each === pool).length <
+          Math.min(pool.size, isDeclared && pool.size >= 8 ? 3 : 2),
       )
       const own = []
       while (fitting.length > 0 && below(random, 3) > 0) {

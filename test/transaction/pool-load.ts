@@ -122,6 +122,15 @@ export const KINDS = [
     },
   },
   {
+    kind: 'a keyed saga whose step queries the pool directly',
+    size: 2,
+    rows: 1,
+    prepare({ transactions, step, first }) {
+      const reserve = step(async () => void (await first.query('insert into item values (0)')))
+      return (at) => transactions.run({ key: `key ${at}` }, (tx) => tx.call(reserve, null))
+    },
+  },
+  {
     kind: 'an independent transaction',
     size: 2,
     rows: 2,

@@ -152,6 +152,13 @@ describe('a pool of one connection', () => {
     expect(await itemsIn(shop.first)).toBe(2)
   })
 
+  it('is named by a transaction that times out while it queries the pool directly', async () => {
+    const { transactions, write, first } = await shopOn('PostgreSQL', 1, { timeoutMs: 1_000 })
+    await expect(transactions.run((tx) => write(tx).then(() => first.query('select 1')))).rejects.toThrow(
+      'have filled the pool of first',
+    )
+  })
+
   it('keeps its connectionTimeoutMillis', async () => {
     const { url } = await sharedPostgres()
     const first = await openPgPool({ connectionString: url, max: 1, connectionTimeoutMillis: 1_500 })
@@ -201,6 +208,21 @@ it('gives the whole pool to plain transactions that wait for each other', async 
   const meet = meetingOf(3)
 
   expect(await failuresOf(3, () => transactions.run((tx) => tx.use(pool).then(meet)))).toEqual([])
+})
+
+it('gives a small pool wholly to transactions that turn out not to nest, although a step is defined', async () => {
+  const { transactions, write, step, first } = await shopOn('PostgreSQL', 3)
+  step(async () => {})
+  let [running, most] = [0, 0]
+  const work = async (tx) => {
+    await write(tx)
+    most = Math.max(most, ++running)
+    await (await tx.use(first)).query('select pg_sleep(0.02)')
+    running--
+  }
+
+  expect(await failuresOf(30, () => transactions.run(work))).toEqual([])
+  expect(most).toBe(3)
 })
 
 it('refuses a second database in a remote branch, whose connection would never be returned', async () => {

@@ -22,12 +22,15 @@ export interface AdmissionOptions {
 
 /** A depth above 2 falls by one after this many requests without a chain that reaches it. */
 const DEPTH_REQUESTS = 1_000
+/** A reserve above this share of its pool is costly, and is kept only until `SAMPLES` chains have not needed it. */
+const COSTLY_SHARE = 1 / 4
+const SAMPLES = 4
 /** Interval at which a pool with waiting requests checks for a stall, in ms. */
 const TICK_MS = 250
 /** Times without a release after which the reserve is given up, or a deadlock is broken, in ms. */
 const STALL_MS = {
-  /** For a first connection, if no chain is known to need a second one. */
-  plain: 500,
+  /** For a first connection, if the pool is large enough for all requests and no chain is expected to need that one. */
+  margin: 500,
   /** For a further connection, whose chain may hold locks that others wait for. */
   nested: 1_000,
   /** For a first connection otherwise. Each deadlock doubles it, up to `DOUBLINGS_MAX` times. */
@@ -53,12 +56,19 @@ interface Group {
  */
 export class PoolAdmission implements PoolState {
   readonly granted: Set<Request> = new Set()
+  /** Set by an owner that calls `noteOtherWork` for each checkout without a permit. Otherwise the pool always keeps its margin. */
+  seesOtherWork = false
   readonly #timers: Timers
   readonly #options: AdmissionOptions
   #size: number
+  /** The depth of the deepest recent chain. */
   #depth = 1
   #requestsSinceDeepest = 0
-  #isLinked = false
+  #expectsNesting = false
+  /** Chains that have ended while requests waited, since the depth last rose. A stall also counts. */
+  #samples = 0
+  /** Those since other work last used the pool. */
+  #samplesAlone = 0
   #ownGroup: Group = { contended: new Set(), requests: 0 }
   /** All waiting requests, oldest first. */
   readonly #queue = new Set<Request>()
@@ -81,7 +91,12 @@ export class PoolAdmission implements PoolState {
   }
 
   get depth(): number {
-    return this.#depth
+    const isRefuted = this.#samples >= SAMPLES && this.#isCostly(2)
+    return this.#expectsNesting && !isRefuted ? Math.max(this.#depth, 2) : this.#depth
+  }
+
+  get hasMargin(): boolean {
+    return this.#samplesAlone < SAMPLES || !this.#isCostly(this.depth)
   }
 
   /** The waiting requests, oldest first. */
@@ -98,7 +113,14 @@ export class PoolAdmission implements PoolState {
 
   /** Declares that a chain may need two connections of this pool, before the first one does. */
   expectNesting(): void {
-    this.#depth = Math.max(this.#depth, 2)
+    this.#expectsNesting = true
+    this.#forgetSamples()
+  }
+
+  /** Reports work that a holder may be waiting for although no chain shows it, such as a query without a permit. */
+  noteOtherWork(): void {
+    if (this.#samplesAlone === 0) return
+    this.#samplesAlone = 0
     this.#update()
   }
 
@@ -112,15 +134,13 @@ export class PoolAdmission implements PoolState {
     group.requests = Math.max(group.requests, merged.requests)
     for (const pool of merged.contended) group.contended.add(pool)
     merged.contended.clear()
-    this.#isLinked = true
-    other.#isLinked = true
   }
 
   /** Asks for a connection. The caller bounds the wait with `Permit.cancel`. */
   request(holder: ConnectionHolder, label: string): Permit {
     const nearest = holder.nearestWithPermit
     this.#learnFrom(holder)
-    const request = new Request(this, holder, label, ++this.#group.requests)
+    const request = new Request(this, holder, label, ++this.#group.requests, nearest === undefined)
     holder.permits.push(request)
 
     if (this.#queue.size === 0 && freeIn(this) > claimOf(this, FULL_MARGIN)) this.#grant(request)
@@ -130,8 +150,10 @@ export class PoolAdmission implements PoolState {
 
   /** Takes back a permit or a request. Only `Request` calls it. */
   remove(request: Request): void {
-    if (this.granted.delete(request)) this.#stalledMs = 0
-    else this.#dequeue(request)
+    if (this.granted.delete(request)) {
+      this.#stalledMs = 0
+      if (request.isFirst && this.#queue.size > 0) this.#sample()
+    } else this.#dequeue(request)
     this.#update()
     this.#dispatch()
   }
@@ -141,12 +163,30 @@ export class PoolAdmission implements PoolState {
     return this.#ownGroup
   }
 
+  #isCostly(reserve: number): boolean {
+    return reserve > COSTLY_SHARE * this.#size
+  }
+
+  #sample(): void {
+    this.#samples++
+    if (this.seesOtherWork) this.#samplesAlone++
+  }
+
+  #forgetSamples(): void {
+    this.#samples = 0
+    this.#samplesAlone = 0
+    this.#update()
+  }
+
   /** Adapts the depth and the group to a chain that asks for one more connection. */
   #learnFrom(holder: ConnectionHolder): void {
     for (let each: ConnectionHolder | undefined = holder; each; each = each.parent)
       for (const { pool } of each.permits) this.link(pool as PoolAdmission)
 
+    if (holder.hasRemoteCaller) this.noteOtherWork()
+
     const depth = holder.held(this) + 1
+    if (depth > this.#depth) this.#forgetSamples()
     if (depth >= this.#depth) {
       this.#depth = depth
       this.#requestsSinceDeepest = 0
@@ -266,12 +306,15 @@ export class PoolAdmission implements PoolState {
       nested[0] ??
       firstOf(this.#remote) ??
       firstOf(this.#queue)
-    if (next && this.#stalledMs >= (nested.length > 0 ? STALL_MS.nested : this.#firstStallMs))
-      this.#grant(next)
+    if (!next || this.#stalledMs < (nested.length > 0 ? STALL_MS.nested : this.#firstStallMs(next))) return
+
+    if (nested.length === 0) this.#sample()
+    this.#grant(next)
   }
 
-  get #firstStallMs(): number {
-    if (this.#depth === 1 && !this.#isLinked) return STALL_MS.plain
+  /** In an overloaded pool, an early grant would gain little, and would deadlock slow transactions that nest at their end. */
+  #firstStallMs(request: Request): number {
+    if (this.#queue.size <= freeIn(this) && this.#isSafeAfter(request, NO_MARGIN)) return STALL_MS.margin
     return STALL_MS.reserved * 2 ** Math.min(this.#deadlocks, DOUBLINGS_MAX)
   }
 
@@ -294,6 +337,8 @@ class Request implements Permit {
   readonly pool: PoolAdmission
   readonly label: string
   readonly number: number
+  /** Whether its chain had no other permit when it asked. */
+  readonly isFirst: boolean
   holder: ConnectionHolder
   /** Its key among the nested requests. */
   under: ConnectionHolder | undefined
@@ -302,11 +347,18 @@ class Request implements Permit {
   #state: 'waiting' | 'granted' | 'ended' = 'waiting'
   #waiter: { resolve(): void; reject(reason: unknown): void } | undefined
 
-  constructor(pool: PoolAdmission, holder: ConnectionHolder, label: string, number: number) {
+  constructor(
+    pool: PoolAdmission,
+    holder: ConnectionHolder,
+    label: string,
+    number: number,
+    isFirst: boolean,
+  ) {
     this.pool = pool
     this.holder = holder
     this.label = label
     this.number = number
+    this.isFirst = isFirst
   }
 
   get isGranted(): boolean {

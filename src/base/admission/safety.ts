@@ -11,6 +11,8 @@ export interface PoolState {
   readonly size: number
   /** The most connections of this pool that one chain is known to need at once. */
   readonly depth: number
+  /** Whether its claim includes a margin. */
+  readonly hasMargin: boolean
   readonly granted: ReadonlySet<Claimant & { readonly isHandedOver: boolean }>
 }
 
@@ -22,8 +24,8 @@ export const NO_MARGIN = 0
  * The connections that one chain may need: those of the deepest known chain, and a margin of one for nesting that has not
  * been seen yet. Only a pool whose depth is less than `marginBelow` has that margin.
  */
-export function claimOf({ size, depth }: PoolState, marginBelow: number): number {
-  return Math.min(size, depth < marginBelow ? depth + 1 : depth)
+export function claimOf({ size, depth, hasMargin }: PoolState, marginBelow: number): number {
+  return Math.min(size, hasMargin && depth < marginBelow ? depth + 1 : depth)
 }
 
 /**

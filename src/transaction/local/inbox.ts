@@ -99,7 +99,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     this.#pool = pool
     this.#database = database
     this.#barrier = barrier
-    this.#bypass = new InboxBypassWarning(database.orm)
+    this.#bypass = new InboxBypassWarning(database.orm, pool)
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(

@@ -9,7 +9,7 @@ import {
   unsupported,
 } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
-import { inContext, NO_CONTEXT } from '../run/context.ts'
+import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { ApplicationPool } from './application-pool.ts'
 import { CommitMarkers } from './commit-markers.ts'
 import type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool } from './handle.ts'
@@ -77,7 +77,7 @@ export function databasesOf(
       ? undefined
       : ApplicationPool.of(handle, database.checkout, (work) => withSession(database, work))
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
-    databases.set(handle, { ...database, pool, open: () => inContext(NO_CONTEXT, database.open) })
+    databases.set(handle, { ...database, pool, open: () => inContext(OWN_CHECKOUT, database.open) })
   }
   return databases
 }

@@ -1,6 +1,8 @@
 import { type Method, type Orm, replaceMethod } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
+import type { ApplicationPool } from '../resource/application-pool.ts'
 import { type Context, currentContext, inContext } from './context.ts'
+import { noteCheckout } from './holders.ts'
 
 interface Observed {
   readonly listeners: Set<() => void>
@@ -19,9 +21,14 @@ const observed = new WeakMap<object, Observed>()
  * Warns once if the function of one of `owner`'s transactions takes a connection from the pool: its statements there
  * commit by themselves. Returns a function that removes the check.
  */
-export function warnOfBypass(owner: object, database: string, checkout: Method): () => void {
+export function warnOfBypass(
+  owner: object,
+  database: string,
+  checkout: Method,
+  pool: ApplicationPool | undefined,
+): () => void {
   let hasWarned = false
-  return observe(checkout, () => {
+  return observe(checkout, pool, () => {
     const { joinable } = currentContext()
     if (hasWarned || joinable?.owner !== owner || !joinable.transaction.isWorking) return
     hasWarned = true
@@ -40,8 +47,8 @@ export class InboxBypassWarning {
   readonly #stop: (() => void) | undefined
   #hasWarned = false
 
-  constructor({ name, checkout }: Orm) {
-    this.#stop = checkout && observe(checkout, () => this.#onCheckout(name))
+  constructor({ name, checkout }: Orm, pool: ApplicationPool | undefined) {
+    this.#stop = checkout && observe(checkout, pool, () => this.#onCheckout(name))
   }
 
   /** Runs a function of the application, all of whose queries belong in the inbox's transaction. */
@@ -71,9 +78,16 @@ export class InboxBypassWarning {
   }
 }
 
-/** Pools emit their events in the async context of whichever caller has released a connection, so the method is wrapped. */
-function observe([target, name]: Method, listener: () => void): () => void {
-  const entry = observed.get(target) ?? wrap([target, name])
+/**
+ * Reports each checkout to `listener`, and to the admission of `pool`. Pools emit their events in the async context of whichever
+ * caller has released a connection, so the method is wrapped.
+ */
+function observe(
+  [target, name]: Method,
+  pool: ApplicationPool | undefined,
+  listener: () => void,
+): () => void {
+  const entry = observed.get(target) ?? wrap([target, name], pool)
   observed.set(target, entry)
   entry.listeners.add(listener)
   return () => {
@@ -83,9 +97,11 @@ function observe([target, name]: Method, listener: () => void): () => void {
   }
 }
 
-function wrap(checkout: Method): Observed {
+function wrap(checkout: Method, pool: ApplicationPool | undefined): Observed {
+  if (pool) pool.admission.seesOtherWork = true
   const listeners = new Set<() => void>()
   const restore = replaceMethod(checkout, (values, original) => {
+    noteCheckout(pool)
     for (const listener of listeners) listener()
     return original(...values)
   })

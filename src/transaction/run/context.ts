@@ -24,6 +24,9 @@ export interface Context {
 
 export const NO_CONTEXT: Context = { enclosing: [] }
 
+/** The context in which fenbu takes a connection for itself. It differs from `NO_CONTEXT` only in its identity. */
+export const OWN_CHECKOUT: Context = { enclosing: [] }
+
 /** One store for steps and transactions, because on Node 20 each slows all promises. */
 const storage = new AsyncLocalStorage<Context>()
 

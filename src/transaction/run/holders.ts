@@ -3,13 +3,15 @@ import { randomBytes } from 'node:crypto'
 import { ConnectionHolder } from '../../base/index.ts'
 import { incomingHolders, nameHoldersWith } from '../../rpc/internal.ts'
 import type { ApplicationPool } from '../resource/application-pool.ts'
-import { currentContext, inContext } from './context.ts'
+import { currentContext, inContext, OWN_CHECKOUT } from './context.ts'
 
 /** The holders that have made RPC calls, until they end. */
 const byId = new Map<string, TransactionHolder>()
 
 /** The holder of the connections of one transaction. RPC calls carry its id, because the async context ends at a call. */
 export class TransactionHolder extends ConnectionHolder {
+  /** True while `admitted` takes its connection. */
+  isConnecting = false
   #id: string | undefined
 
   /** Creates the holder of a transaction that the running code starts. */
@@ -49,7 +51,12 @@ export async function admitted<Result>(
   const permit = pool.request(holder, name)
   try {
     if (permit.granted) await permit.granted
-    return await inContext({ ...currentContext(), holder }, () => work(() => pool.connected(permit)))
+    holder.isConnecting = true
+    const onConnected = (): void => {
+      holder.isConnecting = false
+      pool.connected(permit)
+    }
+    return await inContext({ ...currentContext(), holder }, () => work(onConnected))
   } finally {
     holder.end()
     permit.release()
@@ -68,6 +75,11 @@ export function waitingHolder(): TransactionHolder | undefined {
 /** Whether a transaction of this process holds a connection while it waits for the running code. */
 export function isNested(): boolean {
   return (waitingHolder()?.held() ?? 0) > 0
+}
+
+/** Called at each checkout from the driver's pool. A transaction may be waiting for one that the application makes itself. */
+export function noteCheckout(pool: ApplicationPool | undefined): void {
+  if (currentContext() !== OWN_CHECKOUT && !currentHolder()?.isConnecting) pool?.admission.noteOtherWork()
 }
 
 function currentHolder(): TransactionHolder | undefined {

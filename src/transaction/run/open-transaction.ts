@@ -213,7 +213,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   get poolWait(): string | undefined {
     const isStarting = (name: string): boolean =>
       name === this.#deferredIn || !this.#begun.some(({ database }) => database === name)
-    return poolWaitOf(this.holder, this.#databases.values(), [...this.branches.keys()].filter(isStarting))
+    const used = [...this.branches.keys()]
+    return poolWaitOf(this.holder, this.#databases.values(), used, used.filter(isStarting))
   }
 
   onRevoked(listener: () => void): void {

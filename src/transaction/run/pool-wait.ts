@@ -4,11 +4,12 @@ import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /**
  * Explains the timeout of a transaction that was waiting for a connection, by itself or through work that it had started.
- * `starting`: the names of the databases that have not answered the start of its branch.
+ * `used`: the names of its databases. `starting`: those that have not answered the start of its branch.
  */
 export function poolWaitOf(
   holder: ConnectionHolder,
   databases: Iterable<ResourceManager>,
+  used: readonly string[],
   starting: readonly string[],
 ): string | undefined {
   const pooled = [...databases].filter(({ pool }) => pool)
@@ -23,6 +24,14 @@ export function poolWaitOf(
     return `it was waiting for a connection from ${poolsOf(silent)}: check that the server answers, and what else holds connections${poolerRemedy(silent)}`
   if (holder.hasChildren && pooled.length > 0)
     return `it was waiting for a nested transaction, such as that of a step, which may have got no connection from ${poolsOf(pooled)}${poolerRemedy(pooled)}`
+
+  // The rollback has already returned the transaction's own connection, perhaps to a request in the queue.
+  const full = pooled.filter(({ name, pool }) => {
+    const { size, granted } = pool!.admission
+    return used.includes(name) && granted.size + 1 >= size
+  })
+  if (full.length > 0)
+    return `transactions have filled ${poolsOf(full)}: if they wait for a direct query or an HTTP call that needs it too, give that work a pool of its own`
   return undefined
 }
 
