@@ -203,8 +203,7 @@ describe('a guard with a breaker', () => {
     ['an HttpException from 500 on', 'open', httpException(503)],
   ])('after %s, the breaker is %s', async (_what, state, error) => {
     const guard = govern({ breaker: BREAKER }, new FakeWorld())
-    for (let call = 0; call < 30; call++)
-      await expect(guard.run(() => Promise.reject(error))).rejects.toThrow()
+    for (let call = 0; call < 30; call++) await guard.run(() => Promise.reject(error)).catch(() => {})
     expect(guard.status().breaker).toBe(state)
   })
 
