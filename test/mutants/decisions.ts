@@ -198,9 +198,9 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'branch is prepared with the role of the tenant',
-    file: 'src/transaction/resource/postgres/roles.ts',
-    find: 'RESTORES_ROLE: string = `case when ',
-    replace: 'RESTORES_ROLE: string = `case when false and ',
+    file: 'src/transaction/resource/postgres/dialect.ts',
+    find: '? TO_OWN_ROLE : []',
+    replace: '? [] : []',
     why: 'The tenant has no privileges on the commit markers.',
     tests: ROLES,
     title: 'commits in two databases',

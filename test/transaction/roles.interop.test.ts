@@ -179,6 +179,24 @@ describe('a request that switches to the role of its tenant', () => {
   })
 })
 
+it('keeps constraints deferred within the deferred triggers of a branch that has not switched roles', async () => {
+  const { transactions, admin, left, right, tenant, asTenant, balances } = await openService()
+  await admin.left.query(`create table entry (id int primary key);
+    create table line (entry int references entry deferrable initially deferred);
+    grant all on entry, line to public;
+    create function book() returns trigger language plpgsql as 'begin insert into line values (1); insert into entry values (1) on conflict do nothing; return null; end';
+    create constraint trigger book after update on account deferrable initially deferred for each row execute function book()`)
+
+  await transactions.run((tx) => Promise.all([left, right].map((pool) => execute(tx, pool, ADD))))
+  await admin.left.query('truncate entry, line')
+  await transactions.run(async (tx) => {
+    await asTenant(tx, left, `set local role ${tenant}; reset role`)
+    await execute(tx, right, ADD)
+  })
+
+  await expect.poll(balances).toEqual([102, 102])
+})
+
 describe('a branch that an earlier login has prepared', () => {
   /** Leaves the branch of a dead process that had logged in as `former`. */
   async function leaveBranch() {

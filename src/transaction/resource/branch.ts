@@ -193,9 +193,10 @@ export class Branch {
         this.#state = 'prepared'
         if (await this.#dialect.prepareIfChanged?.(session, this.#id, marker)) return 'yes'
         this.#state = 'active'
-        if (!(await this.#dialect.inspect(session, this.#id)).hasChanged) return await this.#voteReadOnly()
+        const changes = await this.#dialect.inspect(session, this.#id)
+        if (!changes.hasChanged) return await this.#voteReadOnly()
         this.#state = 'prepared'
-        await this.#dialect.prepare(session, this.#id, marker)
+        await this.#dialect.prepare(session, this.#id, marker, changes)
         return 'yes'
       } catch (error) {
         this.problem = error

@@ -111,12 +111,15 @@ export interface Dialect {
   /** The result of `inspect`, if a deferred `begin` has obtained it. Only for `commitOnePhase`. */
   changesAtStart?(session: Session): BranchChanges | undefined
   /**
-   * `inspect` and `prepare` in one round trip. False if the branch is read-only or was ended by the application;
-   * `inspect` then tells which.
+   * `inspect` and `prepare` in one round trip. False if the branch is read-only, or if the application has ended it
+   * or may have switched its role; `inspect` then tells which.
    */
   prepareIfChanged?(session: Session, branchId: BranchId, marker?: RowInsert): Promise<boolean>
-  /** Phase one (`XA PREPARE`). Once it resolves, the branch survives a crash of the database or of this process. */
-  prepare(session: Session, branchId: BranchId, marker?: RowInsert): Promise<void>
+  /**
+   * Phase one (`XA PREPARE`). Once it resolves, the branch survives a crash of the database or of this process. Call it
+   * directly after `inspect`, with its result.
+   */
+  prepare(session: Session, branchId: BranchId, marker?: RowInsert, changes?: BranchChanges): Promise<void>
   /** Whether a prepared branch is detached from its connection, so that the connection can be reused. */
   readonly detachesPrepared: boolean
   /** Phase two (`XA COMMIT` or `XA ROLLBACK`). False if the prepared branch no longer exists. */

@@ -16,7 +16,7 @@ import { gidOf, parseGid } from './gid.ts'
 import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql, OWN_ROLE } from './limits.ts'
 import { selectOnPrimary } from './primary.ts'
 import { queryAfter, selectJson } from './queries.ts'
-import { completeAsOwner, IS_SWITCHED, RESTORES_ROLE, RUN_DEFERRED, withOwnRole } from './roles.ts'
+import { completeAsOwner, IS_SWITCHED, TO_OWN_ROLE, withOwnRole } from './roles.ts'
 import { postgresTables } from './tables.ts'
 
 interface PostgresChanges extends BranchChanges {
@@ -27,8 +27,6 @@ interface PostgresChanges extends BranchChanges {
   readonly isSwitched?: boolean
 }
 
-/** They also fail in a failed transaction, whose prepare would roll back and still report success. */
-const TO_OWN_ROLE: readonly Statement[] = [RUN_DEFERRED, [`select where ${RESTORES_ROLE}`, []]]
 /**
  * Changes when the server recovers from a crash. It then reuses the ids of lost transactions, so their status proves
  * nothing.
@@ -74,9 +72,9 @@ const SELECT_CHANGES = `select ${INSPECT}`
 /** Fails if the transaction has failed, or if the application has ended it. A `commit` would report success in both cases. */
 const UNLESS_ENDED: Statement = [`select where ${FAILS_IF_ENDED} is null`, []]
 
-/** Fails with a division by zero unless the branch has changes and is still open. Otherwise it restores the role. */
+/** Fails with a division by zero unless the branch has changes, is still open, and has its own role. */
 const IF_CHANGED: Statement = [
-  `select where 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int = 0 or ${RESTORES_ROLE}`,
+  `select where 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN} and not ${IS_SWITCHED})::int = 0`,
   [],
 ]
 
@@ -136,12 +134,9 @@ export const postgresDialect: Dialect = {
   prepareIfChanged: (session: Session, branchId: BranchId, marker?: RowInsert) =>
     prepareIfChanged(session, gidOf(branchId), marker),
 
-  async prepare(session: Session, branchId: BranchId, marker?: RowInsert): Promise<void> {
-    await queryAfter(
-      session,
-      marker ? [...TO_OWN_ROLE, checked(marker)] : TO_OWN_ROLE,
-      `prepare transaction '${gidOf(branchId)}'`,
-    )
+  async prepare(session, branchId, marker, changes): Promise<void> {
+    const before = [...toOwnRole(changes), ...(marker ? [checked(marker)] : [])]
+    await queryAfter(session, before, `prepare transaction '${gidOf(branchId)}'`)
   },
 
   async complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean> {
@@ -163,14 +158,8 @@ export const postgresDialect: Dialect = {
 
   commitOnePhase: (session, branchId) => commit(session, branchId, [UNLESS_ENDED]),
 
-  commitAfter(session, branchId, insert, changes) {
-    const last = checked(insert, ON_DISK)
-    return commit(
-      session,
-      branchId,
-      (changes as PostgresChanges).isSwitched ? [...TO_OWN_ROLE, last] : [last],
-    )
-  },
+  commitAfter: (session, branchId, insert, changes) =>
+    commit(session, branchId, [...toOwnRole(changes), checked(insert, ON_DISK)]),
 
   async hasCommitted(session: Session, look: BranchChanges): Promise<boolean | undefined> {
     const { xid, server } = look as PostgresChanges
@@ -227,6 +216,10 @@ function checked({ text, values }: RowInsert, also = 'true'): Statement {
   return [checkedTexts.get(text)!, values]
 }
 
+function toOwnRole(changes: BranchChanges | undefined): readonly Statement[] {
+  return (changes as PostgresChanges | undefined)?.isSwitched ? TO_OWN_ROLE : []
+}
+
 async function commit(session: Session, branchId: BranchId, before: readonly Statement[]): Promise<void> {
   try {
     await queryAfter(session, before, 'commit')
@@ -270,13 +263,12 @@ async function prepareIfChanged(
   gid: string,
   marker: RowInsert | undefined,
 ): Promise<boolean> {
+  // `IF_CHANGED` would fail too, but that takes two more round trips and writes an error to the server's log.
+  if (session.guard?.mayHaveSetRole) return false
+
   try {
     const inserts = marker ? [checked(marker)] : []
-    await queryAfter(
-      session,
-      [RUN_DEFERRED, SAVEPOINT, IF_CHANGED, RELEASE, ...inserts],
-      `prepare transaction '${gid}'`,
-    )
+    await queryAfter(session, [SAVEPOINT, IF_CHANGED, RELEASE, ...inserts], `prepare transaction '${gid}'`)
     return true
   } catch (error) {
     if (classifySqlError('postgres', error) === 'no-transaction') return false

@@ -10,15 +10,19 @@ import { selectJson } from './queries.ts'
 /** SQL condition: the application has switched to another role, and has not given up the right to switch back. */
 export const IS_SWITCHED: string = `coalesce(current_user <> ${OWN_ROLE} and pg_has_role(session_user, ${OWN_ROLE}, 'member'), false)`
 
-/** Runs the deferred triggers now. They would otherwise run after `RESTORES_ROLE`, past the application's row-level security. */
-export const RUN_DEFERRED: Statement = ['set constraints all immediate', []]
-
 /**
- * A condition that switches back to the own role, and is never true. The change outlasts the branch, because after a plain
- * `SET ROLE` the connection could not otherwise complete the branch that it has prepared.
+ * Switches back to the own role at the end of a branch. Send it only if the role was switched, because it also makes constraints
+ * immediate that a deferred trigger may rely on being deferred.
  */
-export const RESTORES_ROLE: string = `case when ${IS_SWITCHED}
-  then set_config('role', case ${OWN_ROLE} when session_user then 'none' else ${OWN_ROLE} end, false) is null end`
+export const TO_OWN_ROLE: readonly Statement[] = [
+  // The deferred triggers would otherwise run after the switch, without the application's row-level security.
+  ['set constraints all immediate', []],
+  // The change outlasts the branch: after a plain `SET ROLE`, the connection could not otherwise complete what it has prepared.
+  [
+    `select where set_config('role', case ${OWN_ROLE} when session_user then 'none' else ${OWN_ROLE} end, false) is null`,
+    [],
+  ],
+]
 
 /** Returns the application's role, if it has switched. */
 const SWITCH_TO_OWN = `with application as materialized (select current_user::text as role where ${IS_SWITCHED})

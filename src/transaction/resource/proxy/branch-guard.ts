@@ -19,7 +19,7 @@ export interface GuardedConnection {
 const NO_OP = { postgres: 'select where false', mysql: 'do 0', sqlite: 'select 1 where 0' }
 
 /** A false match only costs a round trip. */
-const SETS_ROLE = /\bset\s+(?:(?:local|session)\s+)?role\b|\bset_config\s*\(\s*(?:.role\b|\$)/i
+const SETS_ROLE = /\bset\s+(?:(?:local|session)\s+)?"?role\b|\bset_config\s*\(\s*(?:.role\b|\$)/i
 
 /**
  * The guard of an XA branch (ADR 0141). BEGIN, COMMIT and ROLLBACK become savepoint statements, and everything else that would
