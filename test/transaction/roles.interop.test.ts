@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { poolOf, sharedBankServer } from './bank.ts'
 import { execute, openTrade } from './services-contract.ts'
+import { inRequest, startSdk } from './tracing.ts'
 
 const LONG = { timeoutMs: 600_000, commitTimeoutMs: 600_000, lockTimeoutMs: 600_000, leaseMs: 600_000 }
 const ADD = 'update account set balance = balance + 1'
@@ -152,6 +153,27 @@ describe('a request that switches to the role of its tenant', () => {
     hooks.within = (tx) => execute(tx, right, `set local role ${tenant}`)
     await buy()
     expect([await balances(), await prepared()]).toEqual([[100, 90], 0])
+  })
+
+  it('publishes within a trace with privileges on fenbu_outbox alone, and is named in a warning', async () => {
+    const { left, tenant } = await openBank()
+    const published = []
+    const topic = { name: 'added', publish: async (event) => void published.push(event) }
+    await (await openOutbox(left, { topics: [topic] })).close()
+    await left.query(`grant insert on fenbu_outbox to ${tenant}`)
+    const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warned.mockRestore())
+    startSdk()
+    const outbox = await closing(openOutbox(left, { topics: [topic] }))
+
+    const client = await left.connect()
+    onTestFinished(() => client.release(true))
+    await client.query(`begin; set local role ${tenant}`)
+    await inRequest(() => outbox.publish(client, topic, 1))
+    await client.query('commit')
+
+    await expect.poll(() => published).toEqual([1])
+    expect(warned.mock.calls.join()).toContain(`the role ${tenant} has privileges`)
   })
 
   it('needs privileges for openOutbox and openInbox, and changes nothing without them', async () => {

@@ -1,5 +1,5 @@
 import { isFenbuError } from '../../base/index.ts'
-import { isSqlRefusal } from '../../engines/index.ts'
+import { warn } from '../../telemetry/index.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'
@@ -111,7 +111,7 @@ export class TableRelay {
     try {
       await this.#keyed.open()
       this.#hasKeyedTables = true
-      if (this.#traces && (await this.#mayUseKeyedTable())) storeTracesIn(this.#database, this.#traces)
+      if (this.#traces) await this.#enableTraces(this.#traces)
     } catch (error) {
       // A role that may not create tables keeps working with `fenbu_outbox` alone. Its events carry no trace, and those
       // with a delay or headers fail at their insert.
@@ -197,18 +197,17 @@ export class TableRelay {
     ])
   }
 
-  /**
-   * PostgreSQL shows a table also to a role without rights on it. A trace must not move the events of such a role there. Its
-   * polls fail, so `problems` reports the missing rights.
-   */
-  async #mayUseKeyedTable(): Promise<boolean> {
-    try {
-      await this.#store.query(`select message_id from ${this.#store.nameOf('fenbu_event')} limit 0`, [])
-      return true
-    } catch (error) {
-      if (isSqlRefusal('postgres', error)) return false
-      throw error
-    }
+  /** A trace moves an event to `fenbu_event`, which must not fail a role that can publish without one. */
+  async #enableTraces(traces: EventTraces): Promise<void> {
+    const [plain, keyed] = [this.#store.nameOf(TABLE), this.#store.nameOf('fenbu_event')]
+    const { lackingRoleSql } = this.#store.sql
+    const [lacking] = lackingRoleSql
+      ? await this.#store.query<{ role: string }>(lackingRoleSql, [plain, keyed])
+      : []
+    if (lacking === undefined) return storeTracesIn(this.#database, traces)
+
+    const text = `outbox events carry no trace, because the role ${lacking.role} has privileges on ${plain} that it lacks on ${keyed}: grant them, and restart`
+    warn(text, { type: 'FenbuUntracedEvents' })
   }
 
   /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
