@@ -31,6 +31,7 @@ import { Publisher } from './publisher.ts'
 import { QueueConsumer } from './queue-consumer.ts'
 import type { QueueLayout } from './queue-layout.ts'
 import { type ConnectionSetup, closedError, RecoveringConnection } from './recovering-connection.ts'
+import type { SubscriptionClaim } from './subscription-claim.ts'
 import type { Declaration, TopologyLink } from './topology.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
@@ -62,6 +63,8 @@ export interface ConsumerSetup {
   readonly queue: string
   readonly declaration: Declaration
   readonly layout?: QueueLayout
+  /** Present for a subscription to a topic. */
+  readonly claim?: SubscriptionClaim
   readonly retryExpiresMs?: BaseConsumerSetup['retryExpiresMs']
   /** Present if `handle` collects batches. */
   readonly batcher?: Pick<Batcher<unknown>, 'size' | 'timeout' | 'setConcurrency' | 'setFlushing'> | undefined
@@ -96,6 +99,8 @@ export class ClientCore {
   readonly #spans: MessageSpans | undefined = messageSpans()
   readonly #replyConsumers = new Set<BaseConsumer>()
   readonly #batchers = new Map<BaseConsumer, ConsumerSetup['batcher']>()
+  /** The subscriptions that have not been closed. */
+  readonly #claims = new Map<BaseConsumer, SubscriptionClaim>()
   readonly #isolation = new IsolationMutex()
   /** Replaces the option of this name, in ms. */
   drainTimeoutMs: number | undefined
@@ -145,10 +150,12 @@ export class ClientCore {
         keyAndDelay,
         request?.properties,
       )
+      const destination = target.destination(keyAndDelay)
+      const body = format.encode(value)
       const envelope = {
-        properties: format.propertiesFor(value, properties),
-        destination: target.destination(keyAndDelay),
-        body: format.encode(value),
+        properties: format.propertiesFor(value, body, properties),
+        destination,
+        body,
         timeoutMs,
         signal: options.signal,
         ready: both(format.check(value), request?.ready),
@@ -200,6 +207,7 @@ export class ClientCore {
     signal?.throwIfAborted()
     // A handler that is still running may make the client's first request.
     if (setup.isReplyConsumer ? !this.#takesReplies : this.#stopping) throw closedError()
+    setup.claim?.checkAgainst(this.#claims.values())
     const consumer = this.#consumer(setup, resolved, options.onDead ?? warnOfDead(setup.queue))
     const timedOut = (): never => {
       throw this.consuming.unreachable(timeoutMs)
@@ -300,6 +308,7 @@ export class ClientCore {
       ? new OrderedConsumer(all, dependencies, layout!.partitions)
       : new QueueConsumer(all, dependencies)
     this.#batchers.set(consumer, batcher)
+    if (setup.claim) this.#claims.set(consumer, setup.claim)
     this.consumers.add(consumer)
     if (setup.isReplyConsumer) this.#replyConsumers.add(consumer)
     this.consuming.addListener(consumer)
@@ -332,6 +341,7 @@ export class ClientCore {
   }
 
   async #end(consumer: BaseConsumer): Promise<void> {
+    this.#claims.delete(consumer)
     this.#batchers.get(consumer)?.setFlushing(true)
     await consumer.close(this.drainTimeoutMs ?? this.#options.drainTimeoutMs)
     this.#batchers.delete(consumer)

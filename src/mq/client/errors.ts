@@ -110,7 +110,8 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   },
   MQ_SUBSCRIPTION_CONFLICT: {
     outcome: 'not-executed',
-    meaning: 'A subscription with another exchange, topic or subscriber has the same queue name.',
+    meaning:
+      'The client has a subscription with another handler, and another exchange, topic or subscriber, on the same queue.',
     remedy:
       'Choose another subscriber name. To share the queue, give both subscriptions the same handler function.',
   },

@@ -26,6 +26,8 @@ export type DeliveryHandler<Body> = (body: Body, delivery: Delivery) => unknown
 const PERSISTENT = 2
 const TRANSIENT = 1
 const ISSUES_SHOWN = 5
+/** The form of the ids that `Stamp.nextMessageId` returns, in every release. */
+const GENERATED_ID = /^[0-9a-z]{16,28}-\d+$/
 
 /** The message format of one queue or topic: validates, encodes and decodes bodies, and builds the properties. */
 export class MessageFormat {
@@ -111,10 +113,10 @@ export class MessageFormat {
     ])
   }
 
-  /** Marks the body `undefined`, unless the codec is JSON, which encodes no value as zero bytes. */
-  propertiesFor(value: unknown, properties: MessageProperties): MessageProperties {
-    if (value !== undefined || isJsonCodec(this.#options.codec)) return properties
-    return withHeaders(properties, [[HEADER.NO_BODY, true]])
+  /** Records whether an empty body stands for `undefined`, unless the codec is JSON, which encodes no value as zero bytes. */
+  propertiesFor(value: unknown, body: Uint8Array, properties: MessageProperties): MessageProperties {
+    if (body.length > 0 || isJsonCodec(this.#options.codec)) return properties
+    return withHeaders(properties, [[HEADER.NO_BODY, value === undefined]])
   }
 
   /** Encodes `undefined` as an empty body. Throws `MQ_BODY_INVALID`. */
@@ -147,12 +149,11 @@ export class MessageFormat {
   decode({ body, properties }: ReceivedMessage, sender: JsonSender): unknown {
     const { codec } = this.#options
     const isEmpty = body.length === 0
-    if (isEmpty && (codec.decode === jsonCodec.decode || properties.headers?.has(HEADER.NO_BODY)))
-      return undefined
+    if (isEmpty && (codec.decode === jsonCodec.decode || meansUndefined(properties))) return undefined
     try {
       return decodeBody(codec, body, sender)
     } catch (cause) {
-      // Releases up to 0.2.0 send `undefined` without the header.
+      // `meansUndefined` does not recognise a sender of 0.2.0 that chose its own message id.
       if (isEmpty) return undefined
       const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
       throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
@@ -183,6 +184,12 @@ export const NO_OPTIONS: SendOptions = {}
 /** Every release of fenbu sets these properties, so a message without one of them is another program's. */
 function senderOf({ messageId, type, timestamp }: MessageProperties): JsonSender {
   return messageId === undefined || type === undefined || timestamp === undefined ? 'exact' : 'javascript'
+}
+
+/** For an empty body. Releases up to 0.2.0 send no header, and their empty bodies have always been read as `undefined`. */
+function meansUndefined({ headers, messageId = '' }: MessageProperties): boolean {
+  const header = headers?.get(HEADER.NO_BODY)
+  return typeof header === 'boolean' ? header : GENERATED_ID.test(messageId)
 }
 
 /** Calls the handler, unless the message has expired or the broker has taken it back. */

@@ -24,7 +24,7 @@ export const HEADER = {
   EXPIRES_AT: 'fenbu-expires-at',
   /** On a dead letter whose properties could not be decoded: their original bytes. */
   PROPERTIES: 'fenbu-properties',
-  /** The body is `undefined`, and not a value that its codec encodes as zero bytes. */
+  /** On an empty body: true for `undefined`, and false for a value that its codec encodes as zero bytes. */
   NO_BODY: 'fenbu-no-body',
   /** The ordering key, and the slot that it hashes to, in decimal. */
   KEY: 'fenbu-key',

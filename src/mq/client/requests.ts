@@ -208,7 +208,7 @@ async function reply(
   const body = format.encode('value' in answer ? answer.value : undefined)
   await core.publisher.send({
     destination,
-    properties: 'value' in answer ? format.propertiesFor(answer.value, properties) : properties,
+    properties: 'value' in answer ? format.propertiesFor(answer.value, body, properties) : properties,
     body,
     timeoutMs: core.timeoutMs(destination.name, {}),
   })

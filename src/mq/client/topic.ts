@@ -74,7 +74,7 @@ export interface Topic<Event> {
   /**
    * Subscribes under a name. From then on the subscriber's messages wait in the queue `<topic>:<subscriber>`, also
    * while it has no consumer. Processes that use the same name share its messages. Rejects as `Queue.consume` does, and with
-   * `MQ_SUBSCRIPTION_CONFLICT` if a subscription on another exchange, say, has that queue.
+   * `MQ_SUBSCRIPTION_CONFLICT` if this client has another handler on that queue, for another exchange, say.
    */
   subscribe(subscriber: string, handler: MessageHandler<Event>, options?: SubscribeOptions): Promise<Consumer>
   /** As `subscribe`, with several events for each call of the handler. */
@@ -231,8 +231,9 @@ export class TopicHandle<Event> implements Topic<Event> {
         declaration: {
           ...declaration,
           steps: [...steps, ...declaration.steps, ...layout.bindings(exchange, routingKey)],
-          around: claim.around,
+          after: claim.record,
         },
+        claim,
         layout,
         retryExpiresMs: hasTemporaryRetries ? expires : undefined,
         batcher,

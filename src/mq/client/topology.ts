@@ -20,8 +20,8 @@ export interface Declaration {
   readonly expires?: true
   /** Translates the broker's refusal to declare `queue`. */
   readonly explain?: (error: FenbuError, queue: string) => FenbuError
-  /** Runs steps that depend on the broker's answers, before and after it calls `declare` for `steps`. */
-  readonly around?: (run: RunStep, declare: () => Promise<void>) => Promise<void>
+  /** Runs after `steps`, for further steps whose refusal is no failure. */
+  readonly after?: (run: RunStep) => Promise<void>
   readonly onDeclared?: (link: TopologyLink) => void
 }
 
@@ -140,8 +140,8 @@ export class Topology {
   }
 
   async #run(declaration: Declaration): Promise<void> {
-    const declare = (): Promise<void> => this.#call(declaration)
-    await (declaration.around ? declaration.around(this.#runStep, declare) : declare())
+    await this.#call(declaration)
+    await declaration.after?.(this.#runStep)
     declaration.onDeclared?.(this.#link)
     this.#completed.set(keyOf(declaration), this.#clock.monotonicMs())
   }

@@ -34,6 +34,15 @@ export function describeQueues(name: string, scene: ClientScene): void {
       for (const body of ['', undefined, 'text']) expect(await queue.request(body)).toBe(body)
     })
 
+    it('reads an empty body as undefined if release 0.2.0 sent it, and decodes that of another client', async () => {
+      const codec = { contentType: 'text/plain', encode: Buffer.from, decode: () => 'decoded' }
+      const [mq, name] = [open(), fresh()]
+      // With JSON, the client sends no header either.
+      await mq.queue(name).send(undefined)
+      await mq.queue(name).send(undefined, { messageId: 'order-17' })
+      expect(await take(mq.queue(name, { codec }), 2)).toEqual([undefined, 'decoded'])
+    })
+
     it('hands over an empty body that its codec cannot decode as undefined', async () => {
       const mq = open()
       const name = fresh()
@@ -42,7 +51,7 @@ export function describeQueues(name: string, scene: ClientScene): void {
         encode: () => Buffer.from('0'),
         decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()),
       }
-      await mq.queue(name).send(undefined)
+      await mq.queue(name).send(undefined, { messageId: 'order-17' })
       expect(await take(mq.queue(name, { codec }), 1)).toEqual([undefined])
     })
 

@@ -54,69 +54,66 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
     }
 
     it.each(Object.entries(PAIRS))(
-      'because of %s: the later one is refused, also while the first is offline',
+      'because of %s: the later one gets a warning, also while the first is offline',
       async (_why, pairOf) => {
-        for (const [first, second] of [pairOf(fresh()), pairOf(fresh()).reverse()]) {
+        const warnings = subscriptionWarnings()
+        for (const [round, [first, second]] of [pairOf(fresh()), pairOf(fresh()).reverse()].entries()) {
           await (await subscribe(...first)).consumer.close()
-          await expect(subscribe(...second)).rejects.toMatchObject(CONFLICT)
+          expect(warnings()).toHaveLength(round)
+          await subscribe(...second)
           await subscribe(...first)
+          expect(warnings()).toHaveLength(round + 1)
+          expect(warnings()[round]).toContain(`subscriber "${second[1]}" of topic "${second[0]}"`)
         }
       },
     )
 
-    it('that start together: one is refused before it is bound, until the queue is deleted', async () => {
-      const topic = fresh()
-      const exchanges = [fresh(), fresh()]
-      const results = await Promise.allSettled(
-        exchanges.map((exchange) => subscribe(topic, 'audit', { exchange })),
-      )
-      const loser = results.findIndex(({ status }) => status === 'rejected')
-      expect(results[loser].reason).toMatchObject(CONFLICT)
-      const options = { exchange: exchanges[loser] }
-      await expect(open().topic(topic, options).publish('x')).rejects.toMatchObject({ code: 'MQ_NO_ROUTE' })
+    it('and different handlers in one client: the second is refused before it is bound, until the first closes', async () => {
+      const [mq, name] = [open(), fresh()]
+      const [orders, users] = [fresh(), fresh()].map((exchange) => mq.topic(name, { exchange }))
+      const first = orders.subscribe('audit', (order) => order)
+      await expect(users.subscribe('audit', (user) => user)).rejects.toMatchObject(CONFLICT)
+      await expect(users.publish('x')).rejects.toMatchObject({ code: 'MQ_NO_ROUTE' })
 
-      await results[1 - loser].value.consumer.close()
-      await call('queue.delete', { queue: `${topic}:audit` })
-      await subscribe(topic, 'audit', options)
+      await (await first).close()
+      await users.subscribe('audit', (user) => user)
     })
 
-    it('and one handler share the queue, in either order', async () => {
+    it('and the same code in one client share the queue, with a warning', async () => {
       const warnings = subscriptionWarnings()
-      const topics = [fresh(), fresh()].map((exchange) => ({ exchange }))
-      const topic = fresh()
-      for (const [round, order] of [topics, topics.toReversed()].entries()) {
-        const mq = open()
-        const received = []
-        const handler = (event) => void received.push(event)
-        await Promise.all(order.map((options) => mq.topic(topic, options).subscribe('audit', handler)))
-        for (const options of order) await mq.topic(topic, options).publish('x')
-        await expect.poll(() => received).toEqual(['x', 'x'])
-        await mq.close()
-        expect(warnings()).toHaveLength(round)
-      }
+      const [mq, name] = [open(), fresh()]
+      const topics = [fresh(), fresh()].map((exchange) => mq.topic(name, { exchange }))
+      const received = []
+      for (const topic of topics) await topic.subscribe('audit', (event) => void received.push(event))
+      for (const topic of topics) await topic.publish('x')
+
+      await expect.poll(() => received).toEqual(['x', 'x'])
+      expect(warnings()).toHaveLength(1)
     })
 
-    it('keep a queue that a release declared, with its messages, and get a warning', async () => {
+    it('because a deploy changes the exchange: the messages stay, and the warning ends with the record', async () => {
       const warnings = subscriptionWarnings()
-      const topic = fresh()
-      await call('queue.declare', { queue: `${topic}:audit`, durable: true })
-      await call('queue.bind', { queue: `${topic}:audit`, exchange: 'amq.topic', routingKey: topic })
-      await open().topic(topic).publish('waiting')
+      const [name, moved] = [fresh(), { exchange: fresh() }]
+      const old = await subscribe(name, 'audit')
+      await old.consumer.close()
+      await old.topic.publish('waiting')
 
-      const { received } = await subscribe(topic, 'audit')
+      const { received } = await subscribe(name, 'audit', moved)
       await expect.poll(() => received).toEqual(['waiting'])
-      expect(warnings()).toEqual([])
-      await subscribe(topic, 'audit', { exchange: fresh() })
-      expect(warnings()).toEqual([expect.stringContaining(`uses the queue "${topic}:audit"`)])
+      await call('exchange.delete', { exchange: `${name}:audit.owner` })
+      await subscribe(name, 'audit', moved)
+      expect(warnings()).toEqual([expect.stringContaining(`uses the queue "${name}:audit"`)])
     })
 
     it('are not assumed for names that only resemble those of helper queues', async () => {
+      const warnings = subscriptionWarnings()
       const topic = fresh()
       const all = []
       for (const subscriber of ['team', 'team.members', 'other.dead'])
         all.push(await subscribe(topic, subscriber))
       await all[0].topic.publish('x')
       await expect.poll(() => all.map(({ received }) => received)).toEqual([['x'], ['x'], ['x']])
+      expect(warnings()).toEqual([])
     })
   })
 
