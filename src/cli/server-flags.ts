@@ -20,6 +20,7 @@ export interface ServerFlags extends TlsFlags, LogFlags {
   readonly monitoring?: number
   readonly monitoringHost: string
   readonly minFreeBytes?: number
+  readonly maxLogBytes?: number
   readonly cluster?: string
   readonly consensus?: ConsensusName
   readonly electionTimeout?: number
@@ -157,6 +158,11 @@ export function withServerFlags(verb: Command): Command {
       '--min-free-bytes <bytes>',
       'disk space to keep free; below it publishers are blocked and /readyz fails (default: 128 MiB)',
       size(0),
+    )
+    .option(
+      '--max-log-bytes <bytes>',
+      'size limit of the write-ahead log (default and minimum: 1 GiB)',
+      size(1),
     )
     .option(
       '--max-tree-bytes <bytes>',

@@ -44,7 +44,8 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   CLUSTER_OVERLOADED: {
     outcome: 'not-executed',
     meaning: 'The proposals that wait for the disk exceed maxUnwrittenBytes.',
-    remedy: 'Reduce the number of concurrent writes, or raise maxUnwrittenBytes.',
+    remedy:
+      'Reduce the number of concurrent writes, or use a faster disk. If you create the replica yourself, you can raise maxUnwrittenBytes.',
   },
   CLUSTER_FAILED: {
     outcome: 'unknown',

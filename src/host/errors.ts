@@ -99,12 +99,14 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   HOST_FRAME_STALLED: {
     outcome: 'not-executed',
     meaning: 'The peer started a frame and did not complete it in time.',
-    remedy: 'The peer hangs or is hostile; raise partialFrameTimeoutMs on very slow networks.',
+    remedy:
+      'The peer hangs or is hostile; raise partialFrameTimeoutMs on very slow networks. It is fixed in `fenbu server`.',
   },
   HOST_HANDSHAKE_TIMEOUT: {
     outcome: 'not-executed',
     meaning: 'The peer connected and did not complete the handshake in time.',
-    remedy: 'Check that the peer speaks this protocol; raise handshakeTimeoutMs on very slow networks.',
+    remedy:
+      'Check that the peer speaks this protocol; raise handshakeTimeoutMs on very slow networks. It is fixed in `fenbu server`.',
   },
   HOST_IDLE: {
     outcome: 'unknown',
@@ -114,14 +116,15 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   HOST_SLOW_READER: {
     outcome: 'unknown',
     meaning: 'The peer reads too slowly: too many bytes are unsent, or it has read nothing for too long.',
-    remedy: 'Make the peer read faster or ask for less; raise maxUnsentBytes or unsentTimeoutMs.',
+    remedy:
+      'Make the peer read faster or ask for less; raise maxUnsentBytes or unsentTimeoutMs, except in `fenbu server`, where both are fixed.',
   },
   HOST_OVER_BUDGET: {
     outcome: 'unknown',
     meaning:
       'The buffers of all connections together exceeded the memory budget, and this connection had held its buffer longest.',
     remedy:
-      'Unless this is an attack, raise receiveBudget or sendBudget, or lower the limits for each connection.',
+      'Unless this is an attack, raise receiveBudget or sendBudget, or lower the limits for each connection. `fenbu server` has no setting for these: send less at once.',
   },
   HOST_UNKNOWN_PROTOCOL: {
     outcome: 'not-executed',

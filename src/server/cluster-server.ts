@@ -122,7 +122,7 @@ export class ClusterServer extends BaseServer {
       if (error.code === 'CLUSTER_DATA_OLDER') this.#markingOlderCopy ??= this.#stopAsOlderCopy(error)
       else this.die(error)
     }
-    const log = await openServerLog(world, this.folder, this.options.minFreeBytes)
+    const log = await openServerLog(world, this.folder, this.options)
     log.onFailure = onFailure
     await this.useLog(log)
     const node = this.#openNode(log, onFailure)

@@ -3,6 +3,7 @@ import { WriteAheadLog } from '../storage/index.ts'
 import { log } from '../telemetry/index.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
+import type { ResolvedServerOptions } from './options.ts'
 
 /** Folder of the log, below the data folder. */
 export const LOG_FOLDER = 'log'
@@ -11,7 +12,7 @@ export const LOG_FOLDER = 'log'
 export async function openServerLog(
   world: World,
   folder: DataFolder,
-  minFreeBytes?: number,
+  { minFreeBytes, maxLogBytes }: Partial<Pick<ResolvedServerOptions, 'minFreeBytes' | 'maxLogBytes'>> = {},
 ): Promise<WriteAheadLog> {
   const hasData = !folder.isNew || folder.identity.restoreId !== undefined
   if (hasData && !(await WriteAheadLog.isIn(world.files, LOG_FOLDER)))
@@ -20,7 +21,10 @@ export async function openServerLog(
       `${folder.path} belongs to server ${folder.identity.nodeId} and has no ${LOG_FOLDER}; restore it from a backup, or use an empty folder`,
     )
   const startedMs = world.clock.monotonicMs()
-  const wal = await WriteAheadLog.open(world, LOG_FOLDER, minFreeBytes === undefined ? {} : { minFreeBytes })
+  const wal = await WriteAheadLog.open(world, LOG_FOLDER, {
+    ...(minFreeBytes !== undefined && { minFreeBytes }),
+    ...(maxLogBytes !== undefined && { maxLogBytes }),
+  })
   const durationMs = Math.round(world.clock.monotonicMs() - startedMs)
   if (hasData) log('server.recovered', { data: folder.path, liveBytes: wal.status().liveBytes, durationMs })
   return wal

@@ -97,6 +97,8 @@ export interface ServerOptions {
    * segment (8 MiB) is left. Default 128 MiB.
    */
   readonly minFreeBytes?: number
+  /** Size limit of the write-ahead log, in bytes, at least the default of 1 GiB. Publishers are blocked while a quarter of it is live. */
+  readonly maxLogBytes?: number
   /** Address of `managementPort`. Default 127.0.0.1. Beyond loopback, the port refuses `guest`, and uses `tls` if that is set. */
   readonly managementHost?: string
   /**
@@ -129,9 +131,13 @@ export interface ResolvedServerOptions {
   readonly monitoringPort: number | undefined
   readonly monitoringHost: string
   readonly minFreeBytes: number | undefined
+  readonly maxLogBytes: number | undefined
   readonly managementHost: string
   readonly adminSecret: string | undefined
 }
+
+/** The log's default. The server's other defaults, such as the size limit of a message, assume that much room. */
+const LOG_BYTES_MIN = 2 ** 30
 
 export const SERVER_DEFAULTS: ResolvedServerOptions = {
   data: './fenbu-data',
@@ -154,6 +160,7 @@ export const SERVER_DEFAULTS: ResolvedServerOptions = {
   monitoringPort: undefined,
   monitoringHost: '127.0.0.1',
   minFreeBytes: undefined,
+  maxLogBytes: undefined,
   managementHost: '127.0.0.1',
   adminSecret: undefined,
 }
@@ -199,6 +206,10 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
       options.minFreeBytes === undefined
         ? undefined
         : wholeNumberOption(where, 'minFreeBytes', options.minFreeBytes, 0, 0),
+    maxLogBytes:
+      options.maxLogBytes === undefined
+        ? undefined
+        : wholeNumberOption(where, 'maxLogBytes', options.maxLogBytes, 0, LOG_BYTES_MIN),
     zookeeperPort: portOption('zookeeperPort', options.zookeeperPort),
     amqpPort: portOption('amqpPort', options.amqpPort),
     managementPort: portOption('managementPort', options.managementPort),

@@ -70,7 +70,7 @@ export class StandaloneServer extends BaseServer {
     const { files } = this.folder
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
     const onFailure = (error: FenbuError): void => this.die(error)
-    const wal = await openServerLog(world, this.folder, this.options.minFreeBytes)
+    const wal = await openServerLog(world, this.folder, this.options)
     await this.useLog(wal)
     await this.folder.confirm()
     wal.onFailure = onFailure

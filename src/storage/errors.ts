@@ -47,17 +47,19 @@ export const STORAGE_ERRORS: ErrorTable<StorageErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The live records of the log have reached their size limit.',
     remedy:
-      'Take snapshots or acknowledge messages so that older records can be truncated, or raise maxLogBytes.',
+      'Take snapshots or acknowledge messages so that older records can be truncated, or raise maxLogBytes (`--max-log-bytes` of `fenbu server`).',
   },
   STORAGE_OVERLOADED: {
     outcome: 'not-executed',
     meaning: 'The writes that wait for the disk exceed maxPendingBytes.',
-    remedy: 'Write less at once, or raise maxPendingBytes.',
+    remedy:
+      'Write less at once, or use a faster disk. If you open the log yourself, you can raise maxPendingBytes.',
   },
   STORAGE_TOO_LARGE: {
     outcome: 'not-executed',
     meaning: 'A single write is larger than maxBatchBytes.',
-    remedy: 'Write less in one unit, or raise maxBatchBytes and segmentBytes.',
+    remedy:
+      'Write less in one unit. If you open the log yourself, you can raise maxBatchBytes and segmentBytes.',
   },
   STORAGE_NOT_KEPT: {
     outcome: 'not-executed',

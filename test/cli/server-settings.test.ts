@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { operations } from '../../src/coordination/core/index.ts'
 import { connect } from '../../src/coordination/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
 import { RawClient } from '../coordination/raw-client.ts'
@@ -54,6 +55,12 @@ describe('a server takes its options', () => {
     const second = await RawClient.open(Number(new URL(own).port))
     second.hello()
     expect(await second.rest()).toHaveLength(0)
+
+    await client.close()
+    const { client: watcher } = await RawClient.join(Number(new URL(own).port))
+    watcher.send(1, operations.exists, { path: `/${'long'.repeat(500)}`, watch: true })
+    // The watch exceeds `max-watch-bytes`, so the server closes the connection without a reply.
+    expect(await watcher.rest()).toHaveLength(0)
   })
 
   it('for virtual hosts, memory and the superuser', async () => {

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { examine } from '../../src/engines/index.ts'
 import { DiskThread } from '../../src/host/disk/disk-thread.ts'
+import { WriteAheadLog } from '../../src/storage/index.ts'
 import { channelAt, startManaged } from '../admin/api.ts'
 
 const PATIENT = { timeout: 60_000 }
@@ -40,4 +41,12 @@ it('is not ready while a backlog blocks publishers above the reserve', async () 
   setFreeBytes(2 * RESERVE_BYTES)
   expect((await api('GET health/checks/alarms')).status).toBe(200)
   await expect.poll(readiness, PATIENT).toBe('ok\n')
+})
+
+it('opens its log with a raised maxLogBytes, and refuses a lowered one', async () => {
+  const open = vi.spyOn(WriteAheadLog, 'open')
+  onTestFinished(() => open.mockRestore())
+  await startManaged({ maxLogBytes: 4_096 * MIB })
+  expect(open.mock.calls.map(([, , options]) => options)).toEqual([{ maxLogBytes: 4_096 * MIB }])
+  await expect(startManaged({ maxLogBytes: 512 * MIB })).rejects.toMatchObject({ code: 'OPTION_INVALID' })
 })

@@ -65,6 +65,7 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
     monitoringHost: flags.monitoringHost,
     ...(flags.monitoring !== undefined && { monitoringPort: flags.monitoring }),
     ...(flags.minFreeBytes !== undefined && { minFreeBytes: flags.minFreeBytes }),
+    ...(flags.maxLogBytes !== undefined && { maxLogBytes: flags.maxLogBytes }),
     ...(tls && { tls }),
     ...(cluster && { cluster }),
     ...(zookeeper !== undefined && { zookeeperPort: zookeeper }),

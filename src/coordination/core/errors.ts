@@ -196,12 +196,14 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   COORDINATION_TOO_MANY_SESSIONS: {
     outcome: 'not-executed',
     meaning: 'A client requested a new session, but the server has reached `maxSessions`.',
-    remedy: 'Find the clients that open sessions without closing them, or raise `maxSessions`.',
+    remedy:
+      'Find the clients that open sessions without closing them, or raise `maxSessions` (`--max-sessions`).',
   },
   COORDINATION_TOO_MANY_WATCHES: {
     outcome: 'unknown',
     meaning: "A connection exceeded the server's limit on watches and was closed.",
-    remedy: 'Watch a parent instead of each child, use more connections, or raise maxWatchBytes.',
+    remedy:
+      'Watch a parent instead of each child, use more connections, or raise `maxWatchBytes` (`--max-watch-bytes`).',
   },
   COORDINATION_PROTOCOL_VIOLATION: {
     outcome: 'unknown',
