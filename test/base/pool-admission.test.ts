@@ -69,6 +69,21 @@ describe('the reserve', () => {
     expect(runningAfterFour(3, (pool) => Object.assign(pool, { seesOtherWork: false }))).toBe(2)
   })
 
+  it('of a small pool returns for the next burst, and stays once another process calls', () => {
+    const { pools, ask, askFor } = openPools(3)
+    pools[0].seesOtherWork = true
+    const mostRunning = () => {
+      const running = askFor(10).map((permit) => [pools[0].granted.size, permit.release()][0])
+      return [running[0], Math.max(...running)]
+    }
+    expect([mostRunning(), mostRunning()]).toEqual([
+      [2, 3],
+      [2, 3],
+    ])
+    ask(new ConnectionHolder(undefined, true)).release()
+    expect(mostRunning()).toEqual([2, 2])
+  })
+
   it('is not given up while connections are released', () => {
     const { time, askFor } = openPools(2)
     for (const permit of askFor(20)) {

@@ -67,8 +67,9 @@ export class PoolAdmission implements PoolState {
   #expectsNesting = false
   /** Chains that have ended while requests waited, since the depth last rose. A stall also counts. */
   #samples = 0
-  /** Those since other work last used the pool. */
+  /** Those of the current burst that began after other work last used the pool. */
   #samplesAlone = 0
+  #hasRemoteCallers = false
   #ownGroup: Group = { contended: new Set(), requests: 0 }
   /** All waiting requests, oldest first. */
   readonly #queue = new Set<Request>()
@@ -96,7 +97,7 @@ export class PoolAdmission implements PoolState {
   }
 
   get hasMargin(): boolean {
-    return this.#samplesAlone < SAMPLES || !this.#isCostly(this.depth)
+    return this.#samplesAlone < SAMPLES || this.#hasRemoteCallers || !this.#isCostly(this.depth)
   }
 
   /** The waiting requests, oldest first. */
@@ -119,8 +120,7 @@ export class PoolAdmission implements PoolState {
 
   /** Reports work that a holder may be waiting for although no chain shows it, such as a query without a permit. */
   noteOtherWork(): void {
-    if (this.#samplesAlone === 0) return
-    this.#samplesAlone = 0
+    this.#samplesAlone = -this.granted.size
     this.#update()
   }
 
@@ -153,6 +153,8 @@ export class PoolAdmission implements PoolState {
     if (this.granted.delete(request)) {
       this.#stalledMs = 0
       if (request.isFirst && this.#queue.size > 0) this.#sample()
+      // The next burst may be of another kind.
+      if (this.granted.size + this.#queue.size === 0) this.#samplesAlone = 0
     } else this.#dequeue(request)
     this.#update()
     this.#dispatch()
@@ -183,7 +185,7 @@ export class PoolAdmission implements PoolState {
     for (let each: ConnectionHolder | undefined = holder; each; each = each.parent)
       for (const { pool } of each.permits) this.link(pool as PoolAdmission)
 
-    if (holder.hasRemoteCaller) this.noteOtherWork()
+    if (holder.hasRemoteCaller) this.#hasRemoteCallers = true
 
     const depth = holder.held(this) + 1
     if (depth > this.#depth) this.#forgetSamples()
