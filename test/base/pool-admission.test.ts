@@ -38,7 +38,7 @@ describe('the reserve', () => {
 
     const nesting = openPools(3)
     nesting.pools[0].expectNesting()
-    expect(nesting.askFor(3).slice(1).map(nesting.timeOf)).toEqual([500, 3_000])
+    expect(nesting.askFor(3).slice(1).map(nesting.timeOf)).toEqual([500, 3_500])
   })
 
   it('is kept for longer if the pool is too small for all requests', () => {
@@ -82,6 +82,18 @@ describe('the reserve', () => {
     ])
     ask(new ConnectionHolder(undefined, true)).release()
     expect(mostRunning()).toEqual([2, 2])
+  })
+
+  it('passes from one request to the next for as long as the same long transactions run', () => {
+    const { ask, askFor, timeOf } = openPools(3)
+    const long = askFor(2)
+    const short = askFor(3)
+    for (const permit of short) {
+      expect(timeOf(permit)).toBe(3_000)
+      permit.release()
+    }
+    long[0].release()
+    expect(granted([ask(), ask()])).toBe('10')
   })
 
   it('is not given up while connections are released', () => {

@@ -79,6 +79,8 @@ export class PoolAdmission implements PoolState {
   readonly #remote = new Set<Request>()
   #tick: Timer | undefined
   #stalledMs = 0
+  /** The last grant of the reserve to new work, and the permits whose holders had stalled. */
+  #loan: { borrower: Request; readonly stalled: readonly Request[] } | undefined
   #deadlocks = 0
 
   constructor(timers: Timers, options: AdmissionOptions) {
@@ -254,10 +256,25 @@ export class PoolAdmission implements PoolState {
         open
           .map((pool) => firstOf(pool.#queue))
           .sort((a, b) => a.number - b.number)
-          .find((request) => request.pool.#isSafeAfter(request, FULL_MARGIN))
+          .find((request) => request.pool.#isSafeAfter(request, FULL_MARGIN)) ??
+        PoolAdmission.#lendAgain(open)
       if (next === undefined) return
       next.pool.#grant(next)
     }
+  }
+
+  /** While the same long transactions run, a lent connection passes from one request to the next without a new stall. */
+  get #mayLendAgain(): boolean {
+    if (this.#loan?.stalled.some(({ isGranted }) => !isGranted)) this.#loan = undefined
+    return this.#loan?.borrower.isGranted === false && this.#firstNested().length === 0
+  }
+
+  /** Makes a waiting request the borrower in the first of the pools that may lend again, and returns it. */
+  static #lendAgain(pools: readonly PoolAdmission[]): Request | undefined {
+    const pool = pools.find((each) => each.#mayLendAgain)
+    if (pool === undefined) return undefined
+    pool.#loan!.borrower = firstOf(pool.#remote) ?? firstOf(pool.#queue)
+    return pool.#loan!.borrower
   }
 
   /** A request that may be granted ahead of its turn, if there is one. */
@@ -310,7 +327,12 @@ export class PoolAdmission implements PoolState {
       firstOf(this.#queue)
     if (!next || this.#stalledMs < (nested.length > 0 ? STALL_MS.nested : this.#firstStallMs(next))) return
 
-    if (nested.length === 0) this.#sample()
+    if (nested.length === 0) {
+      const pools = this.granted.size > 0 ? [this] : [...this.#group.contended]
+      this.#loan = { borrower: next, stalled: pools.flatMap(({ granted }) => [...granted]) }
+      this.#stalledMs = 0
+      this.#sample()
+    }
     this.#grant(next)
   }
 

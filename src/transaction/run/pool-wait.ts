@@ -27,8 +27,8 @@ export function poolWaitOf(
 
   // The rollback has already returned the transaction's own connection, perhaps to a request in the queue.
   const full = pooled.filter(({ name, pool }) => {
-    const { size, granted } = pool!.admission
-    return used.includes(name) && granted.size + 1 >= size
+    const { size, granted, waiting } = pool!.admission
+    return used.includes(name) && (waiting.size > 0 || granted.size + 1 >= size)
   })
   if (full.length > 0)
     return `transactions have filled ${poolsOf(full)}: if they wait for a direct query or an HTTP call that needs it too, give that work a pool of its own`
