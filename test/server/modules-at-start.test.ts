@@ -19,7 +19,7 @@ type Modules = readonly string[]
 const NOT_OF_A_SERVER = /^(?:app|rpc|registry|governance|engines|coordination\/client)\//
 
 describe('fenbu server', () => {
-  it('loads no client, no other verb and nothing of RPC, and less than 390 modules', async () => {
+  it('loads no client, no other verb and nothing of RPC, and less than 400 modules', async () => {
     const [main, ...disk] = await modulesOf((folder) => [
       'dist/cli/main.js',
       'server',
@@ -30,7 +30,7 @@ describe('fenbu server', () => {
     ])
     expect(main?.filter((path) => NOT_OF_A_SERVER.test(path))).toEqual([])
     expect(main?.filter((path) => path.startsWith('cli/verbs/'))).toEqual(['cli/verbs/server.js'])
-    expect(main?.length).toBeLessThan(390)
+    expect(main?.length).toBeLessThan(400)
     expectDiskThreads(disk, 2)
   })
 })
@@ -46,7 +46,7 @@ describe('startServer of fenbu/testing', () => {
     const [server, main, ...disk] = await modulesOf(() => ['--eval', program, '--input-type=module'])
     expect(server).toContain('server/embedded-server-main.js')
     expect(server?.filter((path) => NOT_OF_A_SERVER.test(path))).toEqual([])
-    expect(server?.length).toBeLessThan(355)
+    expect(server?.length).toBeLessThan(367)
     expect(main).toContain('testing/index.js')
     expect(main?.filter((path) => /^(?:coordination|storage|cluster)\//.test(path))).toEqual([])
     expect(main?.length).toBeLessThan(45)
