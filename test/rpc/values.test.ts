@@ -1,11 +1,11 @@
-import { createSecretKey } from 'node:crypto'
+import { createHash, createSecretKey } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it, vi } from 'vitest'
 import { jsonCodec } from '../../src/mq/client/codec.ts'
 import { FEATURE_BITS } from '../../src/rpc/core/index.ts'
 import { defineError } from '../../src/rpc/index.ts'
-import { encodeArguments } from '../../src/rpc/server/deduplication/stored-answer.ts'
+import { digestOf } from '../../src/rpc/server/deduplication/stored-answer.ts'
 import { jsonOf } from '../../src/transaction/run/json.ts'
 import { decode, encode } from './coded.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
@@ -190,6 +190,7 @@ describe('a peer without the buffers feature', () => {
   })
 
   it('computes the same digest for an idempotency key', () => {
-    expect([...encodeArguments([Buffer.from('hi')])]).toEqual([0x91, 0xc4, 2, 0x68, 0x69])
+    const encoded = Uint8Array.of(0x91, 0xc4, 2, 0x68, 0x69)
+    expect(digestOf([Buffer.from('hi')])).toBe(createHash('sha256').update(encoded).digest('hex'))
   })
 })
