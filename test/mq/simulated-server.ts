@@ -1,5 +1,5 @@
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
-import type { Files } from '../../src/base/index.ts'
+import { FenbuError, type Files } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import type { ConnectionHandler, Service } from '../../src/host/index.ts'
 import { frameBytes } from '../../src/mq/core/index.ts'
@@ -142,7 +142,7 @@ class SimulatedConnection implements Transport {
   }
 
   destroy(): void {
-    this.#handler.closed(undefined as never)
+    this.#handler.closed(new FenbuError('HOST_CONNECTION_LOST', 'unknown', 'the client has gone'))
   }
 
   // The server's side.
