@@ -1,7 +1,7 @@
 import { rpcError } from './core/index.ts'
 import { OwnedStream } from './transport/owned-stream.ts'
 
-/** How a client or a provider reads and changes the outcome of an error. */
+/** The rules by which a client or a provider reads and changes the outcome of an error. */
 export interface OutcomeRules {
   isNotExecuted(error: unknown): boolean
   /** Copies an error whose outcome is `not-executed`. */

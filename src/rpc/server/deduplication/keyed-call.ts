@@ -21,7 +21,7 @@ import {
   settleWith,
 } from './stored-answer.ts'
 
-/** What the keyed calls of one service share. */
+/** The store and the functions that all keyed calls of one service share. */
 export interface KeyedService {
   readonly store: DedupeStore
   readonly report: (failure: HandlerFailure) => void
