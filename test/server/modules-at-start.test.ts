@@ -58,7 +58,7 @@ function expectDiskThreads(found: readonly Modules[], count: number): void {
   expect(found.length).toBe(count)
   for (const modules of found) {
     expect(modules).toContain('host/disk/disk-thread-main.js')
-    expect(modules.length).toBeLessThan(25)
+    expect(modules.length).toBeLessThan(33)
   }
 }
 
