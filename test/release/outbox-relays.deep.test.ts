@@ -83,7 +83,10 @@ describe.each(['postgres', 'mysql', 'sqlite'])(`on %s, a ${LATEST_RELEASE} relay
     const plain = { name: 'plain', publish }
     const steps = { name: 'steps', ordered: true, publish }
     const open = (version) => closing(VERSIONS[version].openOutbox(client, { topics: [plain, steps] }))
-    const rowsWithTrace = () => query(`select 1 from fenbu_event where options like '%traceparent%'`)
+    const rowsWithTrace = () =>
+      query(
+        `select 1 from (select event from fenbu_event union all select event from fenbu_outbox) as e where event like '%\t'`,
+      )
 
     // A closed outbox still stores events.
     const writer = await open('current')

@@ -177,8 +177,10 @@ it('refuses an event above the packet limit of MySQL, and keeps the transaction 
       code: 'TX_EVENT_TOO_LARGE',
       message: expect.stringContaining(`takes ${half - 512},`),
     })
-    await publish(topics[1], 'x'.repeat(half - 600), { key: 'k' })
+    // This event fits only without its trace.
+    await inRequest(() => publish(topics[1], 'x'.repeat(half - 600), { key: 'k' }))
   }
+  startSdk()
   const { client, transaction } = await driver(url)
   const outbox = await closing(openOutbox(client, options))
   await transaction((tx) => publishBoth((...given) => outbox.publish(tx, ...given)))
@@ -284,7 +286,7 @@ it.each([
   })
 })
 
-it('a role without rights on fenbu_event publishes within a trace, and its events carry none', async () => {
+it('a role without rights on fenbu_event publishes within a trace', async () => {
   const database = await openDatabase('postgres')
   await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
   const url = await restrictedUrl('postgres', database)

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
@@ -155,25 +155,24 @@ describe('a request that switches to the role of its tenant', () => {
     expect([await balances(), await prepared()]).toEqual([[100, 90], 0])
   })
 
-  it('publishes within a trace with privileges on fenbu_outbox alone, and is named in a warning', async () => {
+  it('publishes within a trace with privileges on fenbu_outbox alone, which it gets after the start', async () => {
     const { left, tenant } = await openBank()
     const published = []
-    const topic = { name: 'added', publish: async (event) => void published.push(event) }
-    await (await openOutbox(left, { topics: [topic] })).close()
-    await left.query(`grant insert on fenbu_outbox to ${tenant}`)
-    const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    onTestFinished(() => warned.mockRestore())
+    const topic = {
+      name: 'added',
+      publish: async (_, { headers }) => void published.push(headers.traceparent),
+    }
     startSdk()
     const outbox = await closing(openOutbox(left, { topics: [topic] }))
+    await left.query(`grant insert on fenbu_outbox to ${tenant}`)
 
     const client = await left.connect()
     onTestFinished(() => client.release(true))
     await client.query(`begin; set local role ${tenant}`)
-    await inRequest(() => outbox.publish(client, topic, 1))
+    const traceId = await inRequest(() => outbox.publish(client, topic, 1))
     await client.query('commit')
 
-    await expect.poll(() => published).toEqual([1])
-    expect(warned.mock.calls.join()).toContain(`the role ${tenant} has privileges`)
+    await expect.poll(() => published).toEqual([expect.stringContaining(traceId)])
   })
 
   it('needs privileges for openOutbox and openInbox, and changes nothing without them', async () => {

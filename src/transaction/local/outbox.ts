@@ -16,7 +16,7 @@ import type { MetricSource } from '../../telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
-import { type PublishOptions, storeEventStatements, withKeyNamed, withTrace } from '../outbox/stored-event.ts'
+import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
 import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
@@ -182,11 +182,10 @@ export class LocalOutbox implements Outbox<unknown> {
       await checked
     }
     const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: known.name, event: text }
-    const traced = withTrace(this.#database, stored)
     const session = await this.#database.within(where, tx)
     const store = async (): Promise<void> => {
       try {
-        for (const statement of storeEventStatements(this.#database, row, traced))
+        for (const statement of storeEventStatements(this.#database, row, stored))
           await session.query(...statement)
       } catch (error) {
         throw withKeyNamed(error, this.#database, row, stored)
@@ -198,7 +197,7 @@ export class LocalOutbox implements Outbox<unknown> {
       this.#lastKeyed.set(tx as object, storing)
       await storing
     }
-    this.#relay.expectEvent(traced !== undefined)
+    this.#relay.expectEvent(stored !== undefined)
   }
 
   get problems(): readonly string[] {

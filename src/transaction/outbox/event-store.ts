@@ -5,7 +5,7 @@ import { tableIn } from '../resource/table-names.ts'
 import type { TableSql } from '../resource/tables.ts'
 import { topicNameOf } from './event-headers.ts'
 
-/** The tables in which events wait: those without options, and those with a key, a delay, headers or a trace. */
+/** The tables in which events wait: those without options, and those with a key, a delay or headers. */
 export type EventTableName = 'fenbu_outbox' | 'fenbu_event'
 
 /** A row of `fenbu_outbox_failure`. */

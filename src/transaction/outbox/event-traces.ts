@@ -1,9 +1,7 @@
 import { ObserverFailures } from '../../telemetry/index.ts'
 import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../telemetry/internal.ts'
 import { HEADERS_BYTES_MAX } from './event-headers.ts'
-
-/** A trace context as the application's propagator writes it, such as `{ traceparent }`. */
-export type TraceHeaders = Readonly<Record<string, string>>
+import type { TraceHeaders } from './stored-trace.ts'
 
 /** Carries the trace context from `publish` to the relay. An exception from the application's SDK never fails an event. */
 export class EventTraces {

@@ -44,7 +44,7 @@ const SWEEP_MS = 600_000
 const FOLLOWING_MS = 2_000
 
 /**
- * The relay of `fenbu_event`, the table of events with a key, a delay, headers or a trace.
+ * The relay of `fenbu_event`, the table of events with a key, a delay or headers.
  *
  * Only the oldest event of a key can be leased, and its lease covers the later ones. Each is published after the confirm of
  * the one before. A key's events therefore first reach the broker in order, even if two relays publish them. At most one

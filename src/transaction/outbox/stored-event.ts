@@ -12,7 +12,8 @@ import type { TableDatabase } from '../resource/resource-manager.ts'
 import { tableIn } from '../resource/table-names.ts'
 import type { EventRow, KeyedTableNames, Statement } from '../resource/tables.ts'
 import { type StoredHeaders, storedHeadersOf, topicWithHeaders } from './event-headers.ts'
-import type { EventTraces, TraceHeaders } from './event-traces.ts'
+import type { EventTraces } from './event-traces.ts'
+import { traceSuffix } from './stored-trace.ts'
 
 /** Options of `tx.publish` and `outbox.publish`. A delay counts from that call, not from the commit. */
 export interface PublishOptions extends KeyAndDelayOptions {
@@ -31,36 +32,26 @@ export interface StoredOptions {
   /** Earliest time of delivery, in ms since 1970. */
   readonly atMs?: number
   readonly headers?: StoredHeaders
-  /** The trace context of the `publish` call. */
-  readonly trace?: TraceHeaders
   /** Added by a relay before it publishes the event, so that the next one flags its copy. */
   readonly leased?: true
 }
 
-/** By database: the result of `TableSql.valueBytesMax`. */
-const sizeLimits = new WeakMap<TableDatabase, number>()
-
-/** Reads the size above which `storeEventStatements` refuses an event, if the database has one. */
-export async function readSizeLimit(database: TableDatabase): Promise<void> {
-  const valueBytesMax = database.dialect.tables!.valueBytesMax
-  if (valueBytesMax) sizeLimits.set(database, await withSession(database, valueBytesMax))
+interface StoreSettings {
+  /** The result of `TableSql.valueBytesMax`. */
+  readonly bytesMax: number
+  readonly traces: EventTraces | undefined
 }
 
-/** The databases whose events carry their trace. */
-const tracedDatabases = new WeakMap<TableDatabase, EventTraces>()
+const settings = new WeakMap<TableDatabase, StoreSettings>()
 
-/** Lets `withTrace` add the trace context to the events of a database. It must have the table `fenbu_event`. */
-export function storeTracesIn(database: TableDatabase, traces: EventTraces): void {
-  tracedDatabases.set(database, traces)
-}
-
-/** Adds the active trace context, if there is one, to the options of an event. */
-export function withTrace(
+/** Prepares `storeEventStatements` for a database. It reads the size above which an event is refused, if the database has one. */
+export async function configureStore(
   database: TableDatabase,
-  options: StoredOptions | undefined,
-): StoredOptions | undefined {
-  const trace = tracedDatabases.get(database)?.current()
-  return trace === undefined ? options : { ...options, trace }
+  traces: EventTraces | undefined,
+): Promise<void> {
+  const { valueBytesMax } = database.dialect.tables!
+  const bytesMax = valueBytesMax ? await withSession(database, valueBytesMax) : Number.POSITIVE_INFINITY
+  settings.set(database, { bytesMax, traces })
 }
 
 /** Validates the options of an event; undefined if it has no key, delay or header. Throws `OPTION_…`. */
@@ -83,7 +74,7 @@ export function storedOptionsOf(
 }
 
 /**
- * The statements that store an event. Run them in order, with no statement of another event between them.
+ * The statements that store an event with the active trace context. Run them in order, with no statement of another event between them.
  *
  * An event with options goes to `fenbu_event`, because `fenbu_outbox` has no column for them, and adding one would wait for
  * prepared branches. Throws `TX_EVENT_TOO_LARGE` if the database cannot take the event.
@@ -94,9 +85,15 @@ export function storeEventStatements(
   options: StoredOptions | undefined,
 ): readonly Statement[] {
   const topic = options?.headers ? topicWithHeaders(row.topic) : row.topic
-  const values = [row.message_id, topic, row.event]
-  if (options !== undefined) values.push(JSON.stringify(options))
-  checkSize(database, row, values)
+  const optionValues = options === undefined ? [] : [JSON.stringify(options)]
+  const spareBytes = checkSize(database, row, [row.message_id, topic, row.event, ...optionValues])
+
+  // A trace that does not fit is dropped, so that it never fails the event.
+  const trace = settings.get(database)?.traces?.current()
+  const suffix = trace === undefined ? '' : traceSuffix(trace)
+  const event = suffix.length <= spareBytes ? row.event + suffix : row.event
+
+  const values = [row.message_id, topic, event, ...optionValues]
   if (options === undefined) {
     const table = tableIn(database, 'fenbu_outbox')
     return [[`insert into ${table} (message_id, topic, event) values ($1, $2, $3)`, values]]
@@ -141,11 +138,12 @@ export function keyedTablesIn(database: TableDatabase): KeyedTableNames {
   return { events: tableIn(database, 'fenbu_event'), keys: tableIn(database, 'fenbu_event_key') }
 }
 
-function checkSize(database: TableDatabase, { topic }: EventRow, values: readonly string[]): void {
-  const bytesMax = sizeLimits.get(database)
-  if (bytesMax === undefined) return
+/** Returns the number of further bytes that the database would take. */
+function checkSize(database: TableDatabase, { topic }: EventRow, values: readonly string[]): number {
+  const bytesMax = settings.get(database)?.bytesMax ?? Number.POSITIVE_INFINITY
+  if (bytesMax === Number.POSITIVE_INFINITY) return bytesMax
   const bytes = values.reduce((sum, value) => sum + Buffer.byteLength(value), 0)
-  if (bytes <= bytesMax) return
+  if (bytes <= bytesMax) return bytesMax - bytes
   throw txError(
     'TX_EVENT_TOO_LARGE',
     `the event for ${shown(topic)} has ${bytes} bytes with its id, topic and key, and ${database.name} takes ${bytesMax}, about half of its max_allowed_packet: publish a reference to the data, or raise that setting and restart this process`,

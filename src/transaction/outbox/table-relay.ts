@@ -1,5 +1,4 @@
 import { isFenbuError } from '../../base/index.ts'
-import { warn } from '../../telemetry/index.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'
@@ -16,7 +15,8 @@ import { EventTraces } from './event-traces.ts'
 import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
-import { readSizeLimit, type StoredOptions, storeTracesIn } from './stored-event.ts'
+import { configureStore, type StoredOptions } from './stored-event.ts'
+import { storedTraceOf } from './stored-trace.ts'
 
 const TABLE = 'fenbu_outbox'
 
@@ -36,7 +36,7 @@ export interface TableRelayOptions extends PollOptions {
 
 /**
  * Publishes the outbox of one database: connects a relay to the table `fenbu_outbox` and to the topics. Events with a key, a
- * delay, headers or a trace have a table and a relay of their own.
+ * delay or headers have a table and a relay of their own.
  */
 export class TableRelay {
   readonly #database: TableDatabase
@@ -104,17 +104,16 @@ export class TableRelay {
 
   /** Creates the tables if they are absent, and reads the database's limit for an event. */
   async open(): Promise<void> {
-    await readSizeLimit(this.#database)
+    await configureStore(this.#database, this.#traces)
     await this.#withTable(({ columns }, session, name) =>
       ensureTable(this.#database, session, { name, columns, index: '(due_ms)', module: 'outbox' }),
     )
     try {
       await this.#keyed.open()
       this.#hasKeyedTables = true
-      if (this.#traces) await this.#enableTraces(this.#traces)
     } catch (error) {
-      // A role that may not create tables keeps working with `fenbu_outbox` alone. Its events carry no trace, and those
-      // with a delay or headers fail at their insert.
+      // A role that may not create tables keeps working with `fenbu_outbox` alone. Its events with a delay or headers
+      // fail at their insert.
       const isRefused =
         !isFenbuError(error, 'ENGINE_TABLE_MISSING') && this.#database.dialect.isRefusal(error)
       if (!isRefused || [...this.#topics.values()].some(({ ordered }) => ordered)) throw error
@@ -197,19 +196,6 @@ export class TableRelay {
     ])
   }
 
-  /** A trace moves an event to `fenbu_event`, which must not fail a role that can publish without one. */
-  async #enableTraces(traces: EventTraces): Promise<void> {
-    const [plain, keyed] = [this.#store.nameOf(TABLE), this.#store.nameOf('fenbu_event')]
-    const { lackingRoleSql } = this.#store.sql
-    const [lacking] = lackingRoleSql
-      ? await this.#store.query<{ role: string }>(lackingRoleSql, [plain, keyed])
-      : []
-    if (lacking === undefined) return storeTracesIn(this.#database, traces)
-
-    const text = `outbox events carry no trace, because the role ${lacking.role} has privileges on ${plain} that it lacks on ${keyed}: grant them, and restart`
-    warn(text, { type: 'FenbuUntracedEvents' })
-  }
-
   /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
   async #pollBoth(tables: readonly EventTableName[], signal: AbortSignal): Promise<boolean> {
     // After a failure the relay tries its own table once, so that a locked or missing `fenbu_event` does not stop it.
@@ -229,7 +215,8 @@ export class TableRelay {
   async #publish(row: EventRow, stored: StoredOptions = {}, mayBeDuplicate = false): Promise<void> {
     const { message_id: messageId, topic, event } = row
     const name = messageId.slice(0, messageId.lastIndexOf('/'))
-    const { key, atMs, headers, trace } = stored
+    const { key, atMs, headers } = stored
+    const trace = storedTraceOf(event)
     const options = {
       messageId,
       // As headers, the trace reaches the handler also through a relay without OpenTelemetry.

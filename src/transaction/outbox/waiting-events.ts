@@ -168,7 +168,8 @@ export class WaitingEvents {
       const name = this.#store.nameOf(table)
       const text = `select message_id as id, event from ${name} where message_id in ${listOf(ids)}`
       const rows = await this.#store.query<{ id: string; event: string }>(text, ids)
-      const bodies = new Map(rows.map(({ id, event }) => [id, event]))
+      // The white space after the JSON text is the trace.
+      const bodies = new Map(rows.map(({ id, event }) => [id, event.trimEnd()]))
       for (const id of ids) if (bodies.has(id)) await keep(byId.get(id)!, bodies.get(id)!)
       await this.#store.remove(name, ids)
       dropped += rows.length

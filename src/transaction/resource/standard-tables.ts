@@ -15,7 +15,7 @@ import {
 const REMOVED_MAX = 1_000
 
 interface SqlFragments
-  extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable' | 'schemaOf' | 'refusesNul' | 'lackingRoleSql'> {
+  extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable' | 'schemaOf' | 'refusesNul'> {
   /** Suffix of a query that selects rows for update, and skips locked ones. */
   readonly free: string
   /** True if several transactions can write at the same time. */
@@ -37,7 +37,6 @@ export function standardTables(fragments: SqlFragments): TableSql {
   const inserts = new Map<string, string>()
   return {
     ...(fragments.schemaOf && { schemaOf: fragments.schemaOf }),
-    ...(fragments.lackingRoleSql && { lackingRoleSql: fragments.lackingRoleSql }),
     nowMs: fragments.nowMs,
     types: { key: 'text', text: 'text' },
     exists: fragments.exists,

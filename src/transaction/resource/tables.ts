@@ -21,11 +21,6 @@ export interface TableSql {
   schemaOf?(session: Session, name: string): Promise<string | undefined>
   /** Most bytes that the values of one insert may have together; absent where the server has no such setting. */
   valueBytesMax?(session: Session): Promise<number>
-  /**
-   * Selects a `role` that could not use the table `$2` in place of `$1`: any role for inserts, and this connection's for the
-   * other statements. Absent where a table without privileges counts as missing.
-   */
-  readonly lackingRoleSql?: string
   exists(session: Session, name: string): Promise<boolean>
   /** Creates a table and its index if absent. A role without the right to create tables can use an existing one. */
   createTable(session: Session, name: string, columns: string, index: string): Promise<void>

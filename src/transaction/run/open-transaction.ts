@@ -5,7 +5,7 @@ import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { checkEvent, inCallOrder } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
-import { type PublishOptions, storeEventStatements, withKeyNamed, withTrace } from '../outbox/stored-event.ts'
+import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
 import { Branch, type Work } from '../resource/branch.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import { ISOLATION_LEVELS } from '../resource/proxy/transaction-control.ts'
@@ -36,7 +36,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly branches: Map<string, Promise<Branch>> = new Map()
   /** The databases whose outbox has events to publish after the commit. */
   readonly publishedIn: Set<string> = new Set()
-  /** True if one of those events has a key, a delay, headers or a trace. */
+  /** True if one of those events has a key, a delay or headers. */
   hasEventOptions = false
   /** The last database in which a branch failed to begin. */
   refusedBy: string | undefined
@@ -128,13 +128,12 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     const row = { message_id: `${this.#name}/${++this.#events}`, topic: topic.name, event: text }
     const database = this.outboxDatabase(stored?.key !== undefined)
     this.publishedIn.add(database.name)
-    const traced = withTrace(database, stored)
-    this.hasEventOptions ||= traced !== undefined
+    this.hasEventOptions ||= stored !== undefined
     const branch = await this.branch(database)
     try {
       // Queued together, so that the statements of concurrent calls do not interleave.
       await Promise.all(
-        storeEventStatements(database, row, traced).map((statement) => branch.insert(...statement)),
+        storeEventStatements(database, row, stored).map((statement) => branch.insert(...statement)),
       )
     } catch (error) {
       throw withKeyNamed(error, database, row, stored)

@@ -8,10 +8,6 @@ import { readCommitted } from './queries.ts'
 const LOCATE = `select coalesce((select relnamespace::regnamespace::text from pg_class where oid = to_regclass($1)),
   quote_ident(current_schema())) as schema`
 
-const LACKING_ROLE = `select rolname::text as role from pg_roles, unnest(array['select', 'insert', 'update', 'delete']) as privilege
-where (privilege = 'insert' or rolname = current_user)
-  and has_table_privilege(oid, $1::text, privilege) and not has_table_privilege(oid, $2::text, privilege) limit 1`
-
 export const postgresTables: TableSql = standardTables({
   nowMs: '(extract(epoch from now()) * 1000)::bigint',
   free: 'for update skip locked',
@@ -20,7 +16,6 @@ export const postgresTables: TableSql = standardTables({
   texts: (parameter) => `(select jsonb_array_elements_text(${parameter}::jsonb))`,
   isAmong: (source) => `ctid = any (array(select ctid from ${source}))`,
   alone: readCommitted,
-  lackingRoleSql: LACKING_ROLE,
 
   schemaOf: async (session, name) =>
     (await session.query<{ schema: string | null }>(LOCATE, [name]))[0]!.schema ?? undefined,
