@@ -106,6 +106,22 @@ it('the metrics count events with and without headers under their topic', async 
   expect(samplesOf(outbox.metrics, 'fenbu_outbox_events')).toEqual({ placed: 2 })
 })
 
+it('reports the events of a topic that no process relays, until they are gone', async () => {
+  const db = new Libsql(':memory:')
+  const { outbox, advance } = await openVirtualOutbox(db, [{ name: 'placed', publish: async () => {} }])
+  db.exec(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'ordered', '1')`)
+  await advance(10_100)
+  expect(outbox.problems).toEqual([])
+
+  db.exec('update fenbu_outbox set due_ms = due_ms - 61000')
+  await advance(10_100)
+  expect(outbox.problems).toEqual([expect.stringMatching(/events of .ordered. within/)])
+
+  db.exec('delete from fenbu_outbox')
+  await advance(10_100)
+  expect(outbox.problems).toEqual([])
+})
+
 it('publishes the stored rows of version 3', async () => {
   const db = new Libsql(':memory:')
   const topic = { name: 'placed', publish: vi.fn(async () => {}) }

@@ -1,4 +1,5 @@
-import { BackgroundTask } from '../../base/index.ts'
+import { BackgroundTask, shown } from '../../base/index.ts'
+import { txError } from '../errors.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { EventStore, EventTableName, TopicBacklog } from './event-store.ts'
@@ -8,6 +9,8 @@ import type { FailedEvents } from './failed-events.ts'
 const MEASURE_MS = 10_000
 /** Least time between two measurements, in ms, however often the metrics are read. */
 const GAP_MS = 1_000
+/** Age from which the events of a topic that this process does not relay are reported, in ms. */
+const OVERDUE_MS = 60_000
 
 /** Measures the waiting events of one database, and deletes the failures of events that are gone. */
 export class BacklogMonitor {
@@ -42,8 +45,19 @@ export class BacklogMonitor {
     })
   }
 
+  /** The error of the last measurement, or the overdue events of other topics, such as one that was renamed. */
   get problem(): unknown {
-    return this.#task.problem
+    if (this.#task.problem !== undefined) return this.#task.problem
+
+    // The relay reports the failures of this process's own topics.
+    const overdue = this.#measured.filter(
+      ({ topic, ageMs }) => ageMs > OVERDUE_MS && !this.#topics.includes(topic),
+    )
+    if (overdue.length === 0) return undefined
+
+    const names = overdue.map(({ topic }) => shown(topic)).join(', ')
+    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay them: add the name to the option topics of a process, or see fenbu outbox list`
+    return txError('TX_UNAVAILABLE', text)
   }
 
   /** Returns the last measurement, which is empty before the first, and requests the next. It includes other processes' topics. */
