@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { TIMER_MS_MAX } from '../base/index.ts'
 import type { ConsensusName } from '../server/index.ts'
 import { wholeNumber } from './numbers.ts'
 import { duration, size } from './quantities.ts'
@@ -16,6 +17,12 @@ export interface ServerFlags extends TlsFlags, LogFlags {
   readonly tlsOptionalCa?: string
   readonly maxConnections: number
   readonly maxConnectionsPerAddress?: number
+  readonly handshakeTimeout?: number
+  readonly partialFrameTimeout?: number
+  readonly unsentTimeout?: number
+  readonly maxUnsentBytes?: number
+  readonly sendBudget?: number
+  readonly receiveBudget?: number
   readonly tickMs: number
   readonly monitoring?: number
   readonly monitoringHost: string
@@ -184,6 +191,33 @@ export function withServerFlags(verb: Command): Command {
       'memory limit for data sets and sessions, above which writes are rejected (default: 1 GiB)',
       size(1),
     )
+    .optionsGroup('Limits at which a connection is closed:')
+    .option(
+      '--handshake-timeout <duration>',
+      "time to complete the protocol's handshake (default: 5s)",
+      duration(1, TIMER_MS_MAX),
+    )
+    .option(
+      '--partial-frame-timeout <duration>',
+      'time to complete a frame after its first byte; 0 for no limit (default: 10s)',
+      duration(0, TIMER_MS_MAX),
+    )
+    .option(
+      '--unsent-timeout <duration>',
+      'time for which a client may read nothing of what it is sent; 0 for no limit (default: 30s)',
+      duration(0, TIMER_MS_MAX),
+    )
+    .option(
+      '--max-unsent-bytes <bytes>',
+      'unsent bytes of one connection (default: 64 MiB, and at least four times --amqp-max-message-bytes)',
+      size(1),
+    )
+    .option(
+      '--send-budget <bytes>',
+      'unsent bytes of all connections (default: 512 MiB, and at least --max-unsent-bytes)',
+      size(1),
+    )
+    .option('--receive-budget <bytes>', 'incomplete frames of all connections (default: 256 MiB)', size(1))
     .optionsGroup('Limits of the message broker:')
     .option(
       '--amqp-consumer-timeout <duration>',

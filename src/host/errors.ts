@@ -83,7 +83,8 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
     outcome: 'not-executed',
     meaning:
       'The listener has reached its connection limit, in total or for this peer, and closed the socket.',
-    remedy: 'Share connections, or raise maxConnections or maxConnectionsPerPeer of the listener.',
+    remedy:
+      'Share connections, or raise maxConnections or maxConnectionsPerPeer of the listener (`--max-connections` and `--max-connections-per-address` of `fenbu server`).',
   },
   HOST_FRAME_INVALID: {
     outcome: 'not-executed',
@@ -94,37 +95,38 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
     outcome: 'not-executed',
     meaning:
       'A frame is longer than the limit; it was refused at its length field, before anything was buffered.',
-    remedy: 'Send less at once, or raise maxFrameBytes on both sides.',
+    remedy: 'Send less at once. If you create both sides yourself, you can raise maxFrameBytes on both.',
   },
   HOST_FRAME_STALLED: {
     outcome: 'not-executed',
     meaning: 'The peer started a frame and did not complete it in time.',
     remedy:
-      'The peer hangs or is hostile; raise partialFrameTimeoutMs on very slow networks. It is fixed in `fenbu server`.',
+      'The peer hangs or is hostile; on very slow networks, raise partialFrameTimeoutMs (`--partial-frame-timeout` of `fenbu server`).',
   },
   HOST_HANDSHAKE_TIMEOUT: {
     outcome: 'not-executed',
     meaning: 'The peer connected and did not complete the handshake in time.',
     remedy:
-      'Check that the peer speaks this protocol; raise handshakeTimeoutMs on very slow networks. It is fixed in `fenbu server`.',
+      'Check that the peer speaks this protocol; on very slow networks, raise handshakeTimeoutMs (`--handshake-timeout` of `fenbu server`).',
   },
   HOST_IDLE: {
     outcome: 'unknown',
     meaning: 'Nothing was received for longer than the idle limit.',
-    remedy: 'The peer or the network is down. Raise idleTimeoutMs if long idle periods are normal.',
+    remedy:
+      'The peer or the network is down. If you create the connection yourself and long idle periods are normal, you can raise idleTimeoutMs. An AMQP client of `fenbu server` may be silent for two heartbeats (`--amqp-heartbeat-seconds`).',
   },
   HOST_SLOW_READER: {
     outcome: 'unknown',
     meaning: 'The peer reads too slowly: too many bytes are unsent, or it has read nothing for too long.',
     remedy:
-      'Make the peer read faster or ask for less; raise maxUnsentBytes or unsentTimeoutMs, except in `fenbu server`, where both are fixed.',
+      'Make the peer read faster or ask for less; raise maxUnsentBytes or unsentTimeoutMs (`--max-unsent-bytes` and `--unsent-timeout` of `fenbu server`).',
   },
   HOST_OVER_BUDGET: {
     outcome: 'unknown',
     meaning:
       'The buffers of all connections together exceeded the memory budget, and this connection had held its buffer longest.',
     remedy:
-      'Unless this is an attack, raise receiveBudget or sendBudget, or lower the limits for each connection. `fenbu server` has no setting for these: send less at once.',
+      'Unless this is an attack, raise receiveBudget or sendBudget (`--receive-budget` and `--send-budget` of `fenbu server`), or lower the limits for each connection.',
   },
   HOST_UNKNOWN_PROTOCOL: {
     outcome: 'not-executed',

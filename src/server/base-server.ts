@@ -199,7 +199,7 @@ export abstract class BaseServer implements FenbuServer {
 
   /** Admission options, the same for every port. */
   protected get admission(): Omit<ListenerOptions, 'port' | 'services'> {
-    const { host, insecure, maxConnections, maxConnectionsPerPeer } = this.options
+    const { host, insecure, maxConnections, maxConnectionsPerPeer, connection } = this.options
     const tls = this.#tls
     return {
       host,
@@ -207,6 +207,7 @@ export abstract class BaseServer implements FenbuServer {
       // Broker clients and cluster members always authenticate.
       authenticated: this.options.coordination.requireAuth !== undefined,
       maxConnections,
+      connection,
       ...(tls && { tls }),
       ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),
     }

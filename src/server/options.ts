@@ -9,9 +9,10 @@ import {
   wholeNumberOption,
 } from '../base/index.ts'
 import type { CoordinationServerOptions } from '../coordination/server/index.ts'
-import type { TlsOptions } from '../host/index.ts'
+import type { ConnectionOptions, TlsOptions } from '../host/index.ts'
 import type { MqServerOptions } from '../mq/server/index.ts'
 import type { ClusterOptions } from './cluster-options.ts'
+import { type ConnectionLimits, resolveConnectionLimits } from './connection-limits.ts'
 import { serverError } from './errors.ts'
 
 /** A feature that a server can run. */
@@ -48,6 +49,8 @@ export interface ServerOptions {
    * behind a NAT or proxy.
    */
   readonly maxConnectionsPerPeer?: number
+  /** Timeouts and buffer sizes of connections. */
+  readonly connection?: ConnectionLimits
   /** Time for connections to finish their requests when the server closes, in ms. Default 5 000. */
   readonly drainTimeoutMs?: number
   /** The features to start. Default all. The stored data of the others is left untouched. */
@@ -117,6 +120,7 @@ export interface ResolvedServerOptions {
   readonly insecure: boolean
   readonly maxConnections: number
   readonly maxConnectionsPerPeer: number | undefined
+  readonly connection: ConnectionOptions
   readonly drainTimeoutMs: number
   readonly only: readonly ServerFeature[]
   readonly coordination: CoordinationServerOptions
@@ -147,6 +151,7 @@ export const SERVER_DEFAULTS: ResolvedServerOptions = {
   insecure: false,
   maxConnections: 10_000,
   maxConnectionsPerPeer: undefined,
+  connection: {},
   drainTimeoutMs: 5_000,
   only: SERVER_FEATURES,
   coordination: {},
@@ -186,6 +191,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
     insecure: booleanOption(where, 'insecure', options.insecure, d.insecure),
     maxConnections: connectionsOption('maxConnections', options.maxConnections) ?? d.maxConnections,
     maxConnectionsPerPeer: connectionsOption('maxConnectionsPerPeer', options.maxConnectionsPerPeer),
+    connection: resolveConnectionLimits(options.connection, options.mq?.maxMessageBytes),
     drainTimeoutMs: wholeNumberOption(
       where,
       'drainTimeoutMs',

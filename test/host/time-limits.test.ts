@@ -18,7 +18,9 @@ describe('a time limit', () => {
     const reason = await handler.end()
     clearInterval(dribble)
     expect(reason).toMatchObject({ code: 'HOST_HANDSHAKE_TIMEOUT', outcome: 'not-executed' })
-    expect(reason.message).toMatch(/^echo connection to 127.0.0.1:\d+: no handshake within 40 ms$/)
+    expect(reason.message).toMatch(
+      /^echo connection to 127.0.0.1:\d+: no handshake within 40 ms \(handshakeTimeoutMs\)$/,
+    )
   })
 
   it('of the handshake no longer applies to an established connection', async () => {

@@ -54,6 +54,8 @@ type Given<Name extends MethodName> = Partial<MethodFields<Name>>
 /** The transport to a broker: a socket, or an in-memory link. */
 export interface Transport {
   write(bytes: Uint8Array): void
+  /** Stops reading; only a socket can. */
+  pause?(): void
   /** Ends it; `gone` resolves. */
   destroy(): void
   readonly gone: Promise<unknown>
@@ -196,12 +198,13 @@ function bareTable(user: string, password: string): Uint8Array {
   return writer.take().subarray(4)
 }
 
-async function socketTo(port: number, tls: ConnectionOptions | undefined): Promise<Transport> {
+export async function socketTo(port: number, tls?: ConnectionOptions): Promise<Transport> {
   const plain = connect({ host: '127.0.0.1', port, noDelay: true })
   await once(plain, 'connect')
   const socket = tls ? connectTls({ ...tls, socket: plain, host: '127.0.0.1' }) : plain
   const transport: Transport = {
     write: (bytes) => void socket.write(bytes),
+    pause: () => void socket.pause(),
     destroy: () => void socket.destroy(),
     gone: new Promise((resolve) => socket.once('close', resolve)),
     onData: () => undefined,

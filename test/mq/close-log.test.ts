@@ -5,13 +5,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
-import { Client, table } from './client.ts'
+import { Client, socketTo, table } from './client.ts'
 
 // In a process of its own, because the rate limit of the log counts the records of all brokers in a process.
 it('fenbu server logs why it closed a channel or a connection, one line each and at a bounded rate', async () => {
   const data = await mkdtemp(join(tmpdir(), 'fenbu-close-log-'))
   const flags = ['--port', '0', '--data', data, '--log-format', 'json', '--amqp-max-channels', '100']
-  const server = spawn(process.execPath, ['dist/cli/main.js', 'server', ...flags])
+  const limit = ['--partial-frame-timeout', '200ms']
+  const server = spawn(process.execPath, ['dist/cli/main.js', 'server', ...flags, ...limit])
   const ended = once(server, 'close')
   onTestFinished(async () => {
     server.kill('SIGKILL')
@@ -41,12 +42,17 @@ it('fenbu server logs why it closed a channel or a connection, one line each and
   // This client sends no heartbeats.
   await Client.open(port, { heartbeatSeconds: 1 })
   await expect.poll(() => records('amqp.connection.closed').length).toBe(2)
+  const stalled = await socketTo(port)
+  await new Client(stalled).handshake({})
+  stalled.write(Uint8Array.of(1, 0))
+  await expect.poll(() => records('amqp.connection.closed').length).toBe(3)
   server.kill('SIGTERM')
   await ended
 
   expect(records('amqp.connection.closed')).toMatchObject([
     { code: 'MQ_NOT_ALLOWED', reason: expect.stringContaining('channel_max = 101') },
     { code: 'HOST_IDLE', user: 'guest', reason: expect.stringContaining('missed two heartbeats of 1 s') },
+    { reason: expect.stringContaining('200 ms (partialFrameTimeoutMs or --partial-frame-timeout)') },
   ])
   expect(records('amqp.channel.closed')).toHaveLength(10)
   expect(records('amqp.channel.closed')[0]).toMatchObject({

@@ -8,7 +8,7 @@ import { mainModule } from '../../installation/index.ts'
 import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
 import type { ClusterOptions, FenbuServer, ServerOptions } from '../../server/index.ts'
 import { log } from '../../telemetry/index.ts'
-import { brokerOptionsOf } from '../broker-options.ts'
+import { brokerOptionsOf, connectionLimitsOf } from '../broker-options.ts'
 import { cliError } from '../errors.ts'
 import { EXIT } from '../exit.ts'
 import { tuneHeapGrowth } from '../heap-growth.ts'
@@ -61,6 +61,7 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
     insecure,
     maxConnections,
     ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),
+    connection: connectionLimitsOf(flags),
     coordination: coordinationOptions(flags),
     monitoringHost: flags.monitoringHost,
     ...(flags.monitoring !== undefined && { monitoringPort: flags.monitoring }),

@@ -180,9 +180,11 @@ export class Watchdog {
 
 /** Describes an expired timeout, for the error message. */
 export function describeExpiry(code: HostErrorCode, limitMs: number): string {
-  if (code === 'HOST_HANDSHAKE_TIMEOUT') return `no handshake within ${limitMs} ms`
-  if (code === 'HOST_FRAME_STALLED') return `a frame was begun and not completed within ${limitMs} ms`
-  if (code === 'HOST_SLOW_READER') return `took nothing of what it was sent for ${limitMs} ms`
+  if (code === 'HOST_HANDSHAKE_TIMEOUT') return `no handshake within ${limitMs} ms (handshakeTimeoutMs)`
+  if (code === 'HOST_FRAME_STALLED')
+    return `a frame was begun and not completed within ${limitMs} ms (partialFrameTimeoutMs)`
+  if (code === 'HOST_SLOW_READER')
+    return `took nothing of what it was sent for ${limitMs} ms (unsentTimeoutMs)`
   return `nothing received for ${limitMs} ms`
 }
 

@@ -2,6 +2,17 @@ import type { FenbuError } from '../../base/index.ts'
 import { log } from '../../telemetry/index.ts'
 import type { AmqpConnection, Peer } from '../core/index.ts'
 
+/** The flag of `fenbu server` for each option that the host names when it closes a connection at a limit. */
+export const CONNECTION_FLAGS: Readonly<Record<string, string>> = {
+  handshakeTimeoutMs: '--handshake-timeout',
+  partialFrameTimeoutMs: '--partial-frame-timeout',
+  unsentTimeoutMs: '--unsent-timeout',
+  maxUnsentBytes: '--max-unsent-bytes',
+  sendBudget: '--send-budget',
+  receiveBudget: '--receive-budget',
+}
+const CONNECTION_OPTION = new RegExp(Object.keys(CONNECTION_FLAGS).join('|'))
+
 /** Logs why the broker has closed a channel. Clients check for queues routinely, so that has an event and a rate limit of its own. */
 export function logChannelClosed(
   client: AmqpConnection,
@@ -19,7 +30,7 @@ export function logChannelClosed(
 
 /** Logs why this server has closed a client's connection. A member that only relays it has no `client`. */
 export function logConnectionClosed(peer: Peer, error: FenbuError, client?: AmqpConnection): void {
-  const reason = error.code === 'HOST_IDLE' ? missedHeartbeats(error, client) : error.message
+  const reason = reasonOf(error, client)
   log('amqp.connection.closed', { ...identityOf(peer, client), code: error.code, reason })
 }
 
@@ -28,9 +39,12 @@ export function isClosedByHost({ code }: FenbuError): boolean {
   return code !== 'HOST_CONNECTION_CLOSED' && code !== 'HOST_CONNECTION_LOST'
 }
 
-function missedHeartbeats(error: FenbuError, client: AmqpConnection | undefined): string {
-  if (!client?.isOpen) return error.message
-  return `the client missed two heartbeats of ${client.heartbeatSeconds} s; its event loop is blocked, or the network is down`
+/** The host knows neither AMQP's heartbeats nor the flags of the server. */
+function reasonOf({ code, message }: FenbuError, client: AmqpConnection | undefined): string {
+  if (code === 'HOST_IDLE' && client?.isOpen)
+    return `the client missed two heartbeats of ${client.heartbeatSeconds} s (its own setting, or --amqp-heartbeat-seconds); its event loop is blocked, or the network is down`
+  if (!code.startsWith('HOST_')) return message
+  return message.replace(CONNECTION_OPTION, (option) => `${option} or ${CONNECTION_FLAGS[option]}`)
 }
 
 function identityOf(peer: Peer, client: AmqpConnection | undefined): Record<string, unknown> {

@@ -95,6 +95,8 @@ export class DiskMonitor {
     this.shortage = freeBytes < neededBytes ? { freeBytes, reserveBytes: neededBytes } : undefined
     if (!this.shortage) return measured(undefined)
     this.#task.schedule(POLL_MS)
-    measured(`${world.files.fullPath(folder)} has ${this.#freeBytes} bytes free and needs ${neededBytes}`)
+    measured(
+      `${world.files.fullPath(folder)} has ${this.#freeBytes} bytes free and needs ${neededBytes} (minFreeBytes or --min-free-bytes)`,
+    )
   }
 }
