@@ -9,6 +9,8 @@ const MESSAGES = Number(process.env['FENBU_MESSAGES'] ?? 1_000_000)
 const BODY_BYTES = 1024
 const PER_WRITE = 50
 const WINDOW = 5_000
+/** Time limit for copying or consuming the whole backlog. */
+const BACKLOG_MS = 600_000
 /** Half of the default backlog. */
 const RESIDENT_BYTES_MAX = 512 * 2 ** 20
 
@@ -47,9 +49,13 @@ test(`a member that missed ${MESSAGES} messages catches up in bounded memory, wi
     await expect.poll(() => publisher.confirmed, { interval: 200 }).toBeGreaterThan(confirmed)
   publisher.end()
   const { commitIndex } = await cluster.group(leader, 'mq')
-  await cluster.start(lagging)
+  // The member is ready only when it has copied the backlog.
+  await cluster.start(lagging, BACKLOG_MS)
   await expect
-    .poll(async () => (await cluster.group(lagging, 'mq'))?.appliedIndex, { timeout: 600_000, interval: 200 })
+    .poll(async () => (await cluster.group(lagging, 'mq'))?.appliedIndex, {
+      timeout: BACKLOG_MS,
+      interval: 200,
+    })
     .toBeGreaterThanOrEqual(commitIndex)
   expect(await epochs()).toEqual(before)
   expect(tree.session.id).toBe(session)
@@ -65,5 +71,5 @@ test(`a member that missed ${MESSAGES} messages catches up in bounded memory, wi
   const consumer = await RawClient.open(portOf(lagging))
   onTestFinished(() => consumer.end())
   await consumer.consume('backlog', 1_000, PER_WRITE)
-  await expect.poll(() => consumer.delivered, { timeout: 600_000, interval: 200 }).toBe(MESSAGES)
+  await expect.poll(() => consumer.delivered, { timeout: BACKLOG_MS, interval: 200 }).toBe(MESSAGES)
 }, 1_800_000)

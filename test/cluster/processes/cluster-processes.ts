@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { askServer, type GroupReport, type NodeReport } from '../../../src/cluster/peers/index.ts'
 import type { Hosts } from './hosts.ts'
 
@@ -55,8 +56,11 @@ export class ClusterProcesses {
     return this.#children[server] !== undefined
   }
 
-  /** Resolves at the ready line, which needs a majority; rejects if the process exits before. */
-  async start(server: number): Promise<void> {
+  /**
+   * Resolves at the ready line, which a member prints once it has a majority and has caught up. Rejects if the process exits
+   * before, or after `readyMs`.
+   */
+  async start(server: number, readyMs = READY_MS): Promise<void> {
     const { addresses } = this.places
     const [host = '', port = ''] = (this.places.listening ?? addresses)[server]!.split(':')
     const [command = '', ...args] = [
@@ -77,7 +81,7 @@ export class ClusterProcesses {
     const ended = once(child, 'close').then(() => {
       if (this.#children[server] === child) this.#children[server] = undefined
     })
-    const tooLate = new Promise<'late'>((resolve) => setTimeout(() => resolve('late'), READY_MS))
+    const tooLate = sleep(readyMs, 'late', { ref: false })
     const what = await Promise.race([once(child.stdout, 'data'), ended, tooLate])
     if (what === 'late') throw new Error(`server ${server} is not ready: ${await this.story()}`)
     if (this.#children[server] !== child) throw new Error(`server ${server} ended: ${this.said[server]}`)
