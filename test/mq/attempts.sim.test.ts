@@ -127,17 +127,6 @@ describe('handlerTimeoutMs', () => {
     expect(warn.mock.calls.filter(([text]) => text.includes('key "k" still runs'))).toHaveLength(warnings)
   })
 
-  it('drops the late result of a handler, so that the requester gets that of the retry', async () => {
-    const { broker, client, run } = await start()
-    const queue = client().queue('q')
-    const handle = async (_, context) => {
-      if (context.attempt === 1) await broker.pause(1_500)
-      return [context.attempt, context.signal.aborted]
-    }
-    await run(queue.consume(handle, { handlerTimeoutMs: 1_000 }))
-    expect(await run(queue.request('x'))).toEqual([2, false])
-  })
-
   it('does not count the wait for a batch', async () => {
     const { broker, client, run, pause } = await start()
     const mq = client()
@@ -223,5 +212,49 @@ describe('an expired message', () => {
       channel.publish({ exchange: '', routingKey: 'q' }, Buffer.from(`${n}`), { expiration: '2000', ...more })
     await pause(5_000)
     expect([seen, dead]).toEqual([[1, 2], ['MQ_MESSAGE_EXPIRED']])
+  })
+})
+
+describe.each([
+  ['a plain queue', {}, {}, false],
+  ['an ordered queue', ORDERED, KEY, false],
+  ['batches', {}, {}, true],
+])('a request to %s', (_, options, key, isBatch) => {
+  const failure = (code) => Object.assign(new Error('refused'), { code })
+  const timeOut = (signal) =>
+    new Promise((resolve) => signal.addEventListener('abort', () => resolve('late')))
+
+  /** Sends one request, whose first attempt runs `first`. Any later attempt succeeds. */
+  async function request(first) {
+    const { client, run, pause, dead, onDead, nowMs } = await start()
+    const queue = client().queue('q', options)
+    const attempts = []
+    const handle = (_, { attempt, signal }) => (attempts.push(attempt) === 1 ? first(signal) : undefined)
+    const limits = { handlerTimeoutMs: 1_000, onDead }
+    await run(
+      isBatch
+        ? queue.consumeBatches((_, [context]) => handle(_, context), { ...limits, batchSize: 1 })
+        : queue.consume(handle, limits),
+    )
+
+    const startMs = nowMs()
+    const error = await run(queue.request('x', key).catch((error) => error))
+    const seconds = Math.floor((nowMs() - startMs) / 1_000)
+    await pause(120_000)
+    return { codes: error && [error.code, error.cause.code], seconds, attempts, dead }
+  }
+
+  it.each([
+    ['nonRetryable', () => Promise.reject(nonRetryable(failure('GONE'))), 'GONE', 0],
+    ['a retryAfter beyond its timeout', () => Promise.reject(retryAfter(40_000, failure('BUSY'))), 'BUSY', 0],
+    ['handlerTimeoutMs', timeOut, 'MQ_HANDLER_TIMEOUT', 1],
+  ])('fails at once after %s, and does not run again', async (_, first, code, seconds) => {
+    const codes = ['MQ_REQUEST_FAILED', code]
+    expect(await request(first)).toEqual({ codes, seconds, attempts: [1], dead: [code] })
+  })
+
+  it('waits for a retryAfter within its timeout', async () => {
+    const outcome = await request(() => Promise.reject(retryAfter(3_000, failure('BUSY'))))
+    expect(outcome).toEqual({ codes: undefined, seconds: 3, attempts: [1, 2], dead: [] })
   })
 })

@@ -98,7 +98,7 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_REQUEST_FAILED: {
     outcome: 'executed',
     meaning:
-      'The handler of a request failed on its last attempt or with `nonRetryable`, or its result could not be sent.',
+      'The handler of a request failed on its last attempt, threw `nonRetryable` or exceeded `handlerTimeoutMs`, or its result could not be sent.',
     remedy:
       'The message quotes the failure, and `cause.code` is its code, if it has one. A request whose handler failed is in `<queue>.dead`.',
   },

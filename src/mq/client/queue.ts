@@ -1,4 +1,4 @@
-import { booleanOption, checkKnownOptions, invalidOption } from '../../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, isFenbuError } from '../../base/index.ts'
 import type { FieldValue } from '../core/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import { checkedHandler } from './checked-handler.ts'
@@ -18,6 +18,7 @@ import type { Target } from './outgoing-message.ts'
 import { partitionOf } from './partitions.ts'
 import { LAYOUT_OPTIONS, type LayoutOptions, QueueLayout, type WhenFull } from './queue-layout.ts'
 import { type Requests, replyWithFailure, replyWithResult } from './requests.ts'
+import { nonRetryable } from './retry-errors.ts'
 import { tableOption } from './table-option.ts'
 import type { Declaration } from './topology.ts'
 
@@ -53,7 +54,7 @@ export interface Queue<Body, Reply = unknown> {
   send(body: Body, options?: SendOptions): Promise<void>
   /**
    * Sends a message and resolves with its handler's return value. Rejects as `send` does, and with `MQ_REPLY_TIMEOUT`
-   * and `MQ_REQUEST_FAILED`.
+   * and `MQ_REQUEST_FAILED`, whose `cause.code` is the code of the handler's error.
    */
   request(body: Body, options?: SendOptions): Promise<Reply>
   /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
@@ -164,7 +165,12 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   }
 
   async #answer(delivery: Delivery, handled: unknown): Promise<void> {
-    await replyWithResult(this.#core, this.#format, delivery, await handled)
+    try {
+      await replyWithResult(this.#core, this.#format, delivery, await handled)
+    } catch (error) {
+      // The requester learns of a timeout at once, so no later attempt may succeed.
+      throw isFenbuError(error, 'MQ_HANDLER_TIMEOUT') ? nonRetryable(error) : error
+    }
   }
 }
 
