@@ -65,7 +65,7 @@ export interface ConsumerSetup {
   readonly layout?: QueueLayout
   /** Present for a subscription to a topic. */
   readonly claim?: SubscriptionClaim
-  readonly retryExpiresMs?: BaseConsumerSetup['retryExpiresMs']
+  readonly lifetime?: BaseConsumerSetup['lifetime']
   /** Present if `handle` collects batches. */
   readonly batcher?: Pick<Batcher<unknown>, 'size' | 'timeout' | 'setConcurrency' | 'setFlushing'> | undefined
   /** Calls the application's handler through `limit`. */

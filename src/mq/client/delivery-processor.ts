@@ -20,6 +20,7 @@ import type { RecoveringConnection } from './recovering-connection.ts'
 import { retryDecisionOf } from './retry-errors.ts'
 import { type Failure, type MessageCopy, RetryPolicy } from './retry-policy.ts'
 import { SeenMessages } from './seen-messages.ts'
+import type { Lifetime } from './temporary-queues.ts'
 import type { MqClientWorld } from './world.ts'
 
 export interface ProcessorSetup {
@@ -29,8 +30,8 @@ export interface ProcessorSetup {
   readonly retryDelaysMs: readonly number[]
   /** Arguments of the dead-letter queue. Default none. */
   readonly deadArguments?: FieldTable
-  /** The `expiresMs` of a temporary subscription whose retry queues expire too. */
-  readonly retryExpiresMs?: number | undefined
+  /** Present for a temporary subscription. */
+  readonly lifetime?: Lifetime | undefined
   /** True if a message must keep its position: it is retried in place, and never requeued. */
   readonly isOrdered: boolean
   /** False where no application code handles the messages, so that none can crash the process. */
@@ -115,7 +116,7 @@ export class DeliveryProcessor {
       setup.retryDelaysMs,
       world.clock,
       setup.deadArguments,
-      setup.retryExpiresMs,
+      setup.lifetime,
     )
     this.#failed = new FailedMessages(this.#policy, publisher, world.timers, (problem) => this.#warn(problem))
     this.#markers = new CrashMarkers(setup.queue, dependencies, (problem) => this.#warn(problem))

@@ -14,6 +14,6 @@ export {
 export { ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './message-options.ts'
 export { membersName, partitionName, partitionOf } from './partitions.ts'
 export { POSTPONE_DELAYS_MS, retryQueueName } from './retry-policy.ts'
-export { temporaryRetryQueueName } from './temporary-retry-queue.ts'
+export { temporaryRetryQueueName } from './temporary-queues.ts'
 export { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
 export { parseMqUrl } from './url.ts'

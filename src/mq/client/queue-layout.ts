@@ -10,7 +10,14 @@ import { EMPTY_TABLE, type FieldTable, type FieldValue, mqError } from '../core/
 import { mqClientError } from './errors.ts'
 import { HEADER } from './message-headers.ts'
 import { membersName, partitionName, SLOTS } from './partitions.ts'
-import { type Declaration, durableExchange, durableQueue, type Step, type TopologyLink } from './topology.ts'
+import {
+  DELIVERY_LIMIT_NONE,
+  type Declaration,
+  durableExchange,
+  durableQueue,
+  type Step,
+  type TopologyLink,
+} from './topology.ts'
 
 /** Options that determine how a queue or subscription is declared. All its users must give the same ones. */
 export interface LayoutOptions {
@@ -63,8 +70,6 @@ export interface LayoutSetup {
 
 const PARTITIONS_DEFAULT = 8
 const QUORUM: FieldTable = new Map([['x-queue-type', 'quorum']])
-/** Overrides RabbitMQ 4's limit of 20 deliveries, of which each hand-over would use one. RabbitMQ 3 has no value for none. */
-const DELIVERY_LIMIT_NONE = 2 ** 31 - 1
 
 /** The broker's queues behind one queue or subscription of the application, and their declaration. */
 export class QueueLayout {
@@ -86,6 +91,7 @@ export class QueueLayout {
     const type = isReplicated ? QUORUM : EMPTY_TABLE
     const derived = new Map([...type, ...limits])
     if (isOrdered) derived.set('x-single-active-consumer', true)
+    // Each hand-over of a partition would use one delivery.
     if (isOrdered && (isReplicated || setup.arguments.get('x-queue-type') === 'quorum'))
       derived.set('x-delivery-limit', DELIVERY_LIMIT_NONE)
     // A virtual host whose default type is quorum would apply that limit.

@@ -19,7 +19,7 @@ import {
 import type { Destination } from './outgoing-message.ts'
 import { partitionName } from './partitions.ts'
 import type { RetryDecision } from './retry-errors.ts'
-import { temporaryRetryQueue } from './temporary-retry-queue.ts'
+import { type Lifetime, temporaryDeadQueue, temporaryRetryQueue } from './temporary-queues.ts'
 import { durableQueue, waitingQueueArguments } from './topology.ts'
 
 /** A copy of a delivered message. The original is acknowledged only after the broker has confirmed the copy. */
@@ -55,21 +55,21 @@ export class RetryPolicy {
   readonly #clock: Clock
   readonly #retryQueues: readonly Destination[]
   readonly #dead: Destination
-  readonly #retryExpiresMs: number | undefined
+  readonly #lifetime: Lifetime | undefined
 
   constructor(
     queue: string,
     retryDelaysMs: readonly number[],
     clock: Clock,
     deadArguments: FieldTable = EMPTY_TABLE,
-    retryExpiresMs?: number,
+    lifetime?: Lifetime,
   ) {
-    this.#retryExpiresMs = retryExpiresMs
+    this.#lifetime = lifetime
     this.#queue = queue
     this.#delaysMs = retryDelaysMs
     this.#clock = clock
-    this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, retryExpiresMs))
-    this.#dead = plainQueue(`${queue}.dead`, deadArguments)
+    this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, lifetime))
+    this.#dead = temporaryDeadQueue(queue, lifetime) ?? plainQueue(`${queue}.dead`, deadArguments)
   }
 
   /**
@@ -89,7 +89,7 @@ export class RetryPolicy {
     const destination = retryQueue(
       isOrdered ? partitionName(this.#queue, 0) : this.#queue,
       delayMs,
-      this.#retryExpiresMs,
+      this.#lifetime,
     )
     return { destination, properties: sameAttempt(delivery) }
   }
@@ -167,13 +167,13 @@ export class RetryPolicy {
     return retryQueue(
       this.#queue,
       POSTPONE_DELAYS_MS.findLast((ms) => ms <= delayMs) ?? SHORTEST_DELAY_MS,
-      this.#retryExpiresMs,
+      this.#lifetime,
     )
   }
 }
 
-function retryQueue(queue: string, delayMs: number, expiresMs: number | undefined): Destination {
-  if (expiresMs !== undefined) return temporaryRetryQueue(queue, delayMs, expiresMs)
+function retryQueue(queue: string, delayMs: number, lifetime: Lifetime | undefined): Destination {
+  if (lifetime) return temporaryRetryQueue(queue, delayMs, lifetime)
   return plainQueue(retryQueueName(queue, delayMs), waitingQueueArguments(delayMs, '', queue))
 }
 

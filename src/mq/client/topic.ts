@@ -23,6 +23,7 @@ import type { Destination, Target } from './outgoing-message.ts'
 import type { MessageHandler } from './queue.ts'
 import { type LayoutOptions, partitionCount, QueueLayout, type WhenFull } from './queue-layout.ts'
 import { SubscriptionClaim } from './subscription-claim.ts'
+import { GRACE_MS_MIN, type Lifetime, temporaryDeadQueue } from './temporary-queues.ts'
 import { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
 import { durableExchange } from './topology.ts'
 
@@ -52,10 +53,14 @@ export interface SubscribeOptions extends ConsumeOptions, LayoutOptions {
   readonly whenFull?: Exclude<WhenFull, 'refuse'>
   /**
    * Deletes the subscription and its messages after this time without a consumer, in ms. Meant for temporary
-   * subscribers, such as one per process instance. Its retry queues expire too, unless it is `replicated`; its dead letters
-   * stay. Default: never.
+   * subscribers, such as one per process instance. Its retry queues expire too. Default: never.
    */
   readonly expiresMs?: number
+  /**
+   * Only with `expiresMs`: deletes `<queue>.dead` and its messages this long after the last dead letter, in ms, at least 5 000.
+   * Default: never.
+   */
+  readonly deadExpiresMs?: number
 }
 
 /** A publish/subscribe topic: each subscriber gets a copy of each message. */
@@ -190,7 +195,8 @@ export class TopicHandle<Event> implements Topic<Event> {
   ): Promise<Consumer> {
     const where = this.#where
     checkOptions(where, given)
-    const { expiresMs, replicated, partitions, maxLength, whenFull, keepExpired, ...options } = given
+    const { expiresMs, deadExpiresMs, replicated, partitions, maxLength, whenFull, keepExpired, ...options } =
+      given
     const name = shortText(
       'topic and subscriber together',
       `${this.name}:${shortText('subscriber', subscriber)}`,
@@ -224,22 +230,45 @@ export class TopicHandle<Event> implements Topic<Event> {
       isOrdered: this.ordered,
       handler: ownHandler,
     })
-    const hasTemporaryRetries = expires > 0 && !layout.isReplicated
+    const lifetime = lifetimeOf(where, expires, deadExpiresMs, layout)
+    // A dead-letter queue that exists with other arguments should be refused now, not when the first message fails.
+    const deadSteps = temporaryDeadQueue(name, lifetime)?.steps ?? []
     return this.#core.consume(
       {
         queue: name,
         declaration: {
           ...declaration,
-          steps: [...steps, ...declaration.steps, ...layout.bindings(exchange, routingKey)],
+          steps: [...steps, ...deadSteps, ...declaration.steps, ...layout.bindings(exchange, routingKey)],
           after: claim.record,
         },
         claim,
         layout,
-        retryExpiresMs: hasTemporaryRetries ? expires : undefined,
+        lifetime,
         batcher,
         handle: (delivery, limit) => this.#format.handle(delivery, limit(handler), batcher !== undefined),
       },
       options,
     )
   }
+}
+
+/** Returns undefined for a permanent subscription, whose `expiresMs` is 0. Throws `OPTION_INVALID`. */
+function lifetimeOf(
+  where: string,
+  expiresMs: number,
+  deadExpiresMs: number | undefined,
+  layout: QueueLayout,
+): Lifetime | undefined {
+  if (deadExpiresMs !== undefined) {
+    const invalid = (allowed: string): Error => invalidOption(where, 'deadExpiresMs', deadExpiresMs, allowed)
+    wholeNumberOption(where, 'deadExpiresMs', deadExpiresMs, 0, GRACE_MS_MIN, TIMER_MS_MAX)
+    if (expiresMs === 0) throw invalid('none, unless expiresMs is given')
+    // The broker's own dead letters neither renew the queue nor declare it again, so they would be lost unnoticed.
+    if (layout.arguments.has('x-dead-letter-exchange'))
+      throw invalid(
+        "none with keepExpired or whenFull 'dead-letter'; with maxLength, use whenFull 'drop-oldest'",
+      )
+  }
+
+  return expiresMs === 0 ? undefined : { expiresMs, isReplicated: layout.isReplicated, deadExpiresMs }
 }

@@ -16,8 +16,8 @@ export type RunStep = (step: Step) => Promise<void>
  */
 export interface Declaration {
   readonly steps: readonly Step[]
-  /** True for a queue with `x-expires`, which only a declaration restarts. It counts as declared for `FRESH_MS`. */
-  readonly expires?: true
+  /** A queue with `x-expires`, which a publish does not renew. It counts as declared for `FRESH_MS`. */
+  readonly expires?: { readonly queue: string; readonly isQuorum: boolean }
   /** Translates the broker's refusal to declare `queue`. */
   readonly explain?: (error: FenbuError, queue: string) => FenbuError
   /** Runs after `steps`, for further steps whose refusal is no failure. */
@@ -30,6 +30,9 @@ export interface TopologyLink {
   readonly replicas: number | undefined
   channel(handlers: ChannelHandlers): Promise<Channel>
 }
+
+/** An `x-delivery-limit` that overrides RabbitMQ 4's limit of 20 deliveries. RabbitMQ 3 has no value for none. */
+export const DELIVERY_LIMIT_NONE: number = 2 ** 31 - 1
 
 /** Declares a queue that survives a broker restart. */
 export function durableQueue(queue: string, args: FieldTable = new Map()): Step {
@@ -141,9 +144,17 @@ export class Topology {
 
   async #run(declaration: Declaration): Promise<void> {
     await this.#call(declaration)
+    if (declaration.expires?.isQuorum) await this.#renewQuorumQueue(declaration.expires.queue)
     await declaration.after?.(this.#runStep)
     declaration.onDeclared?.(this.#link)
     this.#completed.set(keyOf(declaration), this.#clock.monotonicMs())
+  }
+
+  /** RabbitMQ restarts the `x-expires` of a quorum queue for `basic.get`, but not for a declaration. */
+  async #renewQuorumQueue(queue: string): Promise<void> {
+    const channel = this.#channel!
+    const first = await channel.get(queue)
+    if (first) channel.send('basic.reject', { deliveryTag: first.method.fields.deliveryTag, requeue: true })
   }
 
   async #call({ steps, explain }: Declaration): Promise<void> {

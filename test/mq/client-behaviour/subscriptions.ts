@@ -117,26 +117,42 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
     })
   })
 
-  it(`${name}: a temporary subscription takes its retry queue and its record with it`, async () => {
-    const topic = open().topic(fresh())
-    const queue = `${topic.name}:page`
-    const attempts = []
-    const failOnce = (_event, { attempt }) => {
-      attempts.push(attempt)
-      if (attempt === 1) throw new Error('once')
-    }
-    const consumer = await topic.subscribe('page', failOnce, { expiresMs: 1_000, retryDelaysMs: [10] })
-    await topic.publish('x')
-    await expect.poll(() => attempts).toEqual([1, 2])
-    await consumer.close()
-
+  describe(`${name}: a temporary subscription`, () => {
     // A passive declaration would renew the queue. A binding does not.
-    const bind = (name) =>
-      errorCodeOf(call('queue.bind', { queue: name, exchange: 'amq.direct', routingKey: name }))
-    expect(await bind(`${queue}.retry.010`)).toBeUndefined()
-    await expect.poll(() => bind(`${queue}.retry.010`), { interval: 500 }).toBe('MQ_NOT_FOUND')
-    expect(await bind(`${queue}.retry.10`)).toBe('MQ_NOT_FOUND')
-    const record = { exchange: `${queue}.owner`, type: 'fanout', passive: true }
-    expect(await errorCodeOf(call('exchange.declare', record))).toBe('MQ_NOT_FOUND')
+    const bind = (queue) =>
+      errorCodeOf(call('queue.bind', { queue, exchange: 'amq.direct', routingKey: queue }))
+
+    async function takesHelperQueues(replicated) {
+      const topic = open().topic(fresh())
+      const queue = `${topic.name}:page`
+      const dead = []
+      const options = { replicated, expiresMs: 1_000, deadExpiresMs: 5_000, retryDelaysMs: [10] }
+      const onDead = (_error, { attempt }) => void dead.push(attempt)
+      const consumer = await topic.subscribe('page', () => Promise.reject(new Error('no')), {
+        ...options,
+        onDead,
+      })
+      await topic.publish('x')
+      await expect.poll(() => dead).toEqual([2])
+      const helpers = [`${queue}.retry.010`, `${queue}.dead`]
+      for (const helper of helpers) expect(await bind(helper)).toBeUndefined()
+      await consumer.close()
+
+      for (const one of [...helpers, queue, `${queue}.retry.10`])
+        await expect.poll(() => bind(one), { interval: 500 }).toBe('MQ_NOT_FOUND')
+      const record = { exchange: `${queue}.owner`, type: 'fanout', passive: true }
+      expect(await errorCodeOf(call('exchange.declare', record))).toBe('MQ_NOT_FOUND')
+    }
+
+    it('takes its helper queues and its record with it, replicated or not', async () => {
+      await Promise.all([false, true].map(takesHelperQueues))
+    })
+
+    it('is refused with deadExpiresMs if its dead letters are permanent', async () => {
+      const topic = open().topic(fresh())
+      await call('queue.declare', { queue: `${topic.name}:page.dead`, durable: true })
+      const subscribed = topic.subscribe('page', () => {}, { expiresMs: 1_000, deadExpiresMs: 5_000 })
+      expect(await errorCodeOf(subscribed)).toBe('MQ_PRECONDITION_FAILED')
+    })
   })
 }
