@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type DatabaseHandle, type Transactions } from '../../src/transaction/index.ts'
+import { traceSuffix } from '../../src/transaction/outbox/stored-trace.ts'
 import { mysqlTables } from '../../src/transaction/resource/mysql/tables.ts'
 import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
 import { sqliteTables } from '../../src/transaction/resource/sqlite/dialect.ts'
@@ -158,7 +159,8 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
   it('reads the rows of version 3', async () => {
     const [database, sent] = [await open(), [] as Published[]]
     const { transactions } = await start(database, sent)
-    const row = `('g/1', '#.headers.reminders', '1', '{"headers":{"tenant":"a"},"trace":{"traceparent":"t"}}')`
+    const event = `1${traceSuffix({ traceparent: 't' })}`
+    const row = `('g/1', '#.headers.reminders', '${event}', '{"headers":{"tenant":"a"}}')`
     await query(
       transactions,
       database,

@@ -192,6 +192,30 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     expect(await balances()).toEqual([100, 100])
   })
 
+  it.each([
+    ['prepare', 'does not list its prepared branches', 'TX_ABORTED', [100, 100]],
+    ['commit', 'cannot complete a prepared branch', undefined, [90, 110]],
+  ])(
+    'does not rely on an xa %s on a primary that was demoted meanwhile',
+    async (statement, problem, code, expected) => {
+      const { transactions, right, move, balances } = await openAccounts()
+      const admin = await mysql.createConnection(mariadb.url)
+      onTestFinished(() => admin.query('set global read_only = 0').finally(() => admin.end()))
+      const demote = async () => void (await admin.query('set global read_only = 1'))
+      interruptMysql(right, new RegExp(`^xa ${statement}`), 'before', demote)
+
+      const moved = move().catch((error) => error.code)
+      await expect
+        .poll(() => transactions.problems, WAIT)
+        .toContainEqual(expect.stringContaining(`right ${problem}: TX_OUTCOME_UNKNOWN`))
+      await admin.query('set global read_only = 0')
+
+      expect(await moved).toBe(code)
+      await expect.poll(async () => (await admin.query('xa recover'))[0], WAIT).toEqual([])
+      expect(await balances()).toEqual(expected)
+    },
+  )
+
   it('is not taken for pending when its commit marker is compacted while recovery reads it', async () => {
     const { right } = await openAccounts()
     const branch = { transaction: `${'0'.repeat(32)}/1/1`, database: 'right' }

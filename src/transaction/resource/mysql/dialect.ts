@@ -98,6 +98,8 @@ export const mysqlDialect: Dialect = {
     if (marker) await session.query(marker.text, marker.values)
     await session.query(`xa end ${xidOf(branchId)}`)
     await session.query(`xa prepare ${xidOf(branchId)}`)
+    // `read_only` does not stop `xa prepare`, so after a switchover only the former primary might have the branch.
+    await checkPrimary(session)
   },
 
   async complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean> {
@@ -111,7 +113,12 @@ export const mysqlDialect: Dialect = {
         throw error
       wasThere = false
     }
-    await restore(session, branchId)
+
+    // On MySQL, `read_only` does not stop `xa commit` either. After a switchover the new primary still has the branch prepared, and
+    // would roll it back once the decision is deleted. The failed check has the decision sent again, on another connection.
+    const settings = settingsOf.get(session)
+    if (settings) await session.query(set(settings))
+    await checkPrimary(session, settings && releaseLockSql(branchId))
     return wasThere
   },
 
@@ -203,5 +210,5 @@ function set({ lockWait, tableWait, idle }: Settings): string {
 async function restore(session: Session, branchId: BranchId): Promise<void> {
   const settings = settingsOf.get(session)
   if (settings)
-    await Promise.allSettled([session.query(set(settings)), session.query(releaseLockSql(branchId))])
+    await Promise.allSettled([session.query(set(settings)), session.query(`do ${releaseLockSql(branchId)}`)])
 }

@@ -25,7 +25,7 @@ export function acquireLockSql(branchId: BranchId): string {
 }
 
 export function releaseLockSql(branchId: BranchId): string {
-  return `do release_lock(${lockOf(branchId)})`
+  return `release_lock(${lockOf(branchId)})`
 }
 
 /** False while another connection owns the branch, or has only just closed. */
