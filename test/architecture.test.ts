@@ -95,7 +95,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'consensus/multi-paxos',
   ],
   'server/status': ['cluster/peers'],
-  testing: ['server'],
+  testing: ['server', 'config'],
   app: [
     'host',
     'rpc',

@@ -1,5 +1,4 @@
-import { readFile } from 'node:fs/promises'
-import { parseJsonText } from '../config/index.ts'
+import { parseJsonText, readInput } from '../config/index.ts'
 import { cliError } from './errors.ts'
 
 /** Reads a JSON file that may have comments, trailing commas and a byte order mark. Throws `CLI_ARGUMENT_INVALID`. */
@@ -9,8 +8,10 @@ export async function readJsonFile(
   options?: Parameters<typeof parseJsonText>[1],
 ): Promise<unknown> {
   try {
-    return await parseJsonText(await readFile(file), options)
+    return await parseJsonText(await readInput(file), options)
   } catch (cause) {
+    if (cause instanceof RangeError)
+      throw cliError('CLI_ARGUMENT_INVALID', `${flag} ${file}: ${cause.message}`)
     throw cliError('CLI_ARGUMENT_INVALID', `${flag} ${file} cannot be read as JSON`, { cause })
   }
 }

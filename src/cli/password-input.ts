@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { buffer } from 'node:stream/consumers'
+import { readStandardInput } from './data-argument.ts'
 import { cliError } from './errors.ts'
 import { printMessage, printPrompt } from './output.ts'
 
@@ -14,7 +14,7 @@ export async function readNewPassword(): Promise<string> {
 }
 
 async function piped(): Promise<string> {
-  return new TextDecoder().decode(await buffer(process.stdin)).replace(/\r?\n$/, '')
+  return new TextDecoder().decode(await readStandardInput()).replace(/\r?\n$/, '')
 }
 
 async function prompted(): Promise<string> {

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander'
-import { parseDuration, parseSize } from '../config/index.ts'
+import { parseDuration, parseSize } from '../config/internal.ts'
 
 /** Returns a commander parser for a duration in [min, max] ms, such as `2000` or `2s`. */
 export function duration(min: number, max: number): (text: string) => number {

@@ -1,6 +1,5 @@
-import { readFile } from 'node:fs/promises'
-import { buffer } from 'node:stream/consumers'
 import type { Command } from 'commander'
+import { readInput } from '../config/index.ts'
 import type { RuleDocument, RuleStore } from '../governance/index.ts'
 import { cliError } from './errors.ts'
 import { readTls } from './tls.ts'
@@ -60,7 +59,7 @@ export async function activeRules(store: RuleStore): Promise<RuleDocument> {
 
 async function bytesIn(file: string): Promise<Uint8Array> {
   try {
-    return file === '-' ? await buffer(process.stdin) : await readFile(file)
+    return await readInput(file === '-' ? process.stdin : file)
   } catch (cause) {
     throw cliError('CLI_ARGUMENT_INVALID', `${file} cannot be read`, { cause })
   }

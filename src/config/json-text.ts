@@ -1,6 +1,14 @@
 import { isDeepStrictEqual } from 'node:util'
+import { getHeapStatistics } from 'node:v8'
 import type { ValueNode } from '@humanwhocodes/momoa'
 import { parseExactJson } from '../base/index.ts'
+import { compactJson } from './compact-json.ts'
+
+/** `JSON.parse` accepts a nesting at which the code that reads its result would overflow the stack. */
+const PLAIN_DEPTH_MAX = 100
+/** Heap for each value of a file, in bytes: what a server needs to import it as definitions, and what a syntax tree needs. */
+const LOAD_BYTES_PER_VALUE = 500
+const TREE_BYTES_PER_VALUE = 700
 
 interface Position {
   readonly line: number
@@ -10,14 +18,52 @@ interface Position {
 /**
  * Parses JSON that may have comments, trailing commas and a byte order mark, in UTF-8 or UTF-16. A key with two different
  * values is refused. Rejects with a `SyntaxError` that gives the position but quotes no value, because files hold passwords.
- * With `hasBigints`, an integer that a number would change becomes a bigint.
+ * With `hasBigints`, an integer that a number would change becomes a bigint. Rejects with a `RangeError`, before it parses
+ * anything, if the content exceeds `JSON_BYTES_MAX` or what the heap can hold.
  */
 export async function parseJsonText(
   bytes: Uint8Array,
   { hasBigints = false }: { readonly hasBigints?: boolean } = {},
 ): Promise<unknown> {
+  const utf8 = asUtf8(bytes)
+  const { bytes: compact, keys, values, depth } = compactJson(utf8)
+  const heapBytes = getHeapStatistics().heap_size_limit
+  const valuesMax = Math.floor(heapBytes / LOAD_BYTES_PER_VALUE)
+  if (values > valuesMax)
+    throw new RangeError(
+      `its ${values} values exceed the limit of ${valuesMax} for this process's heap; raise it with NODE_OPTIONS=--max-old-space-size=MiB`,
+    )
+
+  const value = depth > PLAIN_DEPTH_MAX ? undefined : parsePlain(compact, hasBigints)
+  if (value !== undefined && keysIn(value) === keys) return value
+
+  // Only a syntax tree tells where an error is, and whether a repeated key has the same value.
+  if (values * TREE_BYTES_PER_VALUE + utf8.length > getHeapStatistics().total_available_size)
+    throw new SyntaxError(
+      'the file is incomplete, has a syntax error or repeats a key, and is too large to find the place; check it with a tool such as jq',
+    )
+  return await parseTree(utf8.toString(), hasBigints)
+}
+
+/** Returns undefined unless the bytes are valid JSON and valid UTF-8. */
+function parsePlain(bytes: Uint8Array, hasBigints: boolean): unknown {
+  try {
+    const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
+    if (text.includes('\ufffd')) return undefined
+    return hasBigints ? parseExactJson(text, 'exact') : JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+function keysIn(value: unknown): number {
+  if (typeof value !== 'object' || value === null) return 0
+  const inner = Object.values(value)
+  return inner.reduce((sum: number, one) => sum + keysIn(one), Array.isArray(value) ? 0 : inner.length)
+}
+
+async function parseTree(text: string, hasBigints: boolean): Promise<unknown> {
   const { parse } = await import('@humanwhocodes/momoa')
-  const text = new TextDecoder(encodingOf(bytes)).decode(bytes)
   if (text.trim() === '') throw new SyntaxError('the file is empty')
   if (text.includes('\0'))
     throw new SyntaxError('the file is binary, or UTF-16 without a byte order mark; save it as UTF-8')
@@ -30,6 +76,14 @@ export async function parseJsonText(
     throw invalid(error as Position, 'unexpected text; check the commas, double quotes and backslashes')
   }
   return valueOfNode(root, hasBigints ? text : undefined)
+}
+
+/** Returns the text as UTF-8 without a byte order mark. */
+function asUtf8(bytes: Uint8Array): Buffer {
+  const encoding = encodingOf(bytes)
+  if (encoding !== 'utf-8') return Buffer.from(new TextDecoder(encoding).decode(bytes))
+  const utf8 = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  return utf8.toString('utf8', 0, 3) === '\ufeff' ? utf8.subarray(3) : utf8
 }
 
 /** Windows PowerShell writes UTF-16 with a byte order mark. */

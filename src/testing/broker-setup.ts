@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises'
 import { FenbuError, invalidOption, parseExactJson, stringifyExactJson } from '../base/index.ts'
 
 /** A broker user for a test. */
@@ -89,7 +88,11 @@ async function read(definitions: object | string | URL): Promise<Definitions> {
   let content: unknown = definitions
   if (typeof definitions === 'string' || definitions instanceof URL)
     try {
-      content = parseExactJson((await readFile(definitions, 'utf8')).replace(/^\uFEFF/, ''), 'exact')
+      const { compactJson, readInput } = await import('../config/index.ts')
+      const bytes = await readInput(definitions)
+      // Refuses too large a content before it is parsed.
+      compactJson(bytes)
+      content = parseExactJson(bytes.toString().replace(/^\uFEFF/, ''), 'exact')
     } catch (error) {
       throw invalidOption(
         WHERE,

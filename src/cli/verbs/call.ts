@@ -1,7 +1,9 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { isFenbuError, parseExactJson } from '../../base/index.ts'
+import { JSON_BYTES_MAX, tooLarge } from '../../config/index.ts'
 import { readable } from '../../inspect/internal.ts'
 import { createCaller } from '../../inspect/services/index.ts'
 import type { Registry } from '../../registry/index.ts'
@@ -150,9 +152,24 @@ async function write(text: string | undefined): Promise<boolean> {
 /** Yields the JSON values on standard input, at the pace of the provider. */
 async function* inputLines(): AsyncGenerator<unknown, void> {
   let number = 0
-  for await (const line of createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY })) {
+  for await (const line of createInterface({
+    input: Readable.from(withLineLimit(process.stdin)),
+    crlfDelay: Number.POSITIVE_INFINITY,
+  })) {
     number++
     if (line.trim() !== '') yield parseLine(line, number)
+  }
+}
+
+/** The input may be endless, but each line is held in memory. */
+async function* withLineLimit(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+  let lineBytes = 0
+  for await (const part of input) {
+    const lastBreak = Math.max(part.lastIndexOf('\n'), part.lastIndexOf('\r'))
+    lineBytes = lastBreak === -1 ? lineBytes + part.length : part.length - lastBreak - 1
+    if (lineBytes > JSON_BYTES_MAX)
+      throw cliError('CLI_INPUT_INVALID', tooLarge('a line of standard input', JSON_BYTES_MAX).message)
+    yield part
   }
 }
 

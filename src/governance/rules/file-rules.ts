@@ -1,6 +1,7 @@
-import { readFile, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { BackgroundTask, checkKnownOptions, stringOption, wholeNumberOption } from '../../base/index.ts'
+import { readInput } from '../../config/index.ts'
 import { nodeTaskWorld } from '../../host/internal.ts'
 import { governanceError, RULES_CHARACTERS_MAX, RuleBook } from '../core/index.ts'
 import { parseRuleFile } from './rule-file.ts'
@@ -73,7 +74,8 @@ class FileRuleSource extends RuleHolder {
         `${this.name} has ${size} bytes; allowed: ${FILE_BYTES_MAX}`,
       )
     let failure: unknown
-    const text = await parseRuleFile(this.#path, await readFile(this.#path)).then(JSON.stringify, (error) => {
+    const bytes = await readInput(this.#path, FILE_BYTES_MAX)
+    const text = await parseRuleFile(this.#path, bytes).then(JSON.stringify, (error) => {
       failure = error
     })
     this.#seen = state

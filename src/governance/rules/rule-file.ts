@@ -12,7 +12,7 @@ const OPAQUE: ReadonlySet<string> = new Set(['value', 'routing'])
 export async function parseRuleFile(file: string, bytes: Uint8Array): Promise<unknown> {
   const document = await parseJsonText(bytes).catch((error: Error) => {
     throw new RulesError('GOVERNANCE_RULES_INVALID', [
-      `document in ${file}: it is not JSON: ${error.message}`,
+      `document in ${file}: ${error instanceof RangeError ? '' : 'it is not JSON: '}${error.message}`,
     ])
   })
   return withDurations(document, file, '')
