@@ -9,23 +9,31 @@ import {
   isSameValue,
   Queue,
   type QueueDeclaration,
-  readQueueSettings,
+  type StoredUser,
   settingOf,
   VirtualHost,
 } from '../mq/core/index.ts'
 import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
-import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route } from './call.ts'
-import { readExchange, readPermissions, readQueue, readUser } from './entries.ts'
+import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
+import {
+  checkNewQueue,
+  importedExchange,
+  importedPermissions,
+  importedQueue,
+  withHashingAlgorithm,
+} from './definition-entries.ts'
+import { readUser } from './entries.ts'
 import {
   choice,
   type Fields,
-  fieldsOf,
   invalid,
+  isUnsupported,
   nameIn,
   shortText,
   table,
   toExactJson,
   toJson,
+  unsupported,
 } from './json.ts'
 import {
   bindingDefinition,
@@ -93,8 +101,9 @@ export async function importDefinitions(call: Call): Promise<ManagementResponse>
   await call.change((track) => plan.declare(track))
   await call.change((track) => plan.bind(track))
   const { warnings } = plan
-  for (const warning of warnings.slice(0, LOGGED_WARNINGS_MAX))
-    call.server.warn(`Import of definitions: ${warning}`)
+  // A server that imports at its start logs the warnings itself, and it need not be the leader.
+  const logged = call instanceof ServerCall ? [] : warnings.slice(0, LOGGED_WARNINGS_MAX)
+  for (const warning of logged) call.server.warn(`Import of definitions: ${warning}`)
   return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
 }
 
@@ -115,32 +124,39 @@ interface HostPlan {
   readonly bindings: PlannedBinding[]
 }
 
-/** The checked entries of one import. The constructor throws for the first invalid one, with its section, index and name. */
+/**
+ * The checked entries of one import. The constructor throws for the first invalid one, with its section, index and name. It
+ * skips, with a warning, an entry that RabbitMQ accepts and this broker cannot hold, and the entries that depend on it.
+ */
 class ImportPlan {
   readonly accounts: AccountChange[] = []
   readonly warnings: string[] = []
   readonly #call: Call
-  readonly #document: Fields
   readonly #hosts = new Map<string, HostPlan>()
   readonly #users = new Set<string>()
+  /** The `keyOf` each skipped entry. */
+  readonly #skipped = new Set<string>()
 
   constructor(call: Call) {
     this.#call = call
-    this.#document = call.fields()
+    const document = call.fields()
+    const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
+      this.#each(section, document[section] ?? [], read)
     for (const host of call.hosts()) this.#addHost(host)
     if (call.path.vhost === undefined) {
-      this.#each('vhosts', (entry, label) => this.#host(entry, label))
-      this.#each('users', (entry, label) => this.#user(entry, label))
-      this.#each('permissions', (entry, label) => this.#permissions(entry, label))
+      each('vhosts', (entry, label) => this.#host(entry, label))
+      each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
+      each('permissions', (entry, label) => this.#permissions(entry, label))
     }
-    this.#each('exchanges', (entry, label) => this.#exchange(entry, label))
-    this.#each('queues', (entry, label) => this.#queue(entry, label))
-    this.#each('bindings', (entry) => this.#binding(entry))
+    each('exchanges', (entry, label) => this.#exchange(entry, label))
+    each('queues', (entry, label) => this.#queue(entry, label))
+    each('bindings', (entry) => this.#binding(entry))
     for (const section of UNSUPPORTED) {
       const labels: string[] = []
-      this.#each(section, (_entry, label) => labels.push(label))
+      each(section, (_entry, label) => labels.push(label))
+      const effect = section === 'topic_permissions' ? ', so their users can use every routing key' : ''
       if (labels.length > 0)
-        this.warnings.push(`${section} are not supported, and were ignored: ${labels.join(', ')}`)
+        this.warnings.push(`${section} are not supported, and were ignored${effect}: ${labels.join(', ')}`)
     }
   }
 
@@ -170,18 +186,32 @@ class ImportPlan {
       }
   }
 
-  #each(section: string, read: (entry: Fields, label: string) => unknown): void {
-    const entries = this.#document[section] ?? []
+  #each(section: string, entries: unknown, read: (entry: Fields, label: string) => unknown): void {
     if (!Array.isArray(entries)) throw invalid(`'${section}' must be a list`)
     for (const [index, entry] of entries.entries()) {
       const name: unknown = entry?.name ?? entry?.user ?? entry?.destination
       const label = `${section}[${index}]${typeof name === 'string' ? ` ${toJson(name.slice(0, 255))}` : ''}`
       try {
-        read({ ...fieldsOf(entry, 'the entry'), ...this.#call.path }, label)
+        if (typeof entry !== 'object' || entry === null || Array.isArray(entry))
+          throw unsupported('it is not a JSON object')
+        read({ ...entry, ...this.#call.path }, label)
       } catch (error) {
-        throw isFenbuError(error) ? invalid(`${label}: ${error.message}. Nothing was imported`) : error
+        if (!isFenbuError(error)) throw error
+        if (!isUnsupported(error)) throw invalid(`${label}: ${error.message}. Nothing was imported`)
+        this.warnings.push(`${label} was ignored: ${error.message}`)
+        this.#skipped.add(keyOf(section, this.#call.path.vhost ?? entry?.vhost, name))
       }
     }
+  }
+
+  /** Returns the error for an entry that refers to an object which neither exists nor will be created. */
+  #missing(kind: string, host: string | undefined, name: string): Error {
+    if (this.#skipped.has(keyOf(`${kind}s`, host, name)))
+      return unsupported(`its ${kind} '${name}' was ignored`)
+    // RabbitMQ has objects that it does not export, such as the exchange `amq.rabbitmq.trace`.
+    if (host !== undefined && name.startsWith('amq.'))
+      return unsupported(`this broker has no ${kind} '${name}'`)
+    return invalid(`${kind} '${name}' does not exist and is not in '${kind}s'`)
   }
 
   #addHost(host: VirtualHost): void {
@@ -191,7 +221,7 @@ class ImportPlan {
   #hostOf(entry: Fields): HostPlan {
     const name = nameIn(entry, 'vhost')
     const plan = this.#hosts.get(name)
-    if (plan === undefined) throw invalid(`vhost '${name}' does not exist and is not in 'vhosts'`)
+    if (plan === undefined) throw this.#missing('vhost', undefined, name)
     return plan
   }
 
@@ -219,10 +249,10 @@ class ImportPlan {
   }
 
   #user(entry: Fields, label: string): void {
-    const { server, broker } = this.#call
+    const { broker } = this.#call
     // RabbitMQ exports an empty hash for a user without a password. An import must not lock an existing user out.
     const hasPassword = [entry['password'], entry['password_hash']].some((value) => (value ?? '') !== '')
-    const user = readUser(server, hasPassword ? entry : { name: entry['name'], tags: entry['tags'] })
+    const user = this.#readUser(hasPassword ? entry : { name: entry['name'], tags: entry['tags'] }, label)
     this.#users.add(user.name)
     if (broker.users.isConfigured(user.name)) {
       this.warnings.push(`${label} was ignored: the server's configuration sets this user`)
@@ -234,15 +264,27 @@ class ImportPlan {
     this.warnings.push(`${label} has no password or password_hash, and ${result}`)
   }
 
+  /** A hash that cannot be used still replaces the present password, which the definitions no longer allow. */
+  #readUser(entry: Fields, label: string): StoredUser {
+    const { server } = this.#call
+    try {
+      return readUser(server, entry)
+    } catch (error) {
+      if (!isUnsupported(error)) throw error
+      const user = readUser(server, { name: entry['name'], tags: entry['tags'], password_hash: '' })
+      this.warnings.push(
+        `${label} cannot log in until it gets a new password, because ${(error as Error).message}`,
+      )
+      return user
+    }
+  }
+
   #permissions(entry: Fields, label: string): void {
     const { users } = this.#call.broker
-    const [user, host, permissions] = [
-      nameIn(entry, 'user'),
-      this.#hostOf(entry).host.name,
-      readPermissions(entry),
-    ]
-    if (!users.has(user) && !this.#users.has(user))
-      throw invalid(`user '${user}' does not exist and is not in 'users'`)
+    const user = nameIn(entry, 'user')
+    const host = this.#hostOf(entry).host.name
+    const permissions = importedPermissions(entry, (problem) => this.warnings.push(`${label} ${problem}`))
+    if (!users.has(user) && !this.#users.has(user)) throw this.#missing('user', undefined, user)
     if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
       this.warnings.push(`${label} was ignored: the server's configuration sets these permissions`)
     else this.accounts.push({ type: 'put-permissions', user, host, permissions })
@@ -250,13 +292,10 @@ class ImportPlan {
 
   #exchange(entry: Fields, label: string): void {
     const plan = this.#hostOf(entry)
-    const exchange = readExchange(entry)
-    if (VirtualHost.isPredeclared(exchange.name)) return
-    if (exchange.name.startsWith('amq.')) {
-      this.warnings.push(`${label} was ignored: the prefix 'amq.' is reserved`)
-      return
-    }
-    exchangeTypeOf(exchange.type, exchange.args)
+    const name = shortText(entry, 'name')
+    if (VirtualHost.isPredeclared(name)) return
+    if (name.startsWith('amq.')) throw unsupported("the prefix 'amq.' is reserved")
+    const exchange = importedExchange(entry)
     const present = plan.host.exchanges.get(exchange.name) ?? plan.exchanges.get(exchange.name)
     if (present === undefined) plan.exchanges.set(exchange.name, exchange)
     else if (present.type !== exchange.type || differs(present, exchange)) this.#kept(label)
@@ -265,29 +304,35 @@ class ImportPlan {
 
   #queue(entry: Fields, label: string): void {
     const plan = this.#hostOf(entry)
-    const queue = readQueue(entry)
-    if (queue.name.startsWith('amq.')) throw invalid("the prefix 'amq.' is reserved")
-    readQueueSettings(queue)
+    const queue = importedQueue(entry)
     const present = plan.host.queues.get(queue.name) ?? plan.queues.get(queue.name)
-    if (present === undefined) plan.queues.set(queue.name, queue)
-    else if (differs(present, queue)) this.#kept(label)
+    if (present === undefined) {
+      checkNewQueue(queue)
+      plan.queues.set(queue.name, queue)
+    } else if (differs(present, queue)) this.#kept(label)
     this.#checkObjectLimit(plan)
   }
 
   #binding(entry: Fields): void {
     const plan = this.#hostOf(entry)
     const { host } = plan
-    const [source, destination] = [nameIn(entry, 'source'), nameIn(entry, 'destination')]
+    if (entry['source'] === '') throw unsupported('the default exchange takes no bindings')
+    const source = nameIn(entry, 'source')
+    const destination = nameIn(entry, 'destination')
     const isToQueue = choice(entry, 'destination_type', ['queue', 'exchange']) === 'queue'
     const [routingKey, args] = [shortText(entry, 'routing_key', ''), table(entry, 'arguments')]
     const from = host.exchanges.get(source) ?? plan.exchanges.get(source)
-    if (from === undefined) throw invalid(`exchange '${source}' does not exist and is not in 'exchanges'`)
+    if (from === undefined) throw this.#missing('exchange', host.name, source)
     const [kind, places] = isToQueue
       ? ['queue', [host.queues, plan.queues]]
       : ['exchange', [host.exchanges, plan.exchanges]]
-    if (!places.some((objects) => objects.has(destination)))
-      throw invalid(`${kind} '${destination}' does not exist and is not in '${kind}s'`)
+    if (!places.some((objects) => objects.has(destination))) throw this.#missing(kind, host.name, destination)
     exchangeTypeOf(from.type, from.args).checkBinding?.(args, routingKey)
+
+    // An existing binding must not count twice towards the limit, or the same definitions would fail at the next start.
+    const presentFrom = host.exchanges.get(source)
+    const presentTo = isToQueue ? host.queues.get(destination) : host.exchanges.get(destination)
+    if (presentFrom && presentTo && host.findBinding(presentFrom, presentTo, routingKey, args)) return
     plan.bindings.push({ source, destination, isToQueue, routingKey, args })
     this.#checkObjectLimit(plan)
   }
@@ -295,6 +340,11 @@ class ImportPlan {
   #kept(label: string): void {
     this.warnings.push(`${label} exists with other properties, which were kept`)
   }
+}
+
+function keyOf(section: string, host: unknown, name: unknown): string {
+  const isInHost = section === 'queues' || section === 'exchanges'
+  return toJson([section, isInHost ? host : null, name])
 }
 
 function differs(

@@ -1,14 +1,24 @@
 // Reads the entries that request bodies and definitions.json have in common. Each function throws for an invalid one.
-import {
-  compilePattern,
-  type ExchangeDeclaration,
-  type PasswordHash,
-  type Permissions,
-  type QueueDeclaration,
-  type StoredUser,
+import type {
+  ExchangeDeclaration,
+  PasswordHash,
+  Permissions,
+  QueueDeclaration,
+  StoredUser,
 } from '../mq/core/index.ts'
-import { choice, type Fields, flag, invalid, nameIn, shortText, table, text } from './json.ts'
+import {
+  type Fields,
+  flag,
+  invalid,
+  isUnsupported,
+  nameIn,
+  shortText,
+  table,
+  text,
+  unsupported,
+} from './json.ts'
 import type { ManagedBroker } from './managed-broker.ts'
+import { isJavaScriptPattern, translatePcre } from './pcre.ts'
 
 const ALGORITHM_PREFIX = 'rabbit_password_hashing_'
 /** The size of a salt and digest, by algorithm. */
@@ -46,8 +56,9 @@ export function readUser(server: ManagedBroker, fields: Fields): StoredUser {
   const present = server.broker.state.accounts.users.get(name)
   const given = fields['tags'] ?? present?.tags ?? []
   const tags: unknown = typeof given === 'string' ? given.split(',').map((tag) => tag.trim()) : given
-  if (!Array.isArray(tags) || tags.length > TAGS_MAX)
-    throw invalid(`'tags' must be a list or a comma-separated string of at most ${TAGS_MAX} tags`)
+  if (!Array.isArray(tags)) throw invalid("'tags' must be a list or a comma-separated string")
+  if (tags.length > TAGS_MAX || tags.some((tag) => typeof tag !== 'string'))
+    throw unsupported(`'tags' must have at most ${TAGS_MAX} strings`)
   const { algorithm, hash } = readPassword(server, fields, present)
   return {
     name,
@@ -57,18 +68,25 @@ export function readUser(server: ManagedBroker, fields: Fields): StoredUser {
   }
 }
 
+/** A pattern that is valid in JavaScript keeps that meaning. Any other is read as PCRE. */
 export function readPermissions(fields: Fields): Permissions {
-  const pattern = (key: string): string => {
-    const value = text(fields, key)
-    if (value.length > PATTERN_LENGTH_MAX) throw invalid(`'${key}' exceeds ${PATTERN_LENGTH_MAX} characters`)
-    try {
-      compilePattern(value)
-    } catch (error) {
-      throw invalid(`'${key}' is not a valid regular expression: ${(error as Error).message}`)
-    }
-    return value
-  }
+  const pattern = (key: string): string =>
+    readPattern(fields, key, (value) => (isJavaScriptPattern(value) ? value : translatePcre(value)))
   return { configure: pattern('configure'), write: pattern('write'), read: pattern('read') }
+}
+
+export function readPattern(fields: Fields, key: string, translate: (pattern: string) => string): string {
+  const value = text(fields, key)
+  if (value.length > PATTERN_LENGTH_MAX)
+    throw unsupported(`'${key}' exceeds ${PATTERN_LENGTH_MAX} characters`)
+  try {
+    return translate(value)
+  } catch (error) {
+    const { message } = error as Error
+    if (isUnsupported(error))
+      throw unsupported(`the pattern of '${key}' cannot be translated from PCRE: ${message}`)
+    throw invalid(`'${key}' is not a valid regular expression: ${message}`)
+  }
 }
 
 function readPassword(
@@ -84,9 +102,11 @@ function readPassword(
   if (present && (fields['password'] ?? fields['password_hash'] ?? null) === null) return present
   const hash = text(fields, 'password_hash', '')
   const given = text(fields, 'hashing_algorithm', 'sha256').replace(ALGORITHM_PREFIX, '').toLowerCase()
-  const algorithm = choice({ hashing_algorithm: given }, 'hashing_algorithm', ['sha256', 'sha512', 'md5'])
+  if (!Object.hasOwn(HASH_BYTES, given))
+    throw unsupported(`'hashing_algorithm' must be one of ${Object.keys(HASH_BYTES).join(', ')}`)
+  const algorithm = given as keyof typeof HASH_BYTES
   const bytes = Buffer.from(hash, 'base64')
   if (hash !== '' && bytes.length !== HASH_BYTES[algorithm])
-    throw invalid(`'password_hash' is not the base64 of a salt and a ${algorithm} digest`)
+    throw unsupported(`'password_hash' is not the base64 of a salt and a ${algorithm} digest`)
   return { algorithm, hash: bytes.toString('base64') }
 }

@@ -1,5 +1,5 @@
 // JSON of the management API: AMQP tables as objects, and the checks of request bodies.
-import { parseExactJson, stringifyExactJson } from '../base/index.ts'
+import { isFenbuError, parseExactJson, stringifyExactJson } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
 import { type FieldTable, type FieldValue, mqError, writeTable } from '../mq/core/index.ts'
 
@@ -33,6 +33,15 @@ export function invalid(reason: string): Error {
   return mqError('MQ_PRECONDITION_FAILED', reason)
 }
 
+/** Returns the error for a value that RabbitMQ accepts and this broker does not. It has status 400 too, but an import skips the entry. */
+export function unsupported(reason: string): Error {
+  return mqError('MQ_NOT_IMPLEMENTED', reason)
+}
+
+export function isUnsupported(error: unknown): boolean {
+  return isFenbuError(error, 'MQ_NOT_IMPLEMENTED')
+}
+
 export function parseBody(body: string): Fields {
   let value: unknown
   try {
@@ -58,14 +67,14 @@ export function text(fields: Fields, key: string, fallback?: string): string {
 /** Reads an AMQP short string. */
 export function shortText(fields: Fields, key: string, fallback?: string): string {
   const value = text(fields, key, fallback)
-  if (Buffer.byteLength(value) > NAME_BYTES_MAX) throw invalid(`'${key}' exceeds ${NAME_BYTES_MAX} bytes`)
+  if (Buffer.byteLength(value) > NAME_BYTES_MAX) throw unsupported(`'${key}' exceeds ${NAME_BYTES_MAX} bytes`)
   if (/\p{Surrogate}/u.test(value)) throw invalid(`'${key}' is not valid Unicode`)
   return value
 }
 
 export function nameIn(fields: Fields, key: string, fallback?: string): string {
   const value = shortText(fields, key, fallback)
-  if (value === '') throw invalid(`'${key}' must not be empty`)
+  if (value === '') throw unsupported(`'${key}' must not be empty`)
   return value
 }
 
@@ -103,7 +112,7 @@ export function table(fields: Fields, key: string): FieldTable {
   const value = fieldValue(fieldsOf(given, `'${key}'`), key, 0) as FieldTable
   const writer = new ByteWriter()
   writeTable(writer, value)
-  if (writer.length > TABLE_BYTES_MAX) throw invalid(`'${key}' exceeds ${TABLE_BYTES_MAX} bytes`)
+  if (writer.length > TABLE_BYTES_MAX) throw unsupported(`'${key}' exceeds ${TABLE_BYTES_MAX} bytes`)
   return value
 }
 
@@ -111,10 +120,13 @@ function fieldValue(value: unknown, key: string, depth: number): FieldValue {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value) {
     // JavaScript prints a double such as 2 ** 63 as digits.
     if (`${Number(value)}` === `${value}`) return Number(value)
-    throw invalid(`'${key}' has an integer beyond 64 bits; send it as a string`)
+    throw unsupported(`'${key}' has an integer beyond 64 bits; send it as a string`)
   }
   if (typeof value !== 'object' || value === null) return value as FieldValue
-  if (depth > DEPTH_MAX) throw invalid(`'${key}' is nested more than ${DEPTH_MAX} deep`)
+  if (depth > DEPTH_MAX) throw unsupported(`'${key}' is nested more than ${DEPTH_MAX} deep`)
   if (Array.isArray(value)) return value.map((inner) => fieldValue(inner, key, depth + 1))
-  return new Map(Object.entries(value).map(([name, inner]) => [name, fieldValue(inner, key, depth + 1)]))
+  const entries = Object.entries(value)
+  if (entries.some(([name]) => Buffer.byteLength(name) > NAME_BYTES_MAX))
+    throw unsupported(`'${key}' has a key of more than ${NAME_BYTES_MAX} bytes`)
+  return new Map(entries.map(([name, inner]) => [name, fieldValue(inner, key, depth + 1)]))
 }

@@ -187,13 +187,13 @@ it('changes nothing for invalid definitions, and names the entry', async () => {
   const state = async () => ({ ...(await api('GET definitions')).body, users: (await api('GET users')).body })
   const before = await state()
   for (const [section, entry, reason] of [
-    ['users', { name: 'x', password_hash: 'AAAA' }, 'users[1] "x": \'password_hash\''],
+    ['users', { name: 'x', password: 5 }, 'users[1] "x": \'password\''],
     ['permissions', { user: 'app', vhost: 'shop', ...ALL, read: '(' }, 'permissions[1] "app": \'read\''],
     ['exchanges', { name: 'x', vhost: 'shop', type: 'odd' }, 'exchanges[1] "x": unknown exchange type'],
     ['queues', { name: 'x', vhost: 'shop', arguments: { 'x-message-ttl': -1 } }, 'queues[1] "x": '],
     ['queues', { name: 'x', vhost: 'none' }, "vhost 'none' does not exist"],
     ['bindings', { ...DEFINITIONS.bindings[0], destination: 'x' }, 'bindings[1] "x": queue'],
-    ['vhosts', null, 'vhosts[1]: the entry'],
+    ['vhosts', { name: 5 }, "vhosts[1]: 'name'"],
   ])
     expect(
       await api('POST definitions', { ...DEFINITIONS, [section]: [...DEFINITIONS[section], entry] }),
