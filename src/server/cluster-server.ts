@@ -1,5 +1,5 @@
 import { type ManagementRequest, refusedManagementRequest } from '../admin/index.ts'
-import { type FenbuError, isFenbuError, sleep, type World } from '../base/index.ts'
+import { type FenbuError, isFenbuError, sleep, type World, withTimeout } from '../base/index.ts'
 import { ClusterNode, membersOf } from '../cluster/peers/index.ts'
 import type { LogOptions, Members, NodeId } from '../consensus/index.ts'
 import { CoordinationServer, type EnsembleMember } from '../coordination/server/index.ts'
@@ -32,10 +32,13 @@ import type { ResolvedServerOptions } from './options.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
 import { checkImported, definitionsRequest } from './start-definitions.ts'
+import { reportUsers } from './user-report.ts'
 
 const IMPORT_RETRY_MS = 250
 /** Interval of the report that the import of definitions is waiting, in ms. */
 const IMPORT_REPORT_MS = 10_000
+/** Longest time for which the start waits for the report of the users, in ms. */
+const USER_REPORT_WAIT_MS = 1_000
 
 /** A cluster member. Bootstraps or joins its cluster, then runs replicas of the coordination tree and of the map. */
 export class ClusterServer extends BaseServer {
@@ -178,6 +181,18 @@ export class ClusterServer extends BaseServer {
     this.#hasJoined = true
     if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
     if (definitions) await this.#import(definitions)
+    if (this.#mq) await this.#reportUsers(this.#mq)
+  }
+
+  /** The report needs the broker's stored users. If its group has no majority yet, the report follows after the start. */
+  async #reportUsers({ broker }: MemberBroker): Promise<void> {
+    const reported = this.#catchUp.again(MQ_STREAM).then(
+      () => reportUsers(broker.users()!),
+      // The server is closing, or has failed and says so itself.
+      () => undefined,
+    )
+    if (this.#cluster.waitForMajority && broker.store !== undefined)
+      await withTimeout(nodeTimers, USER_REPORT_WAIT_MS, reported, () => undefined)
   }
 
   /** Repeats the import until a leader of the broker has answered. A new cluster has none until all its members are up. */

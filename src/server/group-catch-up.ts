@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { abortable, type FenbuError, sleep, type Timers } from '../base/index.ts'
 import { clusterError, type Replica } from '../cluster/index.ts'
 
@@ -13,6 +14,9 @@ type GroupReplica = Pick<Replica<never>, 'readBarrier'>
 export class GroupCatchUp {
   readonly #timers: Timers
   readonly #pending = new Map<string, Promise<void>>()
+  readonly #replicas = new Map<string, GroupReplica>()
+  /** Dispatches the name of each group that is added. */
+  readonly #added = new EventTarget()
   readonly #closed = new AbortController()
 
   constructor(timers: Timers) {
@@ -25,6 +29,8 @@ export class GroupCatchUp {
   }
 
   add(name: string, replica: GroupReplica): void {
+    this.#replicas.set(name, replica)
+    this.#added.dispatchEvent(new Event(name))
     const caughtUp = this.#passBarrier(replica).then(() => void this.#pending.delete(name))
     // A failed replica stops the server itself, and nobody may be waiting.
     caughtUp.catch(() => undefined)
@@ -34,6 +40,12 @@ export class GroupCatchUp {
   /** Resolves once these groups have caught up. Rejects with `CLUSTER_FAILED` or `CLUSTER_CLOSED`. */
   async of(names: readonly string[]): Promise<void> {
     await Promise.all(names.map((name) => this.#pending.get(name)))
+  }
+
+  /** Resolves once the group is open here, and has applied everything that was acknowledged before this call. */
+  async again(name: string): Promise<void> {
+    if (!this.#replicas.has(name)) await once(this.#added, name, { signal: this.#closed.signal })
+    await this.#passBarrier(this.#replicas.get(name)!)
   }
 
   close(): void {

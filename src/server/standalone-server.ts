@@ -12,6 +12,7 @@ import { mainPortManagement } from './main-port-management.ts'
 import { openServerLog } from './open-log.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
+import { reportUsers } from './user-report.ts'
 
 const NO_MAP =
   'a standalone server has no byte map; use connectDataSets of fenbu/kv, or app.kv, instead of connect'
@@ -82,6 +83,7 @@ export class StandaloneServer extends BaseServer {
       const { checkImported, definitionsRequest } = await import('./start-definitions.ts')
       checkImported(await this.#manage(definitionsRequest(this.options.definitions)))
     }
+    if (this.#mq) reportUsers(this.#mq.instance.broker.users.overview())
     const services = [this.#coordination, this.#mq, this.#dataSets].flatMap(
       (feature) => feature?.service() ?? [],
     )

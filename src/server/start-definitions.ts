@@ -1,22 +1,34 @@
 import type { ManagementRequest, ManagementResponse } from '../admin/index.ts'
 import { optionError, stringifyExactJson } from '../base/index.ts'
-import { warn } from '../telemetry/index.ts'
+import { warnAtStart } from '../telemetry/index.ts'
 
 /** The same limit as for an import over HTTP. */
 const BYTES_MAX = 32 * 2 ** 20
 /** The lists of RabbitMQ's export. The import warns of those that it does not support. */
 const SECTIONS =
   /^(?:vhosts|users|(?:topic_)?permissions|exchanges|queues|bindings|(?:operator_)?policies|(?:global_)?parameters)$/
+/** The keys with which RabbitMQ describes an export. */
+const DESCRIPTION = /^(?:rabbit(?:mq)?_\w+|product_\w+|original_\w+|explanation|description|metadata|limits)$/
+/** Number of an import's warnings that are logged. */
+const WARNINGS_MAX = 1_000
 
 /** The request that imports the option `definitions`. Throws `OPTION_INVALID`. */
 export function definitionsRequest(definitions: object): ManagementRequest {
   const { text: body } = stringifyExactJson(definitions)!
-  if (Buffer.byteLength(body) > BYTES_MAX) throw invalid(`they exceed ${BYTES_MAX} bytes`)
-  if (!Object.keys(definitions).some((key) => SECTIONS.test(key)))
-    throw invalid('they have none of the lists vhosts, users, permissions, exchanges, queues and bindings')
+  if (Buffer.byteLength(body) > BYTES_MAX)
+    throw invalid(`they exceed the limit of 32 MiB (${BYTES_MAX} bytes)`)
+
+  const keys = Object.keys(definitions)
+  if (!keys.some((key) => SECTIONS.test(key))) {
+    const problem = 'they have none of the lists vhosts, users, permissions, exchanges, queues and bindings'
+    // Other keys alone mean that this is the wrong file.
+    if (!keys.every((key) => DESCRIPTION.test(key))) throw invalid(problem)
+    warnAtStart(`definitions: ${problem}`)
+  }
   for (const [key, value] of Object.entries(definitions))
     if (Array.isArray(value) && !SECTIONS.test(key))
-      warn(`definitions: the unknown list ${JSON.stringify(key)} is ignored`, { type: 'FenbuServer' })
+      warnAtStart(`definitions: the unknown list ${JSON.stringify(key)} is ignored`)
+
   // A leader that does not know `isStartImport` refuses the missing credentials.
   return {
     isStartImport: true,
@@ -29,13 +41,20 @@ export function definitionsRequest(definitions: object): ManagementRequest {
   }
 }
 
-/** Throws `OPTION_INVALID` unless the import has succeeded. */
+/** Logs the warnings of an import. Throws `OPTION_INVALID` unless it has succeeded. */
 export function checkImported({ status, body }: ManagementResponse): void {
+  if (status === 200) logWarnings((JSON.parse(body) as { readonly warnings: string[] }).warnings)
   if (status < 300) return
   if (status !== 401) throw invalid((JSON.parse(body) as { readonly reason: string }).reason)
   throw invalid(
     "the broker's leader refused them: it runs an older version, or has --require-auth and no users of the broker",
   )
+}
+
+function logWarnings(warnings: readonly string[]): void {
+  for (const warning of warnings.slice(0, WARNINGS_MAX)) warnAtStart(`Import of definitions: ${warning}`)
+  if (warnings.length > WARNINGS_MAX)
+    warnAtStart(`Import of definitions: ${warnings.length - WARNINGS_MAX} further warnings are not shown`)
 }
 
 function invalid(reason: string): Error {

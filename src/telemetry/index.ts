@@ -1,6 +1,6 @@
 export { ConnectionLog } from './connection-log.ts'
 export { inspected } from './inspected.ts'
-export { isLogging, type LogRecord, log, warn } from './log.ts'
+export { isLogging, type LogRecord, log, warn, warnAtStart } from './log.ts'
 export { type Logger, useLogger } from './logger.ts'
 export {
   type HistogramSample,

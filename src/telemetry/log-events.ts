@@ -27,6 +27,7 @@ export const LOG_EVENTS = {
       'the attempts of failed events are counted in memory, because fenbu_outbox_failure cannot be used',
   },
   'server.recovered': { level: 'info', message: 'the log was recovered' },
+  'users.loaded': { level: 'info', message: 'the users of the broker were loaded' },
   'server.ready': { level: 'info', message: 'the server is ready' },
   'server.stopping': { level: 'info', message: 'the server is draining' },
   'server.failed': { level: 'error', message: 'the server stops after a failure' },

@@ -44,6 +44,13 @@ export function warn(problem: string, options: { readonly type: string; readonly
   else process.emitWarning(problem, options)
 }
 
+/** Like `warn`, but without the rate limit: a server finds these problems once, and the operator must see each. */
+export function warnAtStart(problem: string): void {
+  const type = 'FenbuServer'
+  if (isLogging()) publish('warning', { type, problem })
+  else process.emitWarning(problem, { type })
+}
+
 function isWithinRate(event: LogEvent): boolean {
   const open = windows.get(event)
   if (open !== undefined) return ++open.count <= RECORDS_MAX

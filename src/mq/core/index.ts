@@ -37,7 +37,7 @@ export type { QueueDeclaration } from './queue/queue-declaration.ts'
 export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
 export type { Changed } from './topology/topology-changes.ts'
 export { VirtualHost } from './topology/virtual-host.ts'
-export { compilePattern, User, type UserDefinition } from './users.ts'
+export { compilePattern, User, type UserDefinition, type UserOverview } from './users.ts'
 export {
   EMPTY_TABLE,
   type FieldTable,

@@ -22,6 +22,17 @@ export interface UserDefinition {
   readonly tags?: readonly string[]
 }
 
+/** The users of a broker by their origin. */
+export interface UserOverview {
+  /** The number of configured users. */
+  readonly configured: number
+  /** The names of the users that were imported or created through the management API. */
+  readonly stored: readonly string[]
+  readonly storedAdministrators: readonly string[]
+  /** True if `guest` is an administrator with the password `guest`, and not configured. It is then not in `stored`. */
+  readonly hasDefaultGuest: boolean
+}
+
 export type Access = keyof Permissions
 
 /** Stands for "no user is configured". The broker then has `INITIAL_USER`, which the management API can change. */
@@ -113,6 +124,23 @@ export class UserTable {
   names(): string[] {
     const all = new Set([...this.#configured.keys(), ...this.#accounts().users.keys()])
     return [...all].filter((name) => this.has(name))
+  }
+
+  overview(): UserOverview {
+    const isAdministrator = (name: string): boolean => this.tags(name).includes('administrator')
+    const hasDefaultGuest =
+      !this.isConfigured(GUEST.name) &&
+      isAdministrator(GUEST.name) &&
+      this.byPassword(GUEST.name, GUEST.password!, { address: '', isLoopback: true }) !== undefined
+    const stored = this.names().filter(
+      (name) => !this.isConfigured(name) && !(hasDefaultGuest && name === GUEST.name),
+    )
+    return {
+      configured: this.#configured.size,
+      stored,
+      storedAdministrators: stored.filter(isAdministrator),
+      hasDefaultGuest,
+    }
   }
 
   tags(name: string): readonly string[] {

@@ -1,3 +1,4 @@
+export type { UserOverview } from '../core/index.ts'
 export type { BrokerStatistics } from './broker-statistics.ts'
 export { MQ_STREAM } from './broker-store.ts'
 export { ClusterBroker } from './cluster/cluster-broker.ts'

@@ -8,7 +8,13 @@ import {
   type Service,
 } from '../../../host/index.ts'
 import { TaskLog } from '../../../telemetry/index.ts'
-import { mqError, type Peer, type ReplyErrorCode, resolveBrokerOptions } from '../../core/index.ts'
+import {
+  mqError,
+  type Peer,
+  type ReplyErrorCode,
+  resolveBrokerOptions,
+  type UserOverview,
+} from '../../core/index.ts'
 import type { BrokerInstance } from '../broker-instance.ts'
 import type { BrokerStatistics } from '../broker-statistics.ts'
 import { type BrokerStoreSetup, MQ_STREAM } from '../broker-store.ts'
@@ -154,6 +160,12 @@ export class ClusterBroker {
   /** The stored state, for a backup. Undefined until the group is open. */
   get store(): BrokerReplica['store'] | undefined {
     return this.#member?.store
+  }
+
+  /** The users in this member's copy of the state. Undefined until the group is open. */
+  users(): UserOverview | undefined {
+    if (this.#setup.lockedBecause === undefined) return this.#member?.store.current.broker.users.overview()
+    return { configured: 0, stored: [], storedAdministrators: [], hasDefaultGuest: false }
   }
 
   /** Undefined unless this member serves the broker's clients. */
