@@ -91,10 +91,13 @@ export function withServerFlags(verb: Command): Command {
     .option('--port <port>', 'port to listen on; 0 picks a free port', wholeNumber(0, 65_535), 7430)
     .option('--host <host>', 'address to listen on', '127.0.0.1')
     .option('--data <folder>', 'data directory', './fenbu-data')
-    .option('--users <file>', 'admit only these users, on all protocols; fenbu user add creates the file')
+    .option(
+      '--users <file>',
+      'require a login on all protocols, with the users of this file (see fenbu user add); guest is removed, but imported or stored users of the broker can still log in, and are named in a warning',
+    )
     .option(
       '--definitions <file>',
-      "import queues, exchanges and bindings at each start, from RabbitMQ's definitions.json",
+      "import users, permissions, queues, exchanges and bindings at each start, from RabbitMQ's definitions.json of up to 32 MiB; they stay stored, and without --users the administrator guest remains beside them, with a warning",
     )
   withSettings(verb).helpOption('-h, --help', 'display help for command')
   verb
@@ -282,7 +285,7 @@ export function withServerFlags(verb: Command): Command {
     )
     .option(
       '--amqp-users <file>',
-      'JSON file of AMQP users: [{"name", "password", "permissions": {"/": {"configure", "write", "read"}}}]; the virtual hosts in it are created',
+      'JSON file of AMQP users: [{"name", "password", "permissions": {"/": {"configure", "write", "read"}}}]; the virtual hosts in it are created; stored users remain, as with --users',
     )
     .option(
       '--admin-secret-file <file>',
