@@ -129,6 +129,7 @@ describe('a server takes its options', () => {
     const record = async () => JSON.parse((await lines.next()).value)
     const [line] = (await once(createInterface(server.stdout), 'line')) as [string]
     expect(line).toContain(`(data in ${folder}/data,`)
+    expect(await record()).toMatchObject({ event: 'users.loaded' })
     const ready = await record()
     expect(ready).toMatchObject({
       time: expect.stringMatching(/^\d{4}-.*Z$/),
