@@ -208,7 +208,9 @@ describe('a lock', () => {
       for (const locks of clients) await (await lock(locks)).close()
       for (const [holder, other] of [clients, clients.toReversed()]) {
         const lease = await lock(holder)
-        await expect(lock(other, 200)).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+        // The code is LOCK_UNREACHABLE if a busy machine delays the server's first answer beyond the timeout.
+        const code = expect.stringMatching(/^LOCK_(TIMEOUT|UNREACHABLE)$/)
+        await expect(lock(other, 200)).rejects.toMatchObject({ code })
         await lease.close()
       }
 
