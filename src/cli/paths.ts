@@ -6,9 +6,3 @@ import { join } from 'node:path'
 export function withHome(path: string): string {
   return /^~(?:$|[/\\])/.test(path) && !existsSync(path) ? join(homedir(), path.slice(1)) : path
 }
-
-/** Quotes a path, if needed, for a command that the user will paste into a shell. */
-export function quotedPath(path: string): string {
-  if (process.platform === 'win32') return /^[\p{L}\p{N}_./:\\-]+$/u.test(path) ? path : `"${path}"`
-  return /^[\p{L}\p{N}_./:,@+-]+$/u.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
-}

@@ -31,7 +31,8 @@ interface Definition<Name extends ActionName> {
 
 /** A validated request. */
 export interface Action {
-  readonly command: string
+  /** Undefined if no shell can pass the arguments. The action can run all the same. */
+  readonly command: string | undefined
   /** Passes the events to `send`. Never rejects. */
   run(send: (event: ActionEvent) => void, signal: AbortSignal): Promise<void>
 }
@@ -41,6 +42,8 @@ const MESSAGE_IDS_MAX = 500
 const LOGGED_MAX = 100
 /** Longest command in the log. */
 const LOGGED_LENGTH_MAX = 2_000
+/** Stands for the command in the log and in events. A shell reads it as a comment. */
+const NO_COMMAND = '# no equivalent command'
 /** Least time between two events of progress, in ms. */
 const PROGRESS_MS = 100
 
@@ -143,8 +146,8 @@ export class ActionRunner {
     return {
       command,
       run: async (send, signal) => {
-        const finish = this.#begin(name, command)
-        send({ type: 'started', command })
+        const finish = this.#begin(name, command ?? NO_COMMAND)
+        send({ type: 'started', command: command ?? NO_COMMAND })
         let sentMs = Number.NEGATIVE_INFINITY
         const onProgress = (read: number, total: number): void => {
           if (read < total && performance.now() - sentMs < PROGRESS_MS) return

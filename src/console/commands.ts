@@ -1,5 +1,7 @@
-// The command line that does the same as an action. It has no credentials, and is quoted for a POSIX shell.
+// The command line that does the same as an action. Its URLs have no credentials, and names are never changed.
+
 import { stringifyExactJson, withoutCredentials } from '../base/index.ts'
+import { type CommandFlags, shellCommand } from '../base/internal.ts'
 import {
   addressOf,
   hideSecrets,
@@ -11,23 +13,25 @@ import {
 } from '../inspect/index.ts'
 import type { ActionName, Actions } from './api.ts'
 
-type Flags = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>
-type CommandTable = { readonly [Name in ActionName]: (request: Actions[Name]['request']) => string }
+type CommandTable = {
+  readonly [Name in ActionName]: (request: Actions[Name]['request']) => string | undefined
+}
 
 export const DEAD_LETTERS_DEFAULT = 200
 
-/** `tlsFlags` are the console's own `--tls-…` flags, by name. */
-export function commandsOf(inspector: Inspector, tlsFlags: Flags): CommandTable {
+/** `tlsFlags` are the console's own `--tls-…` flags, by name. A command is undefined if no shell can pass its arguments. */
+export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): CommandTable {
   const { settings } = inspector
   const { isDubbo: dubbo, hasTlsProviders, schema } = settings
-  const at = (source: Exclude<Source, 'outbox'>): Flags => ({
+  const at = (source: Exclude<Source, 'outbox'>): CommandFlags => ({
     url: addressOf(settings, source),
     ...(tlsFor(settings, urlsOf(settings, source)[0]).tls && tlsFlags),
   })
   return {
     call({ service, method, args, version: range, group }) {
-      const texts = parseArguments(args).map((value) => stringifyExactJson(value)!.text)
-      return line('call', [service, method, ...texts], {
+      // The command is logged, and only the arguments of a call can hold a password that the operator has typed.
+      const texts = parseArguments(args).map((value) => hideSecrets(stringifyExactJson(value)!.text))
+      return shellCommand('fenbu call', [service, method, ...texts], {
         range,
         group,
         dubbo,
@@ -36,9 +40,9 @@ export function commandsOf(inspector: Inspector, tlsFlags: Flags): CommandTable 
       })
     },
     'read-dead-letters': ({ queue, count = DEAD_LETTERS_DEFAULT }) =>
-      line('mq get', [`${queue}.dead`], { count, ...at('mq') }),
+      shellCommand('fenbu mq get', [`${queue}.dead`], { count, ...at('mq') }),
     replay: ({ queue, group, limit, rate, dryRun }) =>
-      line('mq replay', [`${queue}.dead`], {
+      shellCommand('fenbu mq replay', [`${queue}.dead`], {
         reason: group?.reason,
         'error-group': group?.error,
         limit,
@@ -52,33 +56,21 @@ export function commandsOf(inspector: Inspector, tlsFlags: Flags): CommandTable 
       )
       const targets = { ...at('log'), database, schema }
       if (dryRun)
-        return resolution === 'recover' ? line('tx list', [], targets) : line('tx show', [id], targets)
-      return line('tx resolve', [], { ...(resolution !== 'recover' && { [resolution]: id }), ...targets })
+        return resolution === 'recover'
+          ? shellCommand('fenbu tx list', [], targets)
+          : shellCommand('fenbu tx show', [id], targets)
+      return shellCommand('fenbu tx resolve', [], {
+        ...(resolution !== 'recover' && { [resolution]: id }),
+        ...targets,
+      })
     },
     retry({ database, messageIds }) {
       const { url, dialect } = inspector.outboxNamed(database)
-      return line('outbox retry', messageIds ?? [], {
+      return shellCommand('fenbu outbox retry', messageIds ?? [], {
         failed: !messageIds,
         url: withoutCredentials(url),
         schema: dialect === 'postgres' ? schema : undefined,
       })
     },
   }
-}
-
-function line(verb: string, operands: readonly string[], flags: Flags): string {
-  const options = Object.entries(flags).flatMap(([name, given]) =>
-    [given ?? false].flat().flatMap((value) => {
-      if (typeof value === 'boolean') return value ? `--${name}` : []
-      return `${value}`.startsWith('-') ? `--${name}=${value}` : [`--${name}`, `${value}`]
-    }),
-  )
-  const words = operands.some((word) => word.startsWith('-'))
-    ? [...options, '--', ...operands]
-    : [...operands, ...options]
-  return `fenbu ${verb} ${words.map((word) => quoted(hideSecrets(word))).join(' ')}`
-}
-
-function quoted(word: string): string {
-  return /^[\p{L}\p{N}_./:,@+=-]+$/u.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }

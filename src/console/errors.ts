@@ -2,6 +2,7 @@ import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } fro
 
 type ConsoleErrorCode =
   | 'CONSOLE_BUSY'
+  | 'CONSOLE_NO_COMMAND'
   | 'CONSOLE_ORIGIN_REFUSED'
   | 'CONSOLE_READ_ONLY'
   | 'CONSOLE_REQUEST_INVALID'
@@ -13,6 +14,11 @@ export const CONSOLE_ERRORS: ErrorTable<ConsoleErrorCode> = {
     outcome: 'not-executed',
     meaning: 'Another action of this console is running on the same queue, database or decision log.',
     remedy: 'Wait until it has ended.',
+  },
+  CONSOLE_NO_COMMAND: {
+    outcome: 'not-executed',
+    meaning: 'An action has no equivalent command, because no shell can pass one of its arguments.',
+    remedy: 'Run the action in a console that was started with --write.',
   },
   CONSOLE_ORIGIN_REFUSED: {
     outcome: 'not-executed',

@@ -52,6 +52,7 @@ const STATUSES: Readonly<Record<string, number>> = {
   CONSOLE_TOKEN_INVALID: 401,
   CONSOLE_ORIGIN_REFUSED: 403,
   CONSOLE_READ_ONLY: 403,
+  CONSOLE_NO_COMMAND: 422,
 }
 /** The port is not checked, because a tunnel may have another one. A name that an attacker resolves to loopback does not match. */
 const HOSTS = ['127.0.0.1', 'localhost', '[::1]']
@@ -146,8 +147,13 @@ class Routes {
         consoleError('CONSOLE_REQUEST_INVALID', `the body needs a Content-Length of up to ${BODY_BYTES_MAX}`),
       )
     const action = this.#actions.prepare(name, await readJson(request))
-    if (kind === 'commands') sendJson(response, 200, { command: action.command })
-    else await this.#run(action, response)
+    if (kind === 'actions') return await this.#run(action, response)
+    if (action.command === undefined)
+      throw consoleError(
+        'CONSOLE_NO_COMMAND',
+        'there is no equivalent command: an argument has a NUL or a lone surrogate, or 128 KiB or more',
+      )
+    sendJson(response, 200, { command: action.command })
   }
 
   #authenticate({ headers: { authorization = '' } }: IncomingMessage): void {

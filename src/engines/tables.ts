@@ -1,3 +1,4 @@
+import { commandHint } from '../base/internal.ts'
 import { engineError } from './errors.ts'
 
 /** `mysql` includes MariaDB. */
@@ -19,10 +20,10 @@ export type ModuleTables = Partial<Readonly<Record<SqlDialect, readonly TableDef
 
 /** The error for a table that is missing while `createTables` is false. `module` is its name in `fenbu schema`. */
 export function missingTable(table: string, module: string): Error {
-  const schema = /^"([^"]+)"\./.exec(table)?.[1]
-  const flags = `--for ${module}${schema === undefined ? '' : ` --schema ${schema}`}`
+  const schema = /^"((?:[^"]|"")+)"\./.exec(table)?.[1]?.replaceAll('""', '"')
+  const command = commandHint('fenbu schema migrate URL', [], { for: module, schema })
   return engineError(
     'ENGINE_TABLE_MISSING',
-    `the table ${table} is missing or outdated, and createTables is false: run "fenbu schema migrate URL ${flags}", or add the output of "fenbu schema sql" to your migrations`,
+    `the table ${table} is missing or outdated, and createTables is false: add the output of fenbu schema sql to your migrations, or run: ${command}`,
   )
 }

@@ -50,7 +50,8 @@ export function shortText(text: string): string {
   const shown = hideSecrets(text.slice(0, SHORT_TEXT_MAX + LOOKAHEAD))
   if (text.length <= SHORT_TEXT_MAX) return shown
   const whole = text.length <= SHORT_TEXT_MAX + LOOKAHEAD ? shown : shown.slice(0, -LOOKAHEAD)
-  return `${whole.slice(0, SHORT_TEXT_MAX)}… (${text.length} characters)`
+  // Half of a surrogate pair could not be an argument of the command that selects a group of errors.
+  return `${whole.slice(0, SHORT_TEXT_MAX).replace(/\p{Cs}$/u, '')}… (${text.length} characters)`
 }
 
 export function shownValue(given: Uint8Array | string, bytesMax: number = VALUE_BYTES_MAX): Value {

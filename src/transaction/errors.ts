@@ -5,6 +5,7 @@ import {
   FenbuError,
   recogniseAcrossCopies,
 } from '../base/index.ts'
+import { commandHint } from '../base/internal.ts'
 import { classifySqlError, isMysqlNowait, type SqlErrorKind } from '../engines/index.ts'
 import { driverErrorOf } from '../orm/internal.ts'
 
@@ -200,7 +201,8 @@ export const txError: (
 ) => FenbuError<TransactionErrorCode> = errorFactory(TX_ERRORS)
 
 export function heuristicRollback(gid: string, databases: readonly string[], flag = '--repaired'): Error {
-  const text = `${gid} is committed, but its branch in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run fenbu tx resolve ${flag} ${gid}`
+  const command = commandHint('fenbu tx resolve', [], { [flag.slice('--'.length)]: gid })
+  const text = `${gid} is committed, but its branch in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run ${command}`
   return txError('TX_PART_FORGOTTEN', text)
 }
 

@@ -390,6 +390,23 @@ describe('an action', () => {
     expect(await page.command('call', call)).toContain(`--url '${url}'`)
   })
 
+  it('has a command that keeps names as they are, and none if no shell can pass an argument', async () => {
+    const { page } = await openOnServer()
+    const replay = (queue, error) =>
+      page.command('replay', { queue, group: { reason: 'failed', error }, dryRun: true })
+    for (const queue of ['user.reset-password:mailer', 'amqp://me:secret@host'])
+      expect(await replay(queue, '\x15')).toContain(
+        `fenbu mq replay ${queue}.dead --reason failed --error-group "$(printf '\\025')" --dry-run --url `,
+      )
+
+    const request = { service: 'a\0', method: 'b', args: '[]' }
+    expect(await (await page.post('commands/call', request)).json()).toMatchObject({
+      code: 'CONSOLE_NO_COMMAND',
+    })
+    await page.act('call', request)
+    expect(page.logged.at(-1)).toMatchObject({ command: '# no equivalent command' })
+  })
+
   it('is logged without secrets, also if it fails', async () => {
     const { page } = await openOnServer()
     const failure = await page.act('call', {

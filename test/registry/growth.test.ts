@@ -45,7 +45,7 @@ it('fenbu services lists page by page, without a warning about listeners', async
   }
   expect(await list('--limit', '2')).toEqual({
     names: names.slice(0, 2),
-    stderr: '203 more services; continue with --after "s001"\n',
+    stderr: '203 more services; continue with --after s001\n',
   })
   expect(await list('--after', 's001')).toEqual({ names: names.slice(2), stderr: '' })
   expect(warn).not.toHaveBeenCalled()

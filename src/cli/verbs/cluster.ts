@@ -13,8 +13,9 @@ import { type CredentialFlags, readCredentials, withCredentialFlags } from '../a
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printTable } from '../output.ts'
-import { quotedPath, withHome } from '../paths.ts'
+import { withHome } from '../paths.ts'
 import { serverAddresses } from '../server-addresses.ts'
+import { startCommand } from '../start-command.ts'
 import { withUrlFlag } from '../url-flag.ts'
 
 interface ClusterFlags extends CredentialFlags {
@@ -117,12 +118,12 @@ function restoreCommand(): Command {
         return
       }
       if (founders === undefined || address === undefined) {
-        printMessage(`${folder} is restored; start it with: fenbu server --data ${quotedPath(folder)}`)
+        printMessage(`${folder} is restored; start it with: ${startCommand({ data: folder })}`)
         return
       }
       const { isLoopback, parseAddress } = await import('../../host/index.ts')
       const { host, port } = parseAddress(address)
-      const start = `fenbu server --data ${quotedPath(folder)} --host ${host} --port ${port} --cluster ${address}`
+      const start = startCommand({ data: folder, host, port, cluster: address })
       printMessage(`${folder} is restored as cluster ${clusterId}; start it with: ${start}`)
       if (!isLoopback(host))
         printMessage('add the cluster secret and TLS flags that the original servers used')

@@ -5,7 +5,8 @@ import { printBackup, printWarnings, withBackupProgress } from '../backup-progre
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson } from '../output.ts'
-import { quotedPath, withHome } from '../paths.ts'
+import { withHome } from '../paths.ts'
+import { startCommand } from '../start-command.ts'
 
 interface RestoreFlags {
   readonly data: string
@@ -92,9 +93,8 @@ async function show({ backup, servers, consensus, idCounters }: RestoreResult, i
   print('restored; add your TLS and authentication flags, and start:')
   const members = servers.map(({ address }) => address).join()
   for (const { data, address } of servers) {
-    const start = `  fenbu server --data ${quotedPath(data)}`
     const own = address === undefined ? undefined : parseAddress(address)
-    const protocol = consensus === 'raft' ? '' : ` --consensus ${consensus}`
-    print(own ? `${start} --host ${own.host} --port ${own.port} --cluster ${members}${protocol}` : start)
+    const asMember = own && { ...own, cluster: members, consensus: consensus !== 'raft' && consensus }
+    print(`  ${startCommand({ data, ...asMember })}`)
   }
 }

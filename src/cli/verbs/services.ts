@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { commandHint } from '../../base/internal.ts'
 import { formatAddress } from '../../host/index.ts'
 import { instancesOf } from '../../inspect/services/index.ts'
 import type { Instance, Registry } from '../../registry/index.ts'
@@ -64,7 +65,7 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
     else printTable(COLUMNS, instances.map(row))
     if (names.length < remaining.length)
       printMessage(
-        `${remaining.length - names.length} more services; continue with --after ${JSON.stringify(names.at(-1))}`,
+        `${remaining.length - names.length} more services; continue with ${commandHint('', [], { after: names.at(-1) })}`,
       )
     else if (service === undefined && instances.length === 0)
       printMessage(`${registry.status().url} lists no service`)

@@ -3,7 +3,8 @@ import { Command } from 'commander'
 import { cliError } from '../errors.ts'
 import { printMessage, printTable } from '../output.ts'
 import { readNewPassword } from '../password-input.ts'
-import { quotedPath, withHome } from '../paths.ts'
+import { withHome } from '../paths.ts'
+import { startCommand } from '../start-command.ts'
 import { changeUsers, type FileUser, isUserName, readUsersFile } from '../users-file.ts'
 
 interface Flags {
@@ -67,7 +68,7 @@ async function add(name: string, { users: file, admin, vhost = ['/'] }: AddFlags
   const permissions = Object.fromEntries(vhost.map((host) => [host, ALL_PERMISSIONS]))
   const user = { name, passwordHash: await newPasswordHash(name), ...(admin && { admin }), permissions }
   await changeUsers(file, (users) => [...absentFrom(users), user])
-  printMessage(`added ${name}; start or restart each server with: fenbu server --users ${quotedPath(file)}`)
+  printMessage(`added ${name}; start or restart each server with: ${startCommand({ users: file })}`)
 }
 
 async function changePassword(name: string, { users: file }: Flags): Promise<void> {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { isFenbuError, shownError } from '../../base/index.ts'
+import { commandHint } from '../../base/internal.ts'
 import { clusterError } from '../errors.ts'
 import { membersOf, type NodeName, type NodeReport } from './admin.ts'
 
@@ -105,12 +106,12 @@ function joinRunning(
       consensus,
     )
   const former = groups.flatMap(membersOf).find((member) => member.address === address)
-  const advice = `fenbu cluster add ${address} --server ${seed}`
+  const advice = commandHint('fenbu cluster add', [address], { server: seed })
   return {
     waiting: [
       former
         ? `cluster ${clusterId} has a member ${former.id} at ${address}, but this data directory is empty, so this server cannot act as that member. ` +
-          `Restore the original directory, or replace the member: fenbu cluster remove ${former.id} --server ${seed}, then ${advice}`
+          `Restore the original directory, or replace the member: ${commandHint('fenbu cluster remove', [former.id], { server: seed })} and then ${advice}`
         : `cluster ${clusterId} is running without this server; add it: ${advice}`,
     ],
   }

@@ -1,3 +1,4 @@
+import { commandHint } from '../../base/internal.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo } from '../log/decision-log.ts'
 import { identityOfLog } from '../log/open.ts'
@@ -50,7 +51,7 @@ export function checkIdentities(
   if (name === undefined) return
   throw txError(
     'TX_WRONG_DATABASE',
-    `${name} is not the database that the log knows by this name: check its path or URL; if the old database is permanently gone, or was upgraded with pg_upgrade, run fenbu tx resolve --replaced ${name}`,
+    `${name} is not the database that the log knows by this name: check its path or URL; if the old database is permanently gone, or was upgraded with pg_upgrade, run ${commandHint('fenbu tx resolve', [], { replaced: name })}`,
   )
 }
 

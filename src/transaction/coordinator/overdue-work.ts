@@ -1,4 +1,5 @@
 import { abortable, BackgroundTask } from '../../base/index.ts'
+import { commandHint } from '../../base/internal.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLog, DecisionLogView } from '../log/decision-log.ts'
 import { pendingSteps } from '../log/saga-log.ts'
@@ -79,7 +80,7 @@ export class OverdueWork {
     for (const database of this.#setup.databases) {
       const gid = this.#setup.branches.oldestAbove(database, branchLimitMs)
       if (gid === undefined) continue
-      const text = `${gid} has been prepared for more than ${branchLimitMs} ms, and holds its locks: see fenbu tx show ${gid}`
+      const text = `${gid} has been prepared for more than ${branchLimitMs} ms, and holds its locks: see ${commandHint('fenbu tx show', [gid])}`
       problems.set(`prepared branches in ${database} wait`, txError('TX_UNAVAILABLE', text))
     }
     return problems
@@ -138,7 +139,7 @@ export class OverdueWork {
   #sagaError(gid: string, unknownSteps: readonly string[]): Error {
     const names = [...new Set(unknownSteps)].join(', ')
     const why = names === '' ? '' : `, and this one has not defined ${names}`
-    const text = `no process has finished them within ${this.#limitMs} ms${why}: see fenbu tx show ${gid}`
+    const text = `no process has finished them within ${this.#limitMs} ms${why}: see ${commandHint('fenbu tx show', [gid])}`
     return txError('TX_UNAVAILABLE', text)
   }
 

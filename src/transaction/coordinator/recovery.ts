@@ -1,4 +1,5 @@
 import { abortable, BackgroundTask, runWithTimeout, shownError, type Timer } from '../../base/index.ts'
+import { commandHint } from '../../base/internal.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'
@@ -130,7 +131,7 @@ export class RecoveryManager {
   orphanIn(database: string): Error | undefined {
     const gid = this.#orphans.find((orphan) => orphan.database === database)?.transaction
     if (gid === undefined) return undefined
-    const text = `${database} has prepared ${gid}, which the log does not know: configure the right log, or see fenbu tx show ${gid}`
+    const text = `${database} has prepared ${gid}, which the log does not know: configure the right log, or see ${commandHint('fenbu tx show', [gid])}`
     return txError('TX_LOG_LOST', text)
   }
 

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { checkFunction, invalidOption, isFenbuError, type Timer } from '../../base/index.ts'
+import { commandHint } from '../../base/internal.ts'
 import type { Client } from '../../rpc/index.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
@@ -142,7 +143,7 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     throw state === 'committed'
       ? txError(
           'TX_PART_FORGOTTEN',
-          `${gid} is rolled back, but ${name} has committed: undo its changes there by hand, then run fenbu tx resolve --steps-resolved ${gid}`,
+          `${gid} is rolled back, but ${name} has committed: undo its changes there by hand, then run ${commandHint('fenbu tx resolve', [], { 'steps-resolved': gid })}`,
         )
       : txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
   }

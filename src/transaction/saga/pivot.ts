@@ -1,4 +1,5 @@
 import { abortable, BackgroundTask, shownError, withTimeout } from '../../base/index.ts'
+import { commandHint } from '../../base/internal.ts'
 import { classifySqlError } from '../../engines/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
@@ -124,7 +125,7 @@ export class Pivots {
     if (!(await isPivotDatabase(database, step)) && (await peekPivot(database, gid, step)) === undefined)
       throw txError(
         'TX_WRONG_DATABASE',
-        `${database.name} is not the database in which ${gid} ran: check its path or URL, or see fenbu tx show ${gid}`,
+        `${database.name} is not the database in which ${gid} ran: check its path or URL, or see ${commandHint('fenbu tx show', [gid])}`,
       )
     return this.#run(database, (branch) => fencePivot(database, branch, gid, step))
   }
