@@ -1,4 +1,5 @@
 import { isFenbuError } from '../base/index.ts'
+import { causesOf } from '../host/index.ts'
 
 /** Describes a failure to connect: the error, its root cause, and advice if no fenbu server is listening. */
 export function whyUnreachable(url: string, failure: unknown): string {
@@ -6,14 +7,9 @@ export function whyUnreachable(url: string, failure: unknown): string {
   const messages = chain.filter((cause) => isFenbuError(cause)).map(({ message }) => message)
   const [first = String(failure), root] = [messages[0], messages.at(-1)]
   const what = root === undefined || first.includes(root) ? first : `${first}: ${root}`
-  const refused = chain.some((cause) => (cause as { readonly code?: unknown }).code === 'ECONNREFUSED')
+  const refused = chain.some(({ code }) => code === 'ECONNREFUSED')
   return refused && /^fenbu:/i.test(url) ? `${what}. ${START_SERVER_ADVICE}` : what
 }
 
 const START_SERVER_ADVICE =
   "Start one with `npx fenbu server`, or connect to 'embedded:' to run one inside this process"
-
-/** The chain of causes, outermost first. */
-function causesOf(error: unknown): readonly Error[] {
-  return error instanceof Error ? [error, ...causesOf(error.cause)] : []
-}

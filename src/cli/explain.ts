@@ -1,15 +1,22 @@
 import { type ErrorTable, isFenbuError } from '../base/index.ts'
+import { type AccessTarget, findAccessProblem } from '../engines/index.ts'
 import { escapeControls } from './escape.ts'
 
 /**
- * Formats an error for the terminal: its message, causes, code and remedy. The error tables are loaded only here,
+ * Formats an error for the terminal: its message, causes, code and remedy. A certificate or a password that keeps the
+ * command out of `target` comes first. The error tables are loaded only here,
  * because a command that succeeds does not need them.
  */
-export async function explain(error: unknown): Promise<string> {
+export async function explain(error: unknown, target?: AccessTarget): Promise<string> {
   if (!isFenbuError(error))
     return `fenbu: ${error instanceof Error ? stackOf(error) : escapeControls(String(error))}`
+
+  const problem = await findAccessProblem(error, target)
+  const lead = problem === undefined ? [] : [`${problem.what}; ${problem.todo}`]
+  const [first, ...because] = [...lead, error.message, ...causes(error)]
+
   const remedy = (await allErrors())[error.code]?.remedy
-  const lines = [`fenbu: ${error.message}`, ...causes(error).map((cause) => `  because  ${cause}`)]
+  const lines = [`fenbu: ${first}`, ...because.map((cause) => `  because  ${cause.trimEnd()}`)]
   lines.push(`  code     ${error.code}`)
   if (remedy !== undefined) lines.push(`  fix      ${remedy}`)
   return lines.map(escapeControls).join('\n')

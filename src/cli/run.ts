@@ -1,8 +1,10 @@
 import { Command, CommanderError } from 'commander'
 import { isFenbuError, withoutCredentials } from '../base/index.ts'
+import type { AccessTarget } from '../engines/index.ts'
 import { PACKAGE_VERSION } from '../installation/index.ts'
 import { EXIT, type ExitCode, ExitWith } from './exit.ts'
 import { printMessage } from './output.ts'
+import type { TlsFlags } from './tls.ts'
 import { VERBS } from './verbs.ts'
 
 const EXAMPLES = `
@@ -34,11 +36,15 @@ export async function run(args: readonly string[]): Promise<ExitCode> {
   for (const verb of await verbsFor(args)) program.addCommand(verb)
   program.commandsGroup('Help:').helpCommand('help [command]', 'Show the options and examples of a command.')
   throwInsteadOfExiting(program, 'fenbu')
+  let running: Command | undefined
+  program.hook('preAction', (_program, verb) => {
+    running = verb
+  })
   try {
     await program.parseAsync(args, { from: 'user' })
     return EXIT.OK
   } catch (error) {
-    return await exitCodeOf(error)
+    return await exitCodeOf(error, running && targetOf(running))
   }
 }
 
@@ -48,12 +54,19 @@ async function verbsFor(args: readonly string[]): Promise<readonly Command[]> {
   return await Promise.all((named.length > 0 ? named : VERBS).map(({ load }) => load()))
 }
 
-async function exitCodeOf(error: unknown): Promise<ExitCode> {
+/** The server in the command's `--url`, and how the command connects to it. */
+function targetOf(verb: Command): AccessTarget | undefined {
+  const { url, tlsCa, tlsCert, timeoutMs } = verb.opts<{ url?: unknown; timeoutMs?: number } & TlsFlags>()
+  if (typeof url !== 'string') return undefined
+  return { url, tls: (tlsCa ?? tlsCert) === undefined ? undefined : { cert: tlsCert }, timeoutMs }
+}
+
+async function exitCodeOf(error: unknown, target: AccessTarget | undefined): Promise<ExitCode> {
   if (error instanceof ExitWith) return error.exitCode
   // Commander has already printed the error.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE
   const { explain } = await import('./explain.ts')
-  printMessage(...(await explain(error)).split('\n'))
+  printMessage(...(await explain(error, target)).split('\n'))
   return isFenbuError(error) && USAGE_CODES.test(error.code) ? EXIT.USAGE : EXIT.FAILED
 }
 

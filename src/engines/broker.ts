@@ -1,3 +1,4 @@
+import { reasonOf } from '../host/index.ts'
 import { connect, type MqClient, type MqClientOptions } from '../mq/client/index.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'
@@ -33,9 +34,13 @@ class AmqpBroker implements BrokerEngine {
       await this.client.ready({ timeoutMs, ...(signal && { signal }) })
     } catch (cause) {
       signal?.throwIfAborted()
-      throw engineError('ENGINE_UNREACHABLE', `${this.url} is unreachable or refused the connection`, {
-        cause,
-      })
+      throw engineError(
+        'ENGINE_UNREACHABLE',
+        `${this.url} is unreachable or refused the connection: ${reasonOf(cause)}`,
+        {
+          cause,
+        },
+      )
     }
   }
 

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs'
-import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../base/index.ts'
-import type { TlsOptions } from '../host/index.ts'
+import { isFenbuError, normalizeUrl, onAbort, shownError, withoutCredentials } from '../base/index.ts'
+import { causesOf, type TlsOptions } from '../host/index.ts'
+import { accessProblemOf, findAccessProblem } from './access-problem.ts'
 import { openConsul } from './consul/consul.ts'
-import { consulFindings, consulVersion } from './consul/findings.ts'
+import { CATALOG_HIDDEN, consulFindings, consulVersion } from './consul/findings.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { engineUrl } from './engine-url.ts'
 import { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
@@ -26,6 +27,8 @@ export interface Diagnosis {
   /** Undefined if it did not answer. */
   readonly version: string | undefined
   readonly findings: readonly Finding[]
+  /** Present if a certificate, the TLS settings or the credentials keep the client out. */
+  readonly accessProblem?: string
 }
 
 export interface DiagnosisOptions extends EngineCallOptions {
@@ -40,13 +43,13 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
   fenbu: examineCoordination,
   zookeeper: examineCoordination,
   amqp: examineBroker,
-  amqps: examineBroker,
+  amqps: withOptionalTls(examineBroker),
   etcd: examineEtcd,
   consul: examineConsul,
   redis: examineRedis,
-  rediss: examineSecureRedis,
+  rediss: withOptionalTls(examineRedis),
   valkey: examineRedis,
-  valkeys: examineSecureRedis,
+  valkeys: withOptionalTls(examineRedis),
   postgres: examinePostgres,
   postgresql: examinePostgres,
   mysql: examineMysql,
@@ -81,10 +84,22 @@ export async function examine(given: string, options: DiagnosisOptions = {}): Pr
   try {
     return { url: shown, ...(await examiner(engineUrl(url), options)) }
   } catch (error) {
+    const tls = url.startsWith('amqp:') ? undefined : options.tls
+    const problem = await findAccessProblem(error, { url, tls, timeoutMs: options.timeoutMs })
+    if (problem !== undefined) {
+      const findings = [unfit(`${problem.what}: ${shownError(rootOf(error))}`, problem.todo)]
+      return { url: shown, version: undefined, findings, accessProblem: `${problem.what}; ${problem.todo}` }
+    }
+
     const code = isFenbuError(error) ? (error.code as EngineErrorCode) : 'ENGINE_UNREACHABLE'
     const { remedy } = ENGINE_ERRORS[code] ?? ENGINE_ERRORS.ENGINE_UNREACHABLE
     return { url: shown, version: undefined, findings: [unfit(shownError(error), remedy)] }
   }
+}
+
+/** The innermost of fenbu's errors, which quotes the server or the socket. Those around it may speak of a timeout. */
+function rootOf(error: unknown): unknown {
+  return causesOf(error).findLast((cause) => isFenbuError(cause)) ?? error
 }
 
 function unfit(what: string, todo: string): Finding {
@@ -93,30 +108,41 @@ function unfit(what: string, todo: string): Finding {
 
 async function examineCoordination(url: string, { tls, ...options }: DiagnosisOptions): Promise<Report> {
   const engine = await openCoordinationEngine(url, tls && { tls })
+  // A TLS port waits for more than the four bytes of `srvr`, so the session is the first to find that it is refused.
+  const refused = new AbortController()
+  engine.ready(options).catch((error: unknown) => accessProblemOf(error) && refused.abort(error))
+  const stopListening = onAbort(options.signal, (reason) => refused.abort(reason))
   try {
-    const version = await engine.version(options)
+    const version = await engine.version({ ...options, signal: refused.signal })
     const { fullDisks } = await import('./zookeeper/findings.ts')
     const full = await fullDisks(url, tls, options)
     // A server with a full disk may refuse sessions, which would be reported as a missing quorum.
     if (full.length > 0) return { version, findings: full }
     // A single server can report its version, but a session needs a quorum.
-    const findings = await engine.ready(options).then(
-      () => [],
-      (error) => [
-        unfit(
-          `it opens no session: ${shownError(error)}`,
-          'start a majority of its servers; check the credentials',
-        ),
-      ],
-    )
-    return { version, findings }
+    try {
+      await engine.ready(options)
+    } catch (error) {
+      if (accessProblemOf(error)) throw error
+      const finding = unfit(`it opens no session: ${shownError(error)}`, 'start a majority of its servers')
+      return { version, findings: [finding] }
+    }
+    await checkLogin(engine.client.exists('/', options))
+    return { version, findings: [] }
   } finally {
+    stopListening()
     await engine.close()
   }
 }
 
-async function examineBroker(url: string, options: DiagnosisOptions): Promise<Report> {
-  const engine = await openMqEngine(url)
+/** Coordination servers and etcd ask for a password only at the first read. A user need not be permitted to make it. */
+async function checkLogin(read: Promise<unknown>): Promise<void> {
+  await read.catch((error: unknown) => {
+    if (accessProblemOf(error)) throw error
+  })
+}
+
+async function examineBroker(url: string, options: DiagnosisOptions, tls?: TlsOptions): Promise<Report> {
+  const engine = await openMqEngine(url, tls && { tls })
   try {
     const version = await engine.version(options)
     const { state, problem = '' } = await engine.health(options)
@@ -134,6 +160,7 @@ async function examineEtcd(url: string, { tls, ...options }: DiagnosisOptions): 
     const findings = (status.errors ?? []).map((what) =>
       unfit(what, 'see etcdctl alarm list; after NOSPACE compact, defragment, and etcdctl alarm disarm'),
     )
+    if (findings.length === 0) await checkLogin(engine.call('kv/range', { key: btoa('fenbu') }, options))
     return { version: `etcd ${status.version}`, findings }
   } finally {
     await engine.close()
@@ -144,19 +171,25 @@ async function examineConsul(url: string, { tls, ...options }: DiagnosisOptions)
   const engine = openConsul(url, tls)
   try {
     const findings = await consulFindings(engine, options)
-    return { version: (await consulVersion(engine, options)) ?? 'Consul', findings }
+    const version = (await consulVersion(engine, options)) ?? 'Consul'
+    const hidden = findings.find(({ what }) => what === CATALOG_HIDDEN.what)
+    return { version, findings, ...(hidden && { accessProblem: `${hidden.what}; ${hidden.todo}` }) }
   } finally {
     await engine.close()
   }
 }
 
 /** One command examines many engines, so `tls` may be meant for another one while this one has a public certificate. */
-async function examineSecureRedis(url: string, options: DiagnosisOptions): Promise<Report> {
-  try {
-    return await examineRedis(url, options, options.tls)
-  } catch (error) {
-    if (options.tls === undefined) throw error
-    return await examineRedis(url, options).catch(() => Promise.reject(error))
+function withOptionalTls(
+  examiner: (url: string, options: DiagnosisOptions, tls?: TlsOptions) => Promise<Report>,
+): Examiner {
+  return async (url, options) => {
+    try {
+      return await examiner(url, options, options.tls)
+    } catch (error) {
+      if (options.tls === undefined) throw error
+      return await examiner(url, options).catch(() => Promise.reject(error))
+    }
   }
 }
 

@@ -10,6 +10,7 @@ export {
 export { IN_PROCESS } from './connection/socket-pair.ts'
 export { hasSolePeer } from './connection/sole-peer.ts'
 export type { ConnectionStatistics } from './connection/statistics.ts'
+export { causesOf, reasonOf, TLS_FAULTS, type TlsFault, tlsFaultOf } from './dialling/connect-failure.ts'
 export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerification } from './dialling/dial.ts'
 export { HostRotation } from './dialling/host-rotation.ts'
 export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'

@@ -1,5 +1,6 @@
 import { isFenbuError, shownError, withoutCredentials } from '../base/index.ts'
 import type { PeerCredentials } from '../cluster/peers/index.ts'
+import { accessProblemOf } from '../engines/index.ts'
 import { inspectError } from './errors.ts'
 import type { OutboxTarget } from './transactions/index.ts'
 import type { Failure, Source } from './types.ts'
@@ -89,11 +90,13 @@ export function failureOf(error: unknown, source?: Source): Failure {
   const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
   const message = isFenbuError(error) ? error.message : shownError(error)
   const because = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : ''
+  const problem = accessProblemOf(error)
+  const lead = problem === undefined ? '' : `${problem.what}; ${problem.todo}. `
   // Transactions and outboxes are also read from each `--database`, so it may be one of those that has failed.
   const mayBeDatabase = (source === 'log' || source === 'outbox') && code !== 'INSPECT_NOT_CONFIGURED'
   return {
     code: typeof code === 'string' ? shortText(code) : 'UNKNOWN',
-    message: shortText(message + because),
+    message: shortText(lead + message + because),
     ...(source && { source, flag: flagOf(source) + (mayBeDatabase ? ' / --database' : '') }),
   }
 }

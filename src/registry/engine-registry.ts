@@ -1,5 +1,5 @@
 import { checkWaitOptions, TIMER_MS_MAX, type Timer } from '../base/index.ts'
-import { nodeTimers } from '../engines/index.ts'
+import { nodeTimers, reasonOf, tlsFaultOf } from '../engines/index.ts'
 import type { CacheFile } from './cache-file.ts'
 import type { Instance, InstanceDescription } from './core/index.ts'
 import { registryError } from './errors.ts'
@@ -82,7 +82,7 @@ export class EngineRegistry implements RegistryPart {
     try {
       return (await driver.services(options)).toSorted()
     } catch (cause) {
-      throw this.#failure(cause, options, `${url} did not list its services`)
+      throw this.#failure(cause, options, `${url} did not list its services: ${reasonOf(cause)}`)
     }
   }
 
@@ -111,8 +111,10 @@ export class EngineRegistry implements RegistryPart {
     try {
       await driver.ready({ ...options, timeoutMs })
     } catch (cause) {
-      const what = driver.isRefusal(cause)
-        ? 'refuses the connection'
+      if (driver.isRefusal(cause))
+        throw this.#failure(cause, options, `${url} refuses the connection: ${reasonOf(cause)}`)
+      const what = tlsFaultOf(cause)
+        ? `cannot be used: ${reasonOf(cause)}`
         : `did not answer within ${timeoutMs} ms`
       throw this.#failure(cause, options, `${url} ${what}`)
     }

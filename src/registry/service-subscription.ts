@@ -1,4 +1,5 @@
 import type { BackgroundTask } from '../base/index.ts'
+import { reasonOf } from '../engines/index.ts'
 import { type Instance, ListGuard, type ListGuardOutput, type ListSource } from './core/index.ts'
 import type { ListReader } from './driver.ts'
 import { registryError } from './errors.ts'
@@ -109,7 +110,11 @@ export class ServiceSubscription {
     this.disturbed()
     if (this.#context.driver.isRefusal(cause))
       this.list.fail(
-        registryError('REGISTRY_REFUSED', `${this.#context.url} refuses to list ${this.#service}`, { cause }),
+        registryError(
+          'REGISTRY_REFUSED',
+          `${this.#context.url} refuses to list ${this.#service}: ${reasonOf(cause)}`,
+          { cause },
+        ),
       )
   }
 }

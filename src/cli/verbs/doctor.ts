@@ -53,7 +53,10 @@ export function doctorCommand(): Command {
     )
     .option('--json', 'print JSON')
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
-  return withTlsFlags(verb, 'verifies databases, and zookeeper:, fenbu:, etcd:, consul: and rediss: servers')
+  return withTlsFlags(
+    verb,
+    'verifies databases, and zookeeper:, fenbu:, etcd:, consul:, amqps: and rediss: servers',
+  )
     .addHelpText('after', EXAMPLES)
     .action(examineAll)
 }
@@ -117,12 +120,12 @@ async function withPolicies(url: string, diagnosis: Diagnosis, flags: Flags): Pr
   return { ...diagnosis, findings: [...diagnosis.findings, ...more] }
 }
 
-function described({ url, version = 'no answer', findings }: Diagnosis): readonly string[] {
+function described({ url, accessProblem, version = 'no answer', findings }: Diagnosis): readonly string[] {
   const lines = findings.flatMap(({ severity, what, todo }) => [
     `  ${HEADS[severity].padEnd(7)} ${what}`,
     `  ${'fix'.padEnd(7)} ${todo}`,
   ])
-  return [`${url}  ${version}${findings.length === 0 ? ': ok' : ''}`, ...lines]
+  return [`${url}  ${accessProblem ?? version}${findings.length === 0 ? ': ok' : ''}`, ...lines]
 }
 
 /** Collects all strings of a JSON value, at any depth. */

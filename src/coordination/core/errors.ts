@@ -232,5 +232,6 @@ export function errorCodeName(code: ErrorCode | number): CoordinationErrorCode {
 /** The error for a reply's code: `replyError(-101, 'getData /a')` has the message `getData /a: NO_NODE (-101)`. */
 export function replyError(code: number, what: string): FenbuError<CoordinationErrorCode> {
   const name = errorCodeName(code)
-  return coordinationError(name, `${what}: ${name.slice('COORDINATION_'.length)} (${code})`)
+  const advice = name === 'COORDINATION_SASL_REQUIRED' ? ': the server requires a user and a password' : ''
+  return coordinationError(name, `${what}: ${name.slice('COORDINATION_'.length)} (${code})${advice}`)
 }

@@ -16,9 +16,7 @@ export async function consulFindings(
   return found([
     {
       is: await isCatalogHidden(engine, options),
-      severity: 'unfit',
-      what: 'its ACLs hide all nodes, so every instance list would be empty',
-      todo: 'put a token with node:read and service:write into the URL: consul://token@host',
+      ...CATALOG_HIDDEN,
     },
     {
       is: servers.length === 1,
@@ -49,4 +47,11 @@ export async function consulVersion(
     if (isFenbuError(error, 'ENGINE_REFUSED')) return undefined
     throw error
   }
+}
+
+/** The finding for a token that is missing, or may read no node. */
+export const CATALOG_HIDDEN: Finding = {
+  severity: 'unfit',
+  what: 'its ACLs hide all nodes, so every instance list would be empty',
+  todo: 'put a token with node:read and service:write into the URL: consul://token@host',
 }

@@ -299,7 +299,10 @@ class Redis implements RedisEngine {
         name === 'MaxRetriesPerRequestError'
           ? (this.#socketErrors.get(client) ?? 'the connection was closed')
           : cause
-      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(reason)}`, details)
+      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(reason)}`, {
+        ...details,
+        cause: reason instanceof Error ? reason : cause,
+      })
     } finally {
       connection.end(client)
       this.#inFlight--

@@ -5,7 +5,7 @@ import {
   completeCoordinationUrl,
   connect,
 } from '../../coordination/client/index.ts'
-import { checkClientTls } from '../../host/index.ts'
+import { checkClientTls, reasonOf, tlsFaultOf } from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineError } from '../errors.ts'
@@ -68,7 +68,9 @@ class SharedZooKeeper implements ZooKeeperEngine {
     } catch (cause) {
       signal?.throwIfAborted()
       if (isFenbuError(cause, 'ENGINE_CLOSED')) throw cause
-      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer within ${timeoutMs} ms`, { cause })
+      const isRefused = isFenbuError(cause, 'COORDINATION_AUTH_FAILED') || tlsFaultOf(cause) !== undefined
+      const what = isRefused ? `cannot be used: ${reasonOf(cause)}` : `did not answer within ${timeoutMs} ms`
+      throw engineError('ENGINE_UNREACHABLE', `${this.url} ${what}`, { cause })
     }
   }
 

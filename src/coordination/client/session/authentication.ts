@@ -76,6 +76,6 @@ export class Authentication {
 function refused({ scheme }: Credential): Error {
   return coordinationError(
     'COORDINATION_AUTH_FAILED',
-    `the server rejected the credentials of the scheme ${scheme}`,
+    `the server rejected the credentials of the scheme ${scheme}${scheme === 'digest' ? '; check the user and the password' : ''}`,
   )
 }

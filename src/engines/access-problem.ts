@@ -1,0 +1,146 @@
+import { FENBU_PORT_DEFAULT, isFenbuError, withoutCredentials } from '../base/index.ts'
+import { type Address, causesOf, TLS_FAULTS, type TlsFault, tlsFaultOf } from '../host/index.ts'
+import { type ClientTls, probeTls } from '../host/probe/index.ts'
+import { parseHosts } from './hosts.ts'
+
+/** The reason why a server does not let a command in, and the remedy in the terms of the command line. */
+export interface AccessProblem {
+  readonly what: string
+  readonly todo: string
+}
+
+/** The URL that a command connects to, its `--tls-…` flags, and its time limit. */
+export interface AccessTarget {
+  readonly url: string
+  readonly tls: ClientTls
+  readonly timeoutMs?: number | undefined
+}
+
+const TLS_TODO: Readonly<Record<TlsFault, string>> = {
+  untrusted: 'pass the authority that signed it as --tls-ca, or in the TLS parameters of a database URL',
+  expired: 'renew it, or correct the clock of this machine',
+  'wrong-name': 'use a name of the certificate in the URL, or issue one for this name',
+  'client-certificate': 'pass one that it trusts as --tls-cert and --tls-key',
+  'tls-required':
+    "pass --tls-ca, and use the URL's TLS scheme or parameters if it has any, such as rediss://",
+  'tls-unsupported':
+    "leave out the --tls-… flags and the URL's TLS scheme or parameters, or use its TLS port",
+}
+
+const NO_PASSWORD: AccessProblem = {
+  what: 'the server requires a user and a password',
+  todo: 'put user:password@ into the URL',
+}
+const WRONG_PASSWORD: AccessProblem = {
+  what: 'the server rejects the user or the password',
+  todo: 'correct them, or put user:password@ into the URL if it has none',
+}
+const WRONG_TOKEN: AccessProblem = {
+  what: 'the token is missing, unknown or not permitted',
+  todo: 'put a valid one into the URL: consul://token@host',
+}
+const WRONG_SECRET: AccessProblem = {
+  what: 'the secret or the certificate name is missing, or is not that of the server',
+  todo: 'give both sides the same --users, --cluster-secret-file, --admin-secret-file or --cluster-certificate-name',
+}
+
+/** Refusals by `code: message` of an error or of one of its causes. Most engines have no code for them. */
+const REFUSALS: readonly (readonly [RegExp, AccessProblem])[] = [
+  // fenbu and ZooKeeper.
+  [/^COORDINATION_SASL_REQUIRED:/, NO_PASSWORD],
+  [/^(?:COORDINATION|KV)_AUTH_FAILED:/, WRONG_PASSWORD],
+  [/^CLUSTER_UNAUTHENTICATED:/, WRONG_SECRET],
+  // AMQP, the management API and Eureka.
+  [/^MQ_ACCESS_REFUSED:.* Login was refused/, WRONG_PASSWORD],
+  [/^CLI_MANAGEMENT_FAILED:.*: 401 |^ENGINE_REFUSED:.*\(HTTP status 401\)$/s, WRONG_PASSWORD],
+  // Redis and etcd.
+  [/^ENGINE_REFUSED:.*: (?:NOAUTH |etcdserver: user name is empty)/, NO_PASSWORD],
+  [/^ENGINE_REFUSED:.*: (?:WRONGPASS |etcdserver: authentication failed)/, WRONG_PASSWORD],
+  // Consul.
+  [/^ENGINE_REFUSED: consul:.*\(HTTP status 403\)$/s, WRONG_TOKEN],
+  [/^ENGINE_REFUSED:.*an HTTP request to an HTTPS server/, tlsProblem('tls-required')],
+  // PostgreSQL.
+  [/^: SASL: .*client password must be a/, NO_PASSWORD],
+  [/^28P01:|^28000: role .* does not exist/, WRONG_PASSWORD],
+  [/^28000: connection requires a valid client certificate/, tlsProblem('client-certificate')],
+  [/^: The server does not support SSL connections/, tlsProblem('tls-unsupported')],
+  // MySQL and MariaDB.
+  [/^ER_ACCESS_DENIED_ERROR:.*using password: NO/, NO_PASSWORD],
+  [/^ER_ACCESS_DENIED_(?:NO_PASSWORD_)?ERROR:/, WRONG_PASSWORD],
+  [/^HANDSHAKE_NO_SSL_SUPPORT:/, tlsProblem('tls-unsupported')],
+  [/^\w*: Connections using insecure transport are prohibited/, tlsProblem('tls-required')],
+]
+
+/** The codes of a server that has hung up or stayed silent. */
+const NO_ANSWER =
+  /_(?:UNREACHABLE|UNAVAILABLE|REQUEST_TIMEOUT|CONNECT_FAILED|CONNECTION_LOS[ST]|MANAGEMENT_FAILED)$/
+
+/** Default ports of the schemes whose TLS begins with the connection. A database negotiates it, and reports a mismatch. */
+const PORTS: Readonly<Record<string, number>> = {
+  fenbu: FENBU_PORT_DEFAULT,
+  zookeeper: 2181,
+  amqp: 5672,
+  amqps: 5671,
+  redis: 6379,
+  rediss: 6379,
+  valkey: 6379,
+  valkeys: 6379,
+  etcd: 2379,
+  consul: 8500,
+  eureka: 8761,
+  http: 80,
+  https: 443,
+}
+
+/** The certificate or the credentials that caused an error, if the error or one of its causes shows that. */
+export function accessProblemOf(error: unknown): AccessProblem | undefined {
+  // The error of a called method may be about the provider's own engines.
+  if (isFenbuError(error) && error.code.startsWith('RPC_') && error.code !== 'RPC_UNREACHABLE')
+    return undefined
+  const fault = tlsFaultOf(error)
+  if (fault !== undefined) return tlsProblem(fault)
+
+  const texts = causesOf(error).map(({ code = '', message }) => `${code}: ${message}`)
+  return REFUSALS.find(([pattern]) => texts.some((text) => pattern.test(text)))?.[1]
+}
+
+/** Like `accessProblemOf`. If the server gave no answer, it also probes whether the two sides disagree about TLS. */
+export async function findAccessProblem(
+  error: unknown,
+  target?: AccessTarget,
+): Promise<AccessProblem | undefined> {
+  const known = accessProblemOf(error)
+  const gaveNoAnswer = causesOf(error).some((cause) => isFenbuError(cause) && NO_ANSWER.test(cause.code))
+  if (known !== undefined || target === undefined || !gaveNoAnswer) return known
+
+  const { hosts, tls } = serversOf(target.url, target.tls)
+  const limit = target.timeoutMs === undefined ? {} : { timeoutMs: target.timeoutMs }
+  const found = await Promise.all(hosts.map((host) => probeTls(host, tls, limit)))
+  const mismatch = found.find((each) => each !== undefined)
+  return mismatch && tlsProblem(mismatch.fault)
+}
+
+/** The servers of an engine URL, and the TLS that a client uses with them. There are none for a database or an invalid URL. */
+export function serversOf(
+  url: string,
+  given: ClientTls,
+): { readonly hosts: readonly Address[]; readonly tls: ClientTls } {
+  const [, name = 'fenbu', hosts = ''] = /^(?:(\w+):\/\/)?([^/?]*)/.exec(withoutCredentials(url)) ?? []
+  const scheme = name.toLowerCase()
+  // The parameters of a broker URL can name a client certificate.
+  const own = /[?&]certfile=/.test(url) ? { cert: true } : (given ?? {})
+  const isPlain =
+    /^(?:redis|valkey|http)$/.test(scheme) ||
+    (given === undefined && !scheme.match(/^(?:amqp|redis|valkey|http)s$/))
+  const tls = isPlain ? undefined : own
+  try {
+    return { hosts: Object.hasOwn(PORTS, scheme) ? parseHosts(hosts, PORTS[scheme]) : [], tls }
+  } catch (error) {
+    if (!isFenbuError(error, 'HOST_ADDRESS_INVALID')) throw error
+    return { hosts: [], tls }
+  }
+}
+
+function tlsProblem(fault: TlsFault): AccessProblem {
+  return { what: TLS_FAULTS[fault].what, todo: TLS_TODO[fault] }
+}
