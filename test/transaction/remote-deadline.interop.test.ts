@@ -12,8 +12,9 @@ describe.each(['postgres', 'mysql'])('a remote branch on %s destroys a silent co
     await query('create table account (id int primary key, balance int)')
     await query('insert into account values (1, 100)')
     const trade = await openTrade(client, { commitTimeoutMs: 150 })
-    /** Withholds the replies that follow the statement `mark`, until that connection is closed. Resolves then. */
-    const stall = (mark) => proxy.arm('stall-reply', 0, mark).then(({ closed }) => closed.then(proxy.resume))
+    /** Withholds the replies that follow the statement `mark` and `skipped` others, until that connection is closed. Resolves then. */
+    const stall = (mark, skipped = 0) =>
+      proxy.arm('stall-reply', skipped, mark).then(({ closed }) => closed.then(proxy.resume))
     const end = (wanted) => expect.poll(() => trade.part.fenbuPart(wanted, GID, 'secret')).toBe(wanted)
     return { ...trade, client, stall, end }
   }
@@ -40,7 +41,8 @@ describe.each(['postgres', 'mysql'])('a remote branch on %s destroys a silent co
     ['rolled back', 100],
   ])('when it is %s after its prepare', async (wanted, balance) => {
     const { part, books, stall, end } = await open()
-    const destroyed = stall(dialect === 'postgres' ? 'prepare transaction' : 'xa prepare')
+    // On MySQL the prepare ends with a check of `read_only`.
+    const destroyed = dialect === 'postgres' ? stall('prepare transaction') : stall('xa prepare', 1)
     // On a loaded machine the prepare itself could pass the deadline.
     const suspended = vi.spyOn(Branch.prototype, 'enforceDeadline').mockImplementation(() => {})
     await part.take(10).finally(() => suspended.mockRestore())
