@@ -341,6 +341,14 @@ describe('fenbu call and services', () => {
     expect(await closed).toEqual([EXIT.FAILED, null])
   })
 
+  it('refuses too long a line of its input', async () => {
+    const child = start(['call', 'order', 'sum', '100', '--input', '--registry', server.url])
+    const closed = once(child, 'close')
+    child.stdin!.write('1'.repeat(2 ** 25 + 1))
+    expect(await once(child.stderr!, 'data')).toEqual([expect.stringContaining('limit of 32 MiB')])
+    expect(await closed).toEqual([EXIT.FAILED, null])
+  })
+
   it('describes the methods of a service as a table and as JSON', async () => {
     const registry = ['--registry', server.url]
     const shown = await fenbu('describe', 'order', ...registry)

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { Readable } from 'node:stream'
+import type { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { isFenbuError, parseExactJson } from '../../base/index.ts'
 import { JSON_BYTES_MAX, tooLarge } from '../../config/index.ts'
@@ -152,25 +152,25 @@ async function write(text: string | undefined): Promise<boolean> {
 /** Yields the JSON values on standard input, at the pace of the provider. */
 async function* inputLines(): AsyncGenerator<unknown, void> {
   let number = 0
-  for await (const line of createInterface({
-    input: Readable.from(withLineLimit(process.stdin)),
-    crlfDelay: Number.POSITIVE_INFINITY,
-  })) {
+  const lines = createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY })
+  limitLines(process.stdin)
+  for await (const line of lines) {
     number++
     if (line.trim() !== '') yield parseLine(line, number)
   }
 }
 
-/** The input may be endless, but each line is held in memory. */
-async function* withLineLimit(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+/** Fails the stream at too long a line. The input may be endless, but each line is held in memory. */
+function limitLines(input: Readable): void {
   let lineBytes = 0
-  for await (const part of input) {
+  input.on('data', (part: Buffer) => {
     const lastBreak = Math.max(part.lastIndexOf('\n'), part.lastIndexOf('\r'))
     lineBytes = lastBreak === -1 ? lineBytes + part.length : part.length - lastBreak - 1
     if (lineBytes > JSON_BYTES_MAX)
-      throw cliError('CLI_INPUT_INVALID', tooLarge('a line of standard input', JSON_BYTES_MAX).message)
-    yield part
-  }
+      input.destroy(
+        cliError('CLI_INPUT_INVALID', tooLarge('a line of standard input', JSON_BYTES_MAX).message),
+      )
+  })
 }
 
 function parseLine(line: string, number: number): unknown {
