@@ -2,7 +2,7 @@ import { checkFunction, checkKnownOptions } from '../base/index.ts'
 import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../engines/index.ts'
 import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
-import { formatAddress } from '../host/index.ts'
+import { checkClientTls, checkServerTls, formatAddress } from '../host/index.ts'
 import { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks, LocksTarget } from '../lock/index.ts'
@@ -104,6 +104,7 @@ export class ConnectedApp implements App {
     this.#coordination = parts.coordination?.client.within(runningCall)
     this.registry = parts.registry
     this.#rules = ruleSource(parts)
+    if (parts.options.consume.tls) checkClientTls(parts.options.consume.tls, 'consume.tls')
     this.#client = createRpcClient({
       ...(this.#rules && { rules: this.#rules }),
       ...(parts.limitStore && { limitStore: parts.limitStore }),
@@ -304,7 +305,7 @@ export class ConnectedApp implements App {
     checkKnownOptions('reloadTls', certificates, ['provide', 'consume'])
     const { provide, consume } = certificates
     // Checked before the client changes, and kept for a server that opens later.
-    const renewed = provide && withCertificates(this.#provideOptions ?? {}, provide)
+    const renewed = provide && withCertificates(this.#provideOptions ?? {}, provide, 'provide.')
     if (consume) await this.#client.reloadTls(consume)
     if (!renewed) return
     this.#provideOptions = renewed
@@ -336,6 +337,10 @@ export class ConnectedApp implements App {
 
   async #open(): Promise<RpcServer> {
     try {
+      // `createRpcServer` checks these too, but does not know their names in the options of `connect`.
+      const { tls, http } = this.#provideOptions
+      if (tls) checkServerTls(tls, 'provide.tls')
+      if (http?.tls) checkServerTls(http.tls, 'provide.http.tls')
       this.#openServer = await createRpcServer({
         ...(this.#rules && { rules: this.#rules }),
         ...(this.#parts.limitStore && { limitStore: this.#parts.limitStore }),

@@ -1,4 +1,4 @@
-import type { TlsOptions } from '../engines/index.ts'
+import { checkClientTls, type TlsOptions } from '../engines/index.ts'
 import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
@@ -13,6 +13,7 @@ export async function openAppRegistry(
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
 ): Promise<OpenedRegistry> {
+  if (options.registry.tls) checkClientTls(options.registry.tls, 'registry.tls')
   const parts = []
   for (const target of registries) {
     const url = await embedded.resolve(target)
@@ -22,8 +23,8 @@ export async function openAppRegistry(
       sessionTimeoutMs: options.sessionTimeoutMs,
       ...(options.name !== undefined && { app: options.name }),
       ...(!isCached && { cacheFolder: false as const }),
-      ...tlsOf(target, options),
       ...options.registry,
+      ...(options.registry.tls === undefined && tlsOf(target, options)),
     }
     parts.push({ url, options: own })
   }
@@ -47,7 +48,10 @@ export async function openAppLimitStore(
 ): Promise<LimitStore | undefined> {
   if (limits === undefined) return undefined
   const tls = registries.includes(limits) ? registryTls(limits, options) : tlsOf(limits, options)
-  return openLimitStore(await embedded.resolve(limits), { ...tls, ...options.limits })
+  return openLimitStore(await embedded.resolve(limits), {
+    ...options.limits,
+    ...(options.limits.tls === undefined && tls),
+  })
 }
 
 /** The TLS options of a registry, for the other connections to its engine. */

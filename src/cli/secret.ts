@@ -1,12 +1,13 @@
-import { readFileSync } from 'node:fs'
-import { cliError } from './errors.ts'
-import { withHome } from './paths.ts'
+import { checkServerSecret } from '../host/index.ts'
+import { readFlagFile } from './tls.ts'
 
-/** Reads a secret from a file, without surrounding white space. Throws `CLI_ARGUMENT_INVALID`. */
+/**
+ * Reads the secret of a server or cluster from a file, without surrounding white space. Throws `CLI_ARGUMENT_INVALID`
+ * and `OPTION_INVALID`.
+ */
 export function readSecret(flag: string, file: string): string {
-  try {
-    return readFileSync(withHome(file), 'utf8').trim()
-  } catch (cause) {
-    throw cliError('CLI_ARGUMENT_INVALID', `${flag} ${file} cannot be read`, { cause })
-  }
+  const { name, text } = readFlagFile(flag, file)
+  const secret = text.trim()
+  checkServerSecret(name, secret)
+  return secret
 }

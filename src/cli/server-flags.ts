@@ -14,7 +14,6 @@ export interface ServerFlags extends TlsFlags, LogFlags {
   readonly users?: string
   readonly definitions?: string
   readonly insecure?: true
-  readonly tlsOptionalCa?: string
   readonly maxConnections: number
   readonly maxConnectionsPerAddress?: number
   readonly handshakeTimeout?: number

@@ -7,6 +7,12 @@ const FILE_FLAG = 'config'
 /** The value of `FENBU_SERVER_PORT` that Kubernetes sets in every pod once a Service is named `fenbu-server`. */
 const SERVICE_LINK = /^(?:tcp|udp|sctp):\/\//
 const PATH_ARGUMENT = /<(?:file|folder)>/
+const KEY_FILE_OPTION = /^tls-|-secret-file$/
+
+export interface SettingSources {
+  /** For each flag whose value came from a variable or from the file of `--config`, its name there. */
+  readonly sources?: ReadonlyMap<string, string>
+}
 
 /**
  * Lets a command also take its options from the environment (`--tls-cert` as `FENBU_SERVER_TLS_CERT`) and from the JSON
@@ -23,6 +29,7 @@ export function withSettings(verb: Command): Command {
 export async function mergedOptions<Flags extends object>(verb: Command): Promise<Flags> {
   const file = (verb.getOptionValue(FILE_FLAG) as string | undefined) ?? environmentValue(verb, FILE_FLAG)
   const fromFile = file === undefined ? {} : await readSettings(withHome(file), verb)
+  const sources = new Map<string, string>()
   for (const option of verb.options) {
     const name = option.name()
     const key = option.attributeName()
@@ -33,13 +40,34 @@ export async function mergedOptions<Flags extends object>(verb: Command): Promis
         text === undefined
           ? givenValue(option, fromFile[name], `${name} in ${file}`)
           : givenValue(option, text, variableOf(verb, name))
-      if (value !== undefined) verb.setOptionValueWithSource(key, value, 'config')
+      if (value !== undefined) {
+        verb.setOptionValueWithSource(key, value, 'config')
+        sources.set(
+          `--${name}`,
+          text === undefined ? `--${FILE_FLAG} ${file}: ${name}` : variableOf(verb, name),
+        )
+      }
     }
     const merged: unknown = verb.getOptionValue(key)
     if (typeof merged === 'string' && PATH_ARGUMENT.test(option.flags))
       verb.setOptionValue(key, withHome(merged))
   }
-  return verb.opts<Flags>()
+  return { ...verb.opts<Flags>(), sources }
+}
+
+/** The name of a flag as the user wrote it: the flag itself, a variable, or a key of the configuration file. */
+export function nameOf({ sources }: SettingSources, flag: string): string {
+  return sources?.get(flag) ?? flag
+}
+
+/** A warning for each empty variable that leaves the command without a certificate, key or secret. */
+export function emptyVariableWarnings(verb: Command): readonly string[] {
+  return verb.options
+    .filter((option) => KEY_FILE_OPTION.test(option.name()))
+    .filter((option) => verb.getOptionValue(option.attributeName()) === undefined)
+    .map((option) => variableOf(verb, option.name()))
+    .filter((variable) => process.env[variable] !== undefined)
+    .map((variable) => `${variable} is empty, so fenbu ${verb.name()} starts without that file`)
 }
 
 function variableOf(verb: Command, option: string): string {
@@ -82,6 +110,9 @@ function givenValue(option: Option, given: unknown, where: string): unknown {
       'CLI_ARGUMENT_INVALID',
       `${where} contains an object; expected a value as for ${option.flags}`,
     )
+  // Nor here: a list may be the lines of a private key.
+  if (KEY_FILE_OPTION.test(option.name()) && [given].flat().length > 1)
+    throw cliError('CLI_ARGUMENT_INVALID', `${where} is a list; expected a value as for ${option.flags}`)
   const text = String(given)
   if (option.isBoolean()) {
     if (!/^(?:true|false|1|0)$/i.test(text)) throw invalid('; expected true or false')

@@ -1,13 +1,16 @@
-import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
+import { checkKeyMaterial, checkValidity, readKeyFile } from '../host/index.ts'
 import { cliError } from './errors.ts'
 import { withHome } from './paths.ts'
+import { nameOf, type SettingSources } from './settings.ts'
 
 /** Paths of the key and certificate files given on the command line. */
-export interface TlsFlags {
+export interface TlsFlags extends SettingSources {
   readonly tlsCa?: string
   readonly tlsCert?: string
   readonly tlsKey?: string
+  /** Only `fenbu server` has this flag. */
+  readonly tlsOptionalCa?: string
 }
 
 /** Adds `--tls-ca`, `--tls-cert` and `--tls-key` to a command. `caMeaning` describes the use of the CA certificate. */
@@ -18,27 +21,40 @@ export function withTlsFlags(verb: Command, caMeaning: string): Command {
     .option('--tls-key <file>', 'private key for --tls-cert (PEM)')
 }
 
-/** Reads the files, or returns undefined if no flag was given. Throws `CLI_ARGUMENT_INVALID`. */
-export function readTls(flags: TlsFlags): Partial<Record<'ca' | 'cert' | 'key', string>> | undefined {
-  const ca = readPem('--tls-ca', flags.tlsCa)
-  const cert = readPem('--tls-cert', flags.tlsCert)
-  const key = readPem('--tls-key', flags.tlsKey)
-  if (ca === undefined && cert === undefined && key === undefined) return undefined
-  if ((cert === undefined) !== (key === undefined))
-    throw cliError('CLI_ARGUMENT_INVALID', '--tls-cert and --tls-key must be given together')
-  return {
-    ...(ca !== undefined && { ca }),
-    ...(cert !== undefined && { cert }),
-    ...(key !== undefined && { key }),
+/**
+ * Reads and checks the files, or returns undefined if no flag was given. A reload also refuses expired certificates.
+ * Throws `CLI_ARGUMENT_INVALID` and `HOST_TLS_INVALID`.
+ */
+export function readTls(
+  flags: TlsFlags,
+  { isReload = false }: { readonly isReload?: boolean } = {},
+): Partial<Record<'ca' | 'cert' | 'key', string>> | undefined {
+  const { tlsCa, tlsOptionalCa, tlsCert, tlsKey } = flags
+  if ((tlsCa ?? tlsOptionalCa ?? tlsCert ?? tlsKey) === undefined) return undefined
+  const given = {
+    ca: [nameOf(flags, tlsCa === undefined ? '--tls-optional-ca' : '--tls-ca'), tlsCa ?? tlsOptionalCa],
+    cert: [nameOf(flags, '--tls-cert'), tlsCert],
+    key: [nameOf(flags, '--tls-key'), tlsKey],
+  } as const
+
+  const files: Partial<Record<'ca' | 'cert' | 'key', string>> = {}
+  const names = { ca: '', cert: '', key: '' }
+  for (const part of ['ca', 'cert', 'key'] as const) {
+    const [flag, path] = given[part]
+    if (path === undefined) continue
+    const file = readFlagFile(flag, path)
+    files[part] = file.text
+    names[part] = file.name
   }
+  if ((tlsCert === undefined) !== (tlsKey === undefined))
+    throw cliError('CLI_ARGUMENT_INVALID', `${given.cert[0]} and ${given.key[0]} must be given together`)
+
+  checkKeyMaterial(files, names)
+  if (isReload) checkValidity(files, names)
+  return files
 }
 
-/** Throws `CLI_ARGUMENT_INVALID`. */
-export function readPem(flag: string, file: string | undefined): string | undefined {
-  if (file === undefined) return undefined
-  try {
-    return readFileSync(withHome(file), 'utf8')
-  } catch (cause) {
-    throw cliError('CLI_ARGUMENT_INVALID', `${flag} ${file} cannot be read`, { cause })
-  }
+/** Reads a file of keys, certificates or secrets. Throws `CLI_ARGUMENT_INVALID`. */
+export function readFlagFile(flag: string, file: string): ReturnType<typeof readKeyFile> {
+  return readKeyFile(flag, withHome(file), (why) => cliError('CLI_ARGUMENT_INVALID', why))
 }

@@ -2,8 +2,7 @@ import type { Command } from 'commander'
 import type { CoordinationClient } from '../engines/index.ts'
 import { cliError } from './errors.ts'
 import { wholeNumber } from './numbers.ts'
-import { readSecret } from './secret.ts'
-import { readTls, type TlsFlags, withTlsFlags } from './tls.ts'
+import { readFlagFile, readTls, type TlsFlags, withTlsFlags } from './tls.ts'
 import { withUrlFlag } from './url-flag.ts'
 
 export interface AccessFlags extends TlsFlags {
@@ -49,7 +48,11 @@ export function withCredentialsFileFlag(verb: Command): Command {
 
 /** The `user:password` of the flag or the variable. */
 export function readDigest({ credentialsFile: file }: AccessFlags): string | undefined {
-  return file === undefined ? process.env[CREDENTIALS_VARIABLE] : readSecret('--credentials-file', file)
+  if (file === undefined) return process.env[CREDENTIALS_VARIABLE]
+  const { name, text } = readFlagFile('--credentials-file', file)
+  const digest = text.trim()
+  if (digest === '') throw cliError('CLI_ARGUMENT_INVALID', `${name} is empty; write user:password into it`)
+  return digest
 }
 
 /** Opens a coordination client for one command. */

@@ -1,6 +1,6 @@
 import { type IncomingMessage, Agent as PlainAgent, request as requestPlainly } from 'node:http'
 import { request as requestOverTls, Agent as TlsAgent } from 'node:https'
-import { checkClientTls, type TlsOptions } from '../host/index.ts'
+import type { TlsOptions } from '../host/index.ts'
 import { nodeTlsOptions } from './tls.ts'
 
 export interface HttpRequest {
@@ -22,7 +22,6 @@ export class HttpClient {
 
   /** Requests beyond `maxSockets` for one host wait for a free connection. */
   constructor(tls: TlsOptions | undefined, maxSockets: number = Number.POSITIVE_INFINITY) {
-    if (tls !== undefined) checkClientTls(tls)
     const options = { keepAlive: true, maxSockets }
     this.#scheme = tls === undefined ? 'http' : 'https'
     this.#agent =

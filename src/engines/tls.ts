@@ -1,13 +1,6 @@
-import type { TlsOptions } from '../host/index.ts'
+import { clientTlsMaterial, type TlsOptions } from '../host/index.ts'
 
-/** Converts fenbu's TLS options to those of `tls.connect`. */
-export function nodeTlsOptions({ ca, cert, key, serverName }: TlsOptions): object {
-  const pem = (value: string | Uint8Array): string | Buffer =>
-    typeof value === 'string' ? value : Buffer.from(value)
-  return {
-    ...(ca !== undefined && { ca: pem(ca) }),
-    ...(cert !== undefined && { cert: pem(cert) }),
-    ...(key !== undefined && { key: pem(key) }),
-    ...(serverName !== undefined && { servername: serverName }),
-  }
+/** Checks fenbu's TLS options, and converts them to those of `tls.connect`. Throws `OPTION_…` and `HOST_TLS_INVALID`. */
+export function nodeTlsOptions(tls: TlsOptions): object {
+  return { ...clientTlsMaterial(tls), ...(tls.serverName !== undefined && { servername: tls.serverName }) }
 }

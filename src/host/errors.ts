@@ -70,7 +70,8 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   HOST_TLS_INVALID: {
     outcome: 'not-executed',
     meaning: 'A key or certificate that was configured cannot be used.',
-    remedy: 'Pass PEM text; the key must belong to the certificate. The cause says what is wrong.',
+    remedy:
+      'The message names the option and the problem. Pass PEM text; the key must belong to the certificate.',
   },
   HOST_TLS_FAILED: {
     outcome: 'not-executed',

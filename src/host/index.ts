@@ -14,6 +14,7 @@ export { causesOf, reasonOf, TLS_FAULTS, type TlsFault, tlsFaultOf } from './dia
 export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerification } from './dialling/dial.ts'
 export { HostRotation } from './dialling/host-rotation.ts'
 export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'
+export { checkServerSecret, type MaterialNames, readKeyFile, secretProblem } from './key-material.ts'
 export type { ListenerStatistics } from './listening/acceptor.ts'
 /** @internal */
 export { Admission as SocketAdmission, peerShareOf } from './listening/admission.ts'
@@ -26,8 +27,16 @@ export { hashPassword, verifyPasswordHash } from './password-hashes.ts'
 export type { PeerCertificate } from './peer-certificate.ts'
 export { type PrefacedProtocol, prefacedProtocol } from './prefaced-protocol.ts'
 export type { ConnectionHandler, Protocol } from './protocol.ts'
-export { type Certificates, renewedTls, validityProblem } from './renewed-tls.ts'
-export { checkClientTls, type TlsOptions } from './tls.ts'
+export {
+  type Certificates,
+  checkClientTls,
+  checkServerTls,
+  checkValidity,
+  materialNames,
+  renewedTls,
+  type TlsOptions,
+  validityProblem,
+} from './tls.ts'
 export {
   type ConnectionWorld,
   type DialWorld,
@@ -44,6 +53,10 @@ export {
 // Separate, because the published declarations leave it out.
 
 /** @internal */
+export { checkKeyMaterial } from './key-material.ts'
+/** @internal */
 export { httpSocketServer } from './listening/http-listener.ts'
 /** @internal */
 export { listen } from './listening/listener.ts'
+/** @internal */
+export { clientTlsMaterial } from './tls.ts'

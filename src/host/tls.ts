@@ -1,12 +1,13 @@
-import { createSecureContext } from 'node:tls'
-import { checkKnownOptions, invalidOption } from '../base/index.ts'
+import type { X509Certificate } from 'node:crypto'
+import { checkKnownOptions, invalidOption, optionError } from '../base/index.ts'
 import { hostError } from './errors.ts'
+import { checkKeyMaterial, type MaterialNames, parseCertificates, type TlsMaterial } from './key-material.ts'
 
-/** Keys and certificates, PEM. */
+/** Keys and certificates, PEM. One that is empty or unusable is refused with `HOST_TLS_INVALID`. */
 export interface TlsOptions {
   /** Own certificate chain. */
   readonly cert?: string | Uint8Array
-  /** Private key of `cert`. */
+  /** Private key of `cert`, not encrypted. */
   readonly key?: string | Uint8Array
   /** Authorities that peers are checked against; by default those of the system (clients) or none (servers). */
   readonly ca?: string | Uint8Array
@@ -16,61 +17,105 @@ export interface TlsOptions {
   readonly serverName?: string
 }
 
-const WHERE = 'tls'
-const NAMES: readonly (keyof TlsOptions)[] = ['cert', 'key', 'ca', 'requireClientCertificate', 'serverName']
+/** The PEM files that a running server or client can replace. An omitted one stays. */
+export type Certificates = Pick<TlsOptions, 'cert' | 'key' | 'ca'>
 
-/** The options that are passed to Node's TLS. @internal Node's types stay out of the published declarations. */
-export interface TlsMaterial {
-  readonly ca?: string | Buffer
-  readonly cert?: string | Buffer
-  readonly key?: string | Buffer
-}
+const NAMES: readonly (keyof TlsOptions)[] = ['cert', 'key', 'ca', 'requireClientCertificate', 'serverName']
+const RELOAD = 'reloadTls'
+/** Time by which the issuer's clock may be ahead, in ms. */
+const CLOCK_SKEW_MS = 60_000
+
+// In the functions below, `where` is the name of the option in the user's program, such as `provide.tls`.
 
 /** Checks the options of a server. Throws OPTION_* and HOST_TLS_INVALID. @internal */
-export function serverTlsMaterial(tls: TlsOptions): TlsMaterial {
-  checkKnownOptions(WHERE, tls, NAMES)
+export function serverTlsMaterial(tls: TlsOptions, where = 'tls'): TlsMaterial {
+  checkShape(tls, where)
   if (tls.cert === undefined || tls.key === undefined)
-    throw invalidOption(WHERE, tls.cert === undefined ? 'cert' : 'key', undefined, 'PEM; a server needs both')
+    throw invalidOption(where, tls.cert === undefined ? 'cert' : 'key', undefined, 'PEM; a server needs both')
   // Without `ca` Node would take the public authorities, and anyone can have a certificate of those.
   if (tls.requireClientCertificate && tls.ca === undefined)
-    throw invalidOption(WHERE, 'ca', undefined, 'PEM of the authority that signs client certificates')
-  return tlsMaterial(tls)
+    throw invalidOption(where, 'ca', undefined, 'PEM of the authority that signs client certificates')
+  return checkKeyMaterial(tls, materialNames(`${where}.`))
 }
 
 /** Checks the options of a client. Throws OPTION_* and HOST_TLS_INVALID. @internal */
-export function clientTlsMaterial(tls: TlsOptions): TlsMaterial {
-  checkKnownOptions(WHERE, tls, NAMES)
+export function clientTlsMaterial(tls: TlsOptions, where = 'tls'): TlsMaterial {
+  checkShape(tls, where)
   if ((tls.cert === undefined) !== (tls.key === undefined))
     throw invalidOption(
-      WHERE,
+      where,
       tls.cert === undefined ? 'cert' : 'key',
       undefined,
       'PEM; cert and key go together',
     )
-  return tlsMaterial(tls)
+  return checkKeyMaterial(tls, materialNames(`${where}.`))
+}
+
+/** Checks the options of a server before it opens anything. Throws OPTION_* and HOST_TLS_INVALID. */
+export function checkServerTls(tls: TlsOptions, where?: string): void {
+  serverTlsMaterial(tls, where)
 }
 
 /** Checks the options of a client before its first connection. Throws OPTION_* and HOST_TLS_INVALID. */
-export function checkClientTls(tls: TlsOptions): void {
-  if (typeof tls !== 'object' || tls === null)
-    throw invalidOption(WHERE, 'tls', tls, 'an object of TLS options')
-  clientTlsMaterial(tls)
+export function checkClientTls(tls: TlsOptions, where?: string): void {
+  clientTlsMaterial(tls, where)
 }
 
-function tlsMaterial(tls: TlsOptions): TlsMaterial {
-  const material: TlsMaterial = {
-    ...(tls.ca !== undefined && { ca: toPem(tls.ca) }),
-    ...(tls.cert !== undefined && { cert: toPem(tls.cert) }),
-    ...(tls.key !== undefined && { key: toPem(tls.key) }),
-  }
-  try {
-    createSecureContext(material)
-  } catch (cause) {
-    throw hostError('HOST_TLS_INVALID', `tls: cert, key or ca cannot be used: ${String(cause)}`, { cause })
-  }
-  return material
+/**
+ * Returns the TLS options with new certificates. `prefix` is their place in the user's argument, such as `http.`.
+ * Throws `OPTION_…` and `HOST_TLS_INVALID`.
+ */
+export function renewedTls(
+  current: TlsOptions | undefined,
+  certificates: Certificates,
+  prefix = '',
+): TlsOptions {
+  checkKnownOptions(RELOAD, certificates, ['cert', 'key', 'ca'])
+  if (current === undefined)
+    throw invalidOption(RELOAD, 'tls', undefined, 'a server or client that was started with tls')
+  if (certificates.ca !== undefined && current.ca === undefined)
+    throw invalidOption(RELOAD, 'ca', '(not shown)', 'none, because tls was started without one')
+
+  const names = materialNames(`${RELOAD}: ${prefix}`)
+  const { cert = current.cert, key = current.key, ca = current.ca } = certificates
+  // A client that had no certificate needs both parts of its first one.
+  const pair = cert === undefined && key === undefined ? {} : { cert: cert ?? '', key: key ?? '' }
+  const renewed = { ...current, ...pair, ...(ca !== undefined && { ca }) }
+  checkKeyMaterial(renewed, names)
+  checkValidity(certificates, names)
+  return renewed
 }
 
-function toPem(value: string | Uint8Array): string | Buffer {
-  return typeof value === 'string' ? value : Buffer.from(value)
+/** Refuses a certificate that is not valid now, and a bundle without a valid authority. Throws `HOST_TLS_INVALID`. */
+export function checkValidity({ cert, ca }: Certificates, names: MaterialNames): void {
+  const problem =
+    (cert === undefined ? undefined : validityProblem(cert, names.cert)) ??
+    (ca === undefined ? undefined : problemOf(names.ca, parseCertificates(names.ca, ca)))
+  if (problem !== undefined) throw hostError('HOST_TLS_INVALID', problem)
+}
+
+/** Describes why peers will refuse this certificate chain now. Undefined if it is within its validity period. */
+export function validityProblem(cert: string | Uint8Array, name = 'cert'): string | undefined {
+  return problemOf(name, parseCertificates(name, cert).slice(0, 1))
+}
+
+/** Undefined if one of the certificates is valid now. */
+function problemOf(name: string, certificates: readonly X509Certificate[]): string | undefined {
+  const nowMs = Date.now()
+  const isValid = ({ validFrom, validTo }: X509Certificate): boolean =>
+    Date.parse(validFrom) <= nowMs + CLOCK_SKEW_MS && nowMs < Date.parse(validTo)
+  if (certificates.some(isValid)) return undefined
+  const { validFrom, validTo } = certificates[0]!
+  return `${name} is valid only from ${validFrom} to ${validTo}`
+}
+
+export function materialNames(prefix: string): MaterialNames {
+  return { ca: `${prefix}ca`, cert: `${prefix}cert`, key: `${prefix}key` }
+}
+
+function checkShape(tls: TlsOptions, where: string): void {
+  // The value is not shown, because a string here may be a private key.
+  if (typeof tls !== 'object' || tls === null || Array.isArray(tls) || tls instanceof Uint8Array)
+    throw optionError('OPTION_INVALID', `${where} is not an object of TLS options, such as { ca, cert, key }`)
+  checkKnownOptions(where, tls, NAMES)
 }

@@ -1,5 +1,5 @@
 import { booleanOption, checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../base/index.ts'
-import type { TlsOptions } from '../engines/index.ts'
+import { checkClientTls, type TlsOptions } from '../engines/index.ts'
 
 /** Options of `connect`. */
 export interface LocksOptions {
@@ -50,6 +50,7 @@ export const LOCK_DEFAULTS: ResolvedLocksOptions = { ttlMs: 10_000, timeoutMs: 1
 
 export function resolveLocksOptions(options: LocksOptions = {}): ResolvedLocksOptions {
   checkKnownOptions('lock', options, [...Object.keys(LOCK_DEFAULTS), 'createTables'])
+  if (options.tls) checkClientTls(options.tls)
   const createTables = booleanOption('lock', 'createTables', options.createTables, true)
   return { ...durations('lock', options, LOCK_DEFAULTS), tls: options.tls, createTables }
 }

@@ -12,21 +12,22 @@ interface TlsSettings {
   readonly http?: { readonly tls?: TlsOptions }
 }
 
-/** Returns the options with new certificates. Throws `OPTION_…` and `HOST_TLS_INVALID`. */
+/** Returns the options with new certificates. `prefix` precedes their names in messages. Throws `OPTION_…` and `HOST_TLS_INVALID`. */
 export function withCertificates<Options extends TlsSettings>(
   options: Options,
   given: ProviderCertificates,
+  prefix = '',
 ): Options {
   checkKnownOptions('reloadTls', given, ['cert', 'key', 'ca', 'http'])
   const { http: forHttp, ...certificates } = given
   const { tls, http } = options
   const renewedHttp = (files: Certificates): TlsSettings => ({
-    http: { ...http, tls: renewedTls(http?.tls, files) },
+    http: { ...http, tls: renewedTls(http?.tls, files, files === forHttp ? `${prefix}http.` : prefix) },
   })
   if (forHttp !== undefined && Object.keys(certificates).length === 0)
     return { ...options, ...renewedHttp(forHttp) }
   if (forHttp === undefined && tls === undefined) return { ...options, ...renewedHttp(certificates) }
-  const renewed = renewedTls(tls, certificates)
+  const renewed = renewedTls(tls, certificates, prefix)
   const files = forHttp ?? sharedFiles(tls!, http?.tls, certificates)
   return { ...options, tls: renewed, ...(files && renewedHttp(files)) }
 }

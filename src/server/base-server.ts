@@ -3,7 +3,6 @@ import { abortable, type FenbuError } from '../base/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
 import {
   type Certificates,
-  checkClientTls,
   formatAddress,
   type HttpListener,
   Listener,
@@ -257,8 +256,6 @@ export abstract class BaseServer implements FenbuServer {
   /** The server starts all the same, so that a reload can replace the certificate. */
   #warnOfCertificate(): void {
     if (this.#tls?.cert === undefined) return
-    // Fails with a typed error for a certificate that cannot be parsed.
-    checkClientTls(this.#tls)
     const problem = validityProblem(this.#tls.cert)
     if (problem) warn(`clients will refuse this server: its ${problem}`, { type: 'FenbuServer' })
   }

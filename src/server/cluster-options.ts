@@ -7,7 +7,7 @@ import {
   wholeNumberOption,
 } from '../base/index.ts'
 import { HEARTBEATS_MIN, LOG_DEFAULTS } from '../consensus/index.ts'
-import { type Address, formatAddress, parseAddress } from '../host/index.ts'
+import { type Address, checkServerSecret, formatAddress, parseAddress } from '../host/index.ts'
 
 const CONSENSUS_NAMES = ['raft', 'zab', 'paxos'] as const
 
@@ -91,6 +91,7 @@ export function resolveClusterOptions(
   checkKnownOptions(WHERE, options, NAMES)
   const { secret, certificateName, onProblem: report = warn } = options
   const onProblem = (problem: string): void => runDetached(() => report(problem))
+  if (secret !== undefined) checkServerSecret(`${WHERE}: cluster.secret`, secret)
   if (requiresAuth && secret === undefined && certificateName === undefined)
     throw invalidOption(
       WHERE,

@@ -9,7 +9,7 @@ import {
   wholeNumberOption,
 } from '../base/index.ts'
 import type { CoordinationServerOptions } from '../coordination/server/index.ts'
-import type { ConnectionOptions, TlsOptions } from '../host/index.ts'
+import { type ConnectionOptions, checkServerSecret, checkServerTls, type TlsOptions } from '../host/index.ts'
 import type { MqServerOptions } from '../mq/server/index.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { type ConnectionLimits, resolveConnectionLimits } from './connection-limits.ts'
@@ -184,6 +184,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
       'SERVER_FEATURE_UNAVAILABLE',
       'startServer: a cluster member always runs coordination; add it to only',
     )
+  if (options.tls) checkServerTls(options.tls)
   return {
     data: temporary ? undefined : stringOption(where, 'data', options.data, d.data!),
     host: stringOption(where, 'host', options.host, d.host),
@@ -231,8 +232,7 @@ function adminSecretOption({ adminSecret, cluster }: ServerOptions): string | un
     invalidOption('startServer', 'adminSecret', '(not shown)', expected)
   if (cluster)
     throw invalid('none for a cluster member, whose backups need cluster.secret (--cluster-secret-file)')
-  if (typeof adminSecret !== 'string' || adminSecret.length < 16)
-    throw invalid('16 characters or more; generate one with: openssl rand -hex 32')
+  checkServerSecret('startServer: adminSecret', adminSecret)
   return adminSecret
 }
 

@@ -129,6 +129,7 @@ describe('a server takes its options', () => {
     const record = async () => JSON.parse((await lines.next()).value)
     const [line] = (await once(createInterface(server.stdout), 'line')) as [string]
     expect(line).toContain(`(data in ${folder}/data,`)
+    expect(await record()).toMatchObject({ problem: expect.stringContaining('FENBU_SERVER_TLS_CA is empty') })
     expect(await record()).toMatchObject({ event: 'users.loaded' })
     const ready = await record()
     expect(ready).toMatchObject({
@@ -142,7 +143,11 @@ describe('a server takes its options', () => {
     expect(await record()).toMatchObject({ event: 'tls.reloaded' })
     await writeFile(`${folder}/tls.crt`, '')
     server.kill('SIGHUP')
-    expect(await record()).toMatchObject({ level: 'error', event: 'tls.rejected' })
+    expect(await record()).toMatchObject({
+      level: 'error',
+      event: 'tls.rejected',
+      error: { message: `--config ${file}: tls-cert ${folder}/tls.crt cannot be used: it is empty` },
+    })
     const ca = readFileSync('test/host/certificates/ca.crt')
     const socket = connectTls(Number(new URL(ready.url).port), '127.0.0.1', { ca })
     await once(socket, 'secureConnect')

@@ -12,7 +12,7 @@ import { print, printMessage } from '../output.ts'
 import { duration } from '../quantities.ts'
 import { serverAddresses } from '../server-addresses.ts'
 import { listenForSignals } from '../server-signals.ts'
-import { mergedOptions, withSettings } from '../settings.ts'
+import { emptyVariableWarnings, mergedOptions, withSettings } from '../settings.ts'
 import { readTls } from '../tls.ts'
 import { type AccessFlags, readDigest, withCredentialsFileFlag } from '../with-coordination.ts'
 
@@ -99,6 +99,7 @@ function collect(value: string, before: readonly string[] = []): readonly string
 
 async function serve(verb: Command): Promise<void> {
   const flags = await mergedOptions<ConsoleFlags>(verb)
+  for (const warning of emptyVariableWarnings(verb)) printMessage(warning)
   const settings = await settingsOf(flags)
   const { openConsole } = await import('../../console/index.ts')
   const open = (port: number): ReturnType<typeof openConsole> =>

@@ -17,8 +17,8 @@ import { readSecret } from '../secret.ts'
 import { type ServerFlags, withServerFlags } from '../server-flags.ts'
 import { startServerLog } from '../server-log.ts'
 import { listenForSignals, type ServerSignals } from '../server-signals.ts'
-import { mergedOptions } from '../settings.ts'
-import { readPem, readTls } from '../tls.ts'
+import { emptyVariableWarnings, mergedOptions, nameOf } from '../settings.ts'
+import { readTls } from '../tls.ts'
 
 type StartingServer = Pick<FenbuServer, 'reloadTls'>
 
@@ -28,6 +28,7 @@ export function serverCommand(): Command {
     .action(async (_: object, command: Command) => {
       const flags = await mergedOptions<ServerFlags>(command)
       const stopLog = startServerLog(flags)
+      for (const problem of emptyVariableWarnings(command)) log('warning', { problem })
       const signals = listenForSignals()
       await serve(flags, signals).finally(() => {
         signals.close()
@@ -75,7 +76,7 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
     ...(flags.managementHost !== undefined && { managementHost: flags.managementHost }),
     ...(mq && { mq }),
     ...(flags.adminSecretFile !== undefined && {
-      adminSecret: readSecret('--admin-secret-file', flags.adminSecretFile),
+      adminSecret: readSecret(nameOf(flags, '--admin-secret-file'), flags.adminSecretFile),
     }),
     ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
   }
@@ -110,7 +111,7 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
 /** Does not wait for readiness: a member with an expired certificate cannot join before it has a new one. */
 async function reloadCertificates(created: Promise<StartingServer>, flags: ServerFlags): Promise<void> {
   try {
-    await (await created).reloadTls(readCertificates(flags)!)
+    await (await created).reloadTls(readTls(flags, { isReload: true })!)
   } catch (error) {
     log('tls.rejected', { error })
   }
@@ -165,7 +166,7 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
     ...(address !== undefined && { address }),
     ...(electionTimeoutMs !== undefined && { electionTimeoutMs }),
     ...(heartbeatMs !== undefined && { heartbeatMs }),
-    ...(file !== undefined && { secret: readSecret('--cluster-secret-file', file) }),
+    ...(file !== undefined && { secret: readSecret(nameOf(flags, '--cluster-secret-file'), file) }),
     ...(certificateName !== undefined && { certificateName }),
   }
 }
@@ -209,23 +210,18 @@ function withFileName(error: unknown, { amqpUsers, definitions }: ServerFlags): 
     : error
 }
 
-function readCertificates(flags: ServerFlags): TlsOptions | undefined {
-  if (flags.tlsOptionalCa === undefined) return readTls(flags)
-  if (flags.tlsCa !== undefined)
-    throw cliError('CLI_ARGUMENT_INVALID', 'give either --tls-ca or --tls-optional-ca, not both')
-  return { ...readTls(flags), ca: readPem('--tls-optional-ca', flags.tlsOptionalCa)! }
-}
-
 /** Reads the TLS files. `--tls-ca` also makes client certificates mandatory. */
 function serverTls(flags: ServerFlags): TlsOptions | undefined {
-  const tls = readCertificates(flags)
-  if (tls === undefined) return undefined
-  if (tls.cert === undefined)
+  const { tlsCa, tlsOptionalCa, tlsCert, tlsKey } = flags
+  if (tlsCa !== undefined && tlsOptionalCa !== undefined)
+    throw cliError('CLI_ARGUMENT_INVALID', 'give either --tls-ca or --tls-optional-ca, not both')
+  if ((tlsCa ?? tlsOptionalCa) !== undefined && (tlsCert ?? tlsKey) === undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `a server with ${flags.tlsCa === undefined ? '--tls-optional-ca' : '--tls-ca'} needs --tls-cert and --tls-key as well`,
+      `a server with ${tlsCa === undefined ? '--tls-optional-ca' : '--tls-ca'} needs --tls-cert and --tls-key as well`,
     )
-  return { ...tls, requireClientCertificate: flags.tlsCa !== undefined }
+  const tls = readTls(flags)
+  return tls && { ...tls, requireClientCertificate: tlsCa !== undefined }
 }
 
 /** Longest wait for an aborted start, in ms. The recovery of a log cannot be cancelled, but is safe to interrupt. */

@@ -1,11 +1,5 @@
-import {
-  booleanOption,
-  checkKnownOptions,
-  invalidOption,
-  TIMER_MS_MAX,
-  wholeNumberOption,
-} from '../../base/index.ts'
-import type { TlsOptions } from '../../host/index.ts'
+import { booleanOption, checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../../base/index.ts'
+import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { type Acl, checkedAcl, OPEN_ACL } from '../core/index.ts'
 import { type Credential, checkedCredentials } from './credentials.ts'
 
@@ -65,8 +59,7 @@ export function resolveClientOptions(options: CoordinationClientOptions = {}): R
   const where = 'coordination'
   const d = COORDINATION_CLIENT_DEFAULTS
   checkKnownOptions(where, options, Object.keys(d))
-  if (options.tls !== undefined && (typeof options.tls !== 'object' || options.tls === null))
-    throw invalidOption(where, 'tls', options.tls, 'an object of TLS options')
+  if (options.tls !== undefined) checkClientTls(options.tls)
   const duration = (name: 'sessionTimeoutMs' | 'callTimeoutMs' | 'reconnectDelayMsMax'): number =>
     wholeNumberOption(where, name, options[name], d[name], 1, TIMER_MS_MAX)
   return {

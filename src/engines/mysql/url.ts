@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
-import { shown, shownError } from '../../base/index.ts'
+import { shown } from '../../base/index.ts'
+import { checkKeyMaterial, type MaterialNames, materialNames, readKeyFile } from '../../host/index.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
 
 interface MysqlTls {
@@ -34,7 +34,7 @@ const TLS_MODES: ReadonlyMap<string, TlsMode> = new Map([
   ['verifyfull', 'identity'],
 ])
 
-/** Throws `ENGINE_URL_INVALID`. */
+/** Throws `ENGINE_URL_INVALID` and `HOST_TLS_INVALID`. */
 export function parseMysqlUrl(given: string): MysqlUrl {
   const text = engineUrl(given)
   if (!URL.canParse(text))
@@ -52,9 +52,12 @@ export function parseMysqlUrl(given: string): MysqlUrl {
   }
   const socket = take(url, 'socket')
   if (socket !== undefined) url.searchParams.set('socketPath', socket.replace(/^\((.*)\)$/, '$1'))
-  const files = tlsFiles(url)
+  const { files, names } = tlsFiles(url)
   const implied = prismaTlsMode(url)
-  const mode = tlsMode(url) ?? (files.ca ? 'authority' : files.cert ? 'unverified' : implied)
+  const byFiles = files.ca !== undefined ? 'authority' : files.cert !== undefined ? 'unverified' : implied
+  const mode = tlsMode(url) ?? byFiles
+  if (mode === 'off') checkDriverTls(url)
+  else checkKeyMaterial(files, names)
   const verifyIdentity = mode === 'identity'
   const rejectUnauthorized = verifyIdentity || mode === 'authority'
   return {
@@ -84,17 +87,30 @@ function prismaTlsMode(url: URL): TlsMode {
   return accept === 'accept_invalid_certs' ? 'unverified' : 'identity'
 }
 
-function tlsFiles(url: URL): Pick<MysqlTls, 'ca' | 'cert' | 'key'> {
+/** Reads the files of the URL. Their names for messages have the URL's own spelling of each parameter. */
+function tlsFiles(url: URL): { files: Pick<MysqlTls, 'ca' | 'cert' | 'key'>; names: MaterialNames } {
   const files: { ca?: string; cert?: string; key?: string } = {}
-  for (const name of ['ca', 'cert', 'key'] as const) {
-    const path = take(url, `ssl${name}`)
-    try {
-      if (path !== undefined) files[name] = readFileSync(path, 'utf8')
-    } catch (error) {
-      throw invalidEngineUrl(url.href, `the file of ssl-${name} cannot be read: ${shownError(error)}`)
-    }
+  const names = { ca: 'ssl-ca', cert: 'ssl-cert', key: 'ssl-key' }
+  for (const part of ['ca', 'cert', 'key'] as const) {
+    const parameter = [...url.searchParams.keys()].find((each) => folded(each) === `ssl${part}`)
+    if (parameter === undefined) continue
+    const file = readKeyFile(parameter, take(url, `ssl${part}`)!, (why) => invalidEngineUrl(url.href, why))
+    files[part] = file.text
+    names[part] = file.name
   }
-  return files
+  return { files, names }
+}
+
+/** Checks the authorities in mysql2's own `ssl={"ca":…}`. Its other fields have forms that only the driver knows. */
+function checkDriverTls(url: URL): void {
+  let ssl: { readonly ca?: unknown } | null
+  try {
+    ssl = JSON.parse(url.searchParams.get('ssl') ?? 'null')
+  } catch {
+    // The name of a profile, which the driver checks.
+    return
+  }
+  checkKeyMaterial({ ca: ssl?.ca ?? undefined }, materialNames('ssl.'))
 }
 
 /** Removes a query parameter in any of its spellings (`ssl-mode`, `ssl_mode`, `sslMode`) and returns its value. */

@@ -2,6 +2,7 @@ import { loadPg } from '../driver.ts'
 import { PoolHealth } from '../pool-health.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type PostgresResult } from './cancellable-client.ts'
+import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
 const TIMED_POOL_SIZE = 10
@@ -30,7 +31,8 @@ interface TimedPool {
 /** A pool of connections to a PostgreSQL database. `settings` are options of the pool. */
 export async function openPostgresPool(url: string, settings: object = {}): Promise<PostgresPool> {
   const pg = await loadPg()
-  const pool = new pg.Pool({ ...(await postgresConfig(parsePostgresUrl(url), pg.Client)), ...settings })
+  const config = await postgresConfig(parsePostgresUrl(url), pg.Client)
+  const pool = new pg.Pool({ ...config, Client: checkingClient(pg.Client), ...settings })
   // The next query gets a new connection, or the error.
   pool.on('error', () => {})
   return pool

@@ -11,6 +11,7 @@ import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
+import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
 const CALL_TIMEOUT_MS = 5_000
@@ -73,14 +74,14 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
     return new Postgres('postgres: a client that was handed in', async () => client, false)
   }
   const url = parsePostgresUrl(to)
-  const pg = await loadPg()
+  const Client = checkingClient((await loadPg()).Client)
   return new Postgres(
     withoutCredentials(to),
     async () => {
       const socket = new Socket()
       // Every version of pg 8 takes a socket; its types name only the factory of later ones.
       const stream = socket as unknown as () => Socket
-      const client = new pg.Client({ ...(await postgresConfig(url, pg.Client)), stream })
+      const client = new Client({ ...(await postgresConfig(url, Client)), stream })
       await client.connect()
       const statements = new CancellableClient(client, to)
       return {

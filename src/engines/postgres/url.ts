@@ -1,4 +1,5 @@
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
+import { checkTlsFiles } from './tls-files.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 
@@ -21,7 +22,7 @@ interface ProbeClient {
   on(event: 'error', listener: () => void): unknown
 }
 
-/** Throws `ENGINE_URL_INVALID`. */
+/** Throws `ENGINE_URL_INVALID` and `HOST_TLS_INVALID`. */
 export function parsePostgresUrl(given: string): PostgresUrl {
   const url = engineUrl(given)
   // Not the `URL` class: it refuses `postgres://user@/database?host=/run/postgresql`.
@@ -37,6 +38,7 @@ export function parsePostgresUrl(given: string): PostgresUrl {
     )
   if (!URL.canParse(`postgres://${host}`))
     throw invalidEngineUrl(url, 'invalid host or port; write postgres://user:password@host:5432/database')
+  checkTlsFiles(url, parameters)
   const database = parameters.get('dbname')
   const start = `${origin}${database === null ? path : `/${encodeURI(database)}`}`
   const timeoutSeconds = Number(parameters.get('connect_timeout'))

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
 import { optionError, withoutCredentials } from '../../base/index.ts'
-import { checkClientTls, type TlsOptions } from '../../host/index.ts'
+import type { TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
 import { engineError } from '../errors.ts'
@@ -91,10 +91,9 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
     )
   const isSecure = /^(?:redis|valkey)s:/i.test(url)
   if (tls !== undefined && !isSecure) throw invalidEngineUrl(url, 'TLS options were given; write rediss://')
-  if (tls !== undefined) checkClientTls(tls)
   // The driver has one set of TLS options for all servers of a Cluster, and one for all Sentinels.
   const name = isSecure && topology === undefined ? serverNameOf(url) : undefined
-  const secure = isSecure ? { tls: { ...name, ...nodeTlsOptions(tls ?? {}) } } : undefined
+  const secure = isSecure ? { tls: { ...name, ...nodeTlsOptions(tls === undefined ? {} : tls) } } : undefined
   const own = { ...OWN_OPTIONS, ...(keyPrefix && { keyPrefix }) }
   const { Redis, Cluster } = await loadIoredis()
   if (topology === undefined) return () => new Redis(url.replace(/^valkey/i, 'redis'), { ...own, ...secure })

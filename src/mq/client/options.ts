@@ -79,7 +79,7 @@ export function resolveMqClientOptions(
   const number = (name: Exclude<keyof MqClientOptions, 'name' | 'tls'>, min: number, max?: number): number =>
     wholeNumberOption(WHERE, name, options[name], d[name], min, max)
   if (options.tls !== undefined) checkClientTls(options.tls)
-  const tls = url.tls ? { ...loadUrlTls(url.tls), ...options.tls } : options.tls
+  const tls = url.tls ? { ...loadUrlTls(url.tls), ...withoutUndefined(options.tls) } : options.tls
   if (url.tls) checkClientTls(tls!)
   return {
     name: options.name === undefined ? undefined : shortText('name', options.name),
@@ -100,4 +100,9 @@ export function shortText(name: string, value: unknown, reserved = 0): string {
   if (text === '' || Buffer.byteLength(text) > bytesMax)
     throw invalidOption(WHERE, name, value, `text of 1 to ${bytesMax} bytes`)
   return text
+}
+
+/** `ca: undefined` must not replace the URL's authority with the default ones. */
+function withoutUndefined(tls: TlsOptions = {}): TlsOptions {
+  return Object.fromEntries(Object.entries(tls).filter(([, value]) => value !== undefined))
 }

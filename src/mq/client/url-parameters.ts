@@ -1,7 +1,6 @@
 import { createPrivateKey } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { invalidOption, optionError, shown, shownError, TIMER_MS_MAX } from '../../base/index.ts'
-import type { TlsOptions, TlsVerification } from '../../host/index.ts'
+import { checkKeyMaterial, readKeyFile, type TlsOptions, type TlsVerification } from '../../host/index.ts'
 import { FRAME_BYTES_MIN } from '../core/index.ts'
 
 export type AuthMechanism = 'PLAIN' | 'AMQPLAIN' | 'EXTERNAL'
@@ -77,20 +76,19 @@ export function parseUrlParameters(pairs: readonly (readonly [string, string])[]
   }
 }
 
-/** Reads the files that the URL names. Throws `OPTION_INVALID`. */
-export function loadUrlTls({
-  caFile,
-  certFile,
-  keyFile = certFile,
-  keyPassword,
-  serverName,
-}: UrlTls): TlsOptions {
-  return {
-    ...(caFile !== undefined && { ca: readPem('cacertfile', caFile) }),
-    ...(certFile !== undefined && { cert: readPem('certfile', certFile) }),
-    ...(keyFile !== undefined && { key: decrypted(readPem('keyfile', keyFile), keyPassword) }),
-    ...(serverName !== undefined && { serverName }),
+/** Reads and checks the files that the URL names. Throws `OPTION_INVALID` and `HOST_TLS_INVALID`. */
+export function loadUrlTls({ caFile, certFile, keyFile, keyPassword, serverName }: UrlTls): TlsOptions {
+  const ca = readPem('cacertfile', caFile)
+  const cert = readPem('certfile', certFile)
+  // As in Erlang, the certificate's file may hold the key too.
+  const key = readPem('keyfile', keyFile) ?? cert
+  const files = {
+    ...(ca && { ca: ca.text }),
+    ...(cert && { cert: cert.text }),
+    ...(key && { key: decrypted(key.text, keyPassword) }),
   }
+  checkKeyMaterial(files, { ca: ca?.name ?? '', cert: cert?.name ?? '', key: key?.name ?? '' })
+  return { ...files, ...(serverName !== undefined && { serverName }) }
 }
 
 /** In each of these parameters 0 means that the client sets no limit. */
@@ -132,16 +130,13 @@ function tlsOf(values: ReadonlyMap<string, string>): UrlTls {
   }
 }
 
-function readPem(name: string, path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (cause) {
-    throw optionError('OPTION_INVALID', `${WHERE}: ${name} cannot be read: ${shownError(cause)}`)
-  }
+function readPem(parameter: string, path: string | undefined): ReturnType<typeof readKeyFile> | undefined {
+  if (path === undefined) return undefined
+  return readKeyFile(parameter, path, (why) => optionError('OPTION_INVALID', `${WHERE}: ${why}`))
 }
 
 function decrypted(key: string, passphrase: string | undefined): string {
-  if (passphrase === undefined) return key
+  if (passphrase === undefined || !key.includes('ENCRYPTED')) return key
   try {
     return createPrivateKey({ key, passphrase }).export({ type: 'pkcs8', format: 'pem' }).toString()
   } catch (cause) {

@@ -5,7 +5,7 @@ import {
   stringOption,
   wholeNumberOption,
 } from '../../base/index.ts'
-import type { TlsOptions } from '../../host/index.ts'
+import { checkServerTls, type TlsOptions } from '../../host/index.ts'
 import { TIMEOUT_MS_MAX } from '../core/index.ts'
 
 /** The web origins that may call the endpoint from a browser. */
@@ -95,6 +95,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   if (cors !== undefined && !isTexts(cors?.origins))
     throw invalidOption(where, 'cors', cors, 'an object such as { origins: ["https://shop.example"] }')
   if (!isTexts(hosts)) throw invalidOption(where, 'hosts', hosts, 'an array of names')
+  if (options.tls) checkServerTls(options.tls, 'http.tls')
   return {
     host: stringOption(where, 'host', options.host, d.host),
     port: number('port', 0, 65_535),

@@ -1,6 +1,12 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
-import { checkKnownOptions, invalidOption, stringOption } from '../../../base/index.ts'
-import { type Connection, checkClientTls, isLoopback, type TlsOptions } from '../../../host/index.ts'
+import { checkKnownOptions, stringOption } from '../../../base/index.ts'
+import {
+  type Connection,
+  checkClientTls,
+  checkServerSecret,
+  isLoopback,
+  type TlsOptions,
+} from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
 
 /**
@@ -25,20 +31,13 @@ export interface Transcript {
 }
 
 export const NONCE_BYTES = 32
-const SECRET_CHARS_MIN = 16
 const WHERE = 'cluster'
 const NOTHING = new Uint8Array(0)
 
 export function checkCredentials(credentials: PeerCredentials): PeerCredentials {
   checkKnownOptions(WHERE, credentials, ['secret', 'tls', 'certificateName'])
   const { secret, tls, certificateName } = credentials
-  if (secret !== undefined && (typeof secret !== 'string' || secret.length < SECRET_CHARS_MIN))
-    throw invalidOption(
-      WHERE,
-      'secret',
-      '(not shown)',
-      `${SECRET_CHARS_MIN} characters or more; generate one with: openssl rand -hex 32`,
-    )
+  if (secret !== undefined) checkServerSecret(`${WHERE}: secret`, secret)
   stringOption(WHERE, 'certificateName', certificateName, 'none')
   if (tls !== undefined) checkClientTls(tls)
   return credentials

@@ -1,5 +1,6 @@
 import { runDetached } from '../../../async-context/index.ts'
-import { booleanOption, checkKnownOptions, invalidOption } from '../../../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, optionError } from '../../../base/index.ts'
+import { secretProblem } from '../../../host/index.ts'
 import { AUTH_METHOD, type FrameFields, rpcError } from '../../core/index.ts'
 import {
   makeNonce,
@@ -8,7 +9,6 @@ import {
   SECRET_BYTES_MIN,
   type Secret,
   sameBytes,
-  secretBytes,
 } from '../../transport/challenge.ts'
 
 /** A value, or a function that returns it for each new connection, so that it can be rotated at run time. */
@@ -112,19 +112,22 @@ function current<Value extends string | Uint8Array>(given: Rotating<Value>): Val
   return typeof given === 'function' ? runDetached(given) : given
 }
 
-function checkToken(token: unknown): string {
-  if (typeof token !== 'string' || token === '' || Buffer.byteLength(token) > TOKEN_BYTES_MAX)
-    throw invalidOption(WHERE, 'token', '(not shown)', `a string of 1 to ${TOKEN_BYTES_MAX} bytes`)
-  return token
+function checkToken(token: string): string {
+  const problem =
+    secretProblem(token, 1, 'characters') ??
+    (Buffer.byteLength(token) > TOKEN_BYTES_MAX ? 'is too long' : undefined)
+  if (problem === undefined) return token
+  throw optionError(
+    'OPTION_INVALID',
+    `${WHERE}: token ${problem}; allowed: a string of 1 to ${TOKEN_BYTES_MAX} bytes`,
+  )
 }
 
-function checkSecret(secret: unknown): Secret {
-  if ((typeof secret === 'string' || secret instanceof Uint8Array) && secretBytes(secret) >= SECRET_BYTES_MIN)
-    return secret
-  throw invalidOption(
-    WHERE,
-    'secret',
-    '(not shown)',
-    `a string or bytes, at least ${SECRET_BYTES_MIN} bytes long`,
+function checkSecret(secret: Secret): Secret {
+  const problem = secretProblem(secret, SECRET_BYTES_MIN, 'bytes')
+  if (problem === undefined) return secret
+  throw optionError(
+    'OPTION_INVALID',
+    `${WHERE}: secret ${problem}; allowed: a string or bytes, at least ${SECRET_BYTES_MIN} bytes long`,
   )
 }

@@ -1,6 +1,6 @@
 import { runDetached } from '../../../async-context/index.ts'
-import { checkRecord, invalidOption, shown, shownError } from '../../../base/index.ts'
-import type { Connection, PeerCertificate } from '../../../host/index.ts'
+import { checkRecord, optionError, shown, shownError } from '../../../base/index.ts'
+import { type Connection, type PeerCertificate, secretProblem } from '../../../host/index.ts'
 import { warn as warnOf } from '../../../telemetry/index.ts'
 import { AUTH_METHOD, encodeFrame, type Frame, rpcError } from '../../core/index.ts'
 import {
@@ -60,14 +60,14 @@ export const defaultPrincipal: PrincipalOf = ({ uris, dnsNames, emails, commonNa
 export function sharedSecrets(secrets: Readonly<Record<string, Secret>>): Authenticate {
   checkRecord('sharedSecrets', 'secrets', secrets, 'an object of secrets by the names of clients')
   const known = new Map(Object.entries(secrets))
-  for (const [name, secret] of known)
-    if (secretBytes(secret) < SECRET_BYTES_MIN)
-      throw invalidOption(
-        'sharedSecrets',
-        name,
-        '(a secret)',
-        `a secret of at least ${SECRET_BYTES_MIN} bytes`,
+  for (const [name, secret] of known) {
+    const problem = secretProblem(secret, SECRET_BYTES_MIN, 'bytes')
+    if (problem !== undefined)
+      throw optionError(
+        'OPTION_INVALID',
+        `sharedSecrets: the secret of ${name} ${problem}; allowed: a secret of at least ${SECRET_BYTES_MIN} bytes`,
       )
+  }
   return (credential, { certified }) => {
     if (credential.type !== 'secret') return certified
     const secret = known.get(credential.name)
@@ -77,11 +77,17 @@ export function sharedSecrets(secrets: Readonly<Record<string, Secret>>): Authen
 
 /**
  * Returns an `authenticate` hook that accepts clients with one of these tokens, or a certificate with a principal.
- * `tokens` maps tokens to principals.
+ * `tokens` maps tokens to principals. Throws `OPTION_INVALID` for an empty token.
  */
 export function bearerTokens(tokens: Readonly<Record<string, string>>): Authenticate {
   checkRecord('bearerTokens', 'tokens', tokens, 'an object of principals by their tokens')
   const known = Object.entries(tokens)
+  for (const [token, principal] of known) {
+    // A computed key turns an unset variable into the text "undefined", which anyone could present.
+    const problem = secretProblem(token === 'undefined' ? undefined : token, 1, 'characters')
+    if (problem !== undefined)
+      throw optionError('OPTION_INVALID', `bearerTokens: the token of ${shown(principal)} ${problem}`)
+  }
   return (credential, { certified }) => {
     if (credential.type !== 'token') return certified
     // Compare all tokens, so that the timing does not reveal which one matched.
