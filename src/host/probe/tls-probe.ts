@@ -9,10 +9,10 @@ import { peerTimers } from '../world.ts'
 /** Time limit of a probe, in ms. */
 const PROBE_MS = 2_000
 /**
- * ZooKeeper's request for its version, as an HTTP request line of the length of an AMQP header. Every plain server that fenbu
- * uses answers it, if only with an error.
+ * ZooKeeper's request for its version, in the form of an HTTP request, because etcd hangs up on anything else. Every plain
+ * server that fenbu uses answers it, if only with an error.
  */
-const PLAIN_REQUEST = 'srvr\r\n\r\n'
+const PLAIN_REQUEST = 'srvr / HTTP/1.0\r\n\r\n'
 /** The first byte of a TLS alert (RFC 8446 §5.1). */
 const TLS_ALERT = 21
 /** Failed attempts on each host before a client is refused. One address may be many servers, with only one bad certificate. */
