@@ -1,17 +1,20 @@
 import { type ErrorTable, isFenbuError } from '../base/index.ts'
 import { type AccessTarget, findAccessProblem } from '../engines/index.ts'
 import { escapeControls } from './escape.ts'
+import { readTls, type TlsFlags } from './tls.ts'
+
+type ConnectionFlags = TlsFlags & { readonly url?: unknown }
 
 /**
- * Formats an error for the terminal: its message, causes, code and remedy. A certificate or a password that keeps the
- * command out of `target` comes first. The error tables are loaded only here,
- * because a command that succeeds does not need them.
+ * Formats an error for the terminal: its message, causes, code and remedy. A certificate or a password that has kept the
+ * command out of its server comes first. The error tables are loaded only here, because a command that succeeds does not
+ * need them.
  */
-export async function explain(error: unknown, target?: AccessTarget): Promise<string> {
+export async function explain(error: unknown, flags: ConnectionFlags = {}): Promise<string> {
   if (!isFenbuError(error))
     return `fenbu: ${error instanceof Error ? stackOf(error) : escapeControls(String(error))}`
 
-  const problem = await findAccessProblem(error, target)
+  const problem = await findAccessProblem(error, targetOf(flags))
   const lead = problem === undefined ? [] : [`${problem.what}; ${problem.todo}`]
   const [first, ...because] = [...lead, error.message, ...causes(error)]
 
@@ -20,6 +23,17 @@ export async function explain(error: unknown, target?: AccessTarget): Promise<st
   lines.push(`  code     ${error.code}`)
   if (remedy !== undefined) lines.push(`  fix      ${remedy}`)
   return lines.map(escapeControls).join('\n')
+}
+
+/** Undefined for a command without one `--url`, or whose TLS files are unusable. Its error then already says so. */
+function targetOf(flags: ConnectionFlags): AccessTarget | undefined {
+  if (typeof flags.url !== 'string') return undefined
+  try {
+    return { url: flags.url, tls: readTls(flags) }
+  } catch (error) {
+    if (isFenbuError(error)) return undefined
+    throw error
+  }
 }
 
 /** The line breaks between frames stay; those of the message are escaped. */

@@ -1,10 +1,8 @@
 import { Command, CommanderError } from 'commander'
 import { isFenbuError, withoutCredentials } from '../base/index.ts'
-import type { AccessTarget } from '../engines/index.ts'
 import { PACKAGE_VERSION } from '../installation/index.ts'
 import { EXIT, type ExitCode, ExitWith } from './exit.ts'
 import { printMessage } from './output.ts'
-import type { TlsFlags } from './tls.ts'
 import { VERBS } from './verbs.ts'
 
 const EXAMPLES = `
@@ -44,7 +42,7 @@ export async function run(args: readonly string[]): Promise<ExitCode> {
     await program.parseAsync(args, { from: 'user' })
     return EXIT.OK
   } catch (error) {
-    return await exitCodeOf(error, running && targetOf(running))
+    return await exitCodeOf(error, running?.opts())
   }
 }
 
@@ -54,19 +52,12 @@ async function verbsFor(args: readonly string[]): Promise<readonly Command[]> {
   return await Promise.all((named.length > 0 ? named : VERBS).map(({ load }) => load()))
 }
 
-/** The server in the command's `--url`, and how the command connects to it. */
-function targetOf(verb: Command): AccessTarget | undefined {
-  const { url, tlsCa, tlsCert, timeoutMs } = verb.opts<{ url?: unknown; timeoutMs?: number } & TlsFlags>()
-  if (typeof url !== 'string') return undefined
-  return { url, tls: (tlsCa ?? tlsCert) === undefined ? undefined : { cert: tlsCert }, timeoutMs }
-}
-
-async function exitCodeOf(error: unknown, target: AccessTarget | undefined): Promise<ExitCode> {
+async function exitCodeOf(error: unknown, flags: object | undefined): Promise<ExitCode> {
   if (error instanceof ExitWith) return error.exitCode
   // Commander has already printed the error.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE
   const { explain } = await import('./explain.ts')
-  printMessage(...(await explain(error, target)).split('\n'))
+  printMessage(...(await explain(error, flags)).split('\n'))
   return isFenbuError(error) && USAGE_CODES.test(error.code) ? EXIT.USAGE : EXIT.FAILED
 }
 

@@ -1,7 +1,14 @@
 import { FENBU_PORT_DEFAULT, isFenbuError, withoutCredentials } from '../base/index.ts'
-import { type Address, causesOf, TLS_FAULTS, type TlsFault, tlsFaultOf } from '../host/index.ts'
-import { type ClientTls, probeTls } from '../host/probe/index.ts'
+import {
+  type Address,
+  causesOf,
+  TLS_FAULTS,
+  type TlsFault,
+  type TlsOptions,
+  tlsFaultOf,
+} from '../host/index.ts'
 import { parseHosts } from './hosts.ts'
+import { probeTls } from './tls-probe.ts'
 
 /** The reason why a server does not let a command in, and the remedy in the terms of the command line. */
 export interface AccessProblem {
@@ -9,11 +16,10 @@ export interface AccessProblem {
   readonly todo: string
 }
 
-/** The URL that a command connects to, its `--tls-…` flags, and its time limit. */
+/** The URL that a command connects to, and the files of its `--tls-…` flags. */
 export interface AccessTarget {
   readonly url: string
-  readonly tls: ClientTls
-  readonly timeoutMs?: number | undefined
+  readonly tls: TlsOptions | undefined
 }
 
 const TLS_TODO: Readonly<Record<TlsFault, string>> = {
@@ -104,7 +110,7 @@ export function accessProblemOf(error: unknown): AccessProblem | undefined {
   return REFUSALS.find(([pattern]) => texts.some((text) => pattern.test(text)))?.[1]
 }
 
-/** Like `accessProblemOf`. If the server gave no answer, it also probes whether the two sides disagree about TLS. */
+/** Like `accessProblemOf`. If the server gave no answer, it also probes whether TLS is the reason. */
 export async function findAccessProblem(
   error: unknown,
   target?: AccessTarget,
@@ -113,31 +119,33 @@ export async function findAccessProblem(
   const gaveNoAnswer = causesOf(error).some((cause) => isFenbuError(cause) && NO_ANSWER.test(cause.code))
   if (known !== undefined || target === undefined || !gaveNoAnswer) return known
 
-  const { hosts, tls } = serversOf(target.url, target.tls)
-  const limit = target.timeoutMs === undefined ? {} : { timeoutMs: target.timeoutMs }
-  const found = await Promise.all(hosts.map((host) => probeTls(host, tls, limit)))
-  const mismatch = found.find((each) => each !== undefined)
-  return mismatch && tlsProblem(mismatch.fault)
+  const { hosts, tls } = serversOf(target)
+  const found = await Promise.all(hosts.map((host) => probeTls(host, tls)))
+  const fault = found.find((each) => each !== undefined)
+  return fault && tlsProblem(fault)
 }
 
-/** The servers of an engine URL, and the TLS that a client uses with them. There are none for a database or an invalid URL. */
-export function serversOf(
-  url: string,
-  given: ClientTls,
-): { readonly hosts: readonly Address[]; readonly tls: ClientTls } {
+/** The servers to probe, and the TLS that the command uses with them. There are none for a database or an invalid URL. */
+function serversOf({ url, tls }: AccessTarget): {
+  readonly hosts: readonly Address[]
+  readonly tls: TlsOptions | undefined
+} {
   const [, name = 'fenbu', hosts = ''] = /^(?:(\w+):\/\/)?([^/?]*)/.exec(withoutCredentials(url)) ?? []
   const scheme = name.toLowerCase()
-  // The parameters of a broker URL can name a client certificate.
-  const own = /[?&]certfile=/.test(url) ? { cert: true } : (given ?? {})
-  const isPlain =
-    /^(?:redis|valkey|http)$/.test(scheme) ||
-    (given === undefined && !scheme.match(/^(?:amqp|redis|valkey|http)s$/))
-  const tls = isPlain ? undefined : own
+  const none = { hosts: [], tls }
+  // The parameters of a broker URL can have TLS settings of their own, which the probe would lack.
+  if (!Object.hasOwn(PORTS, scheme) || (scheme === 'amqps' && url.includes('?'))) return none
+
+  const isAlwaysPlain = /^(?:redis|valkey|http)$/.test(scheme)
+  const isAlwaysSecure = /^(?:amqp|redis|valkey|http)s$/.test(scheme)
   try {
-    return { hosts: Object.hasOwn(PORTS, scheme) ? parseHosts(hosts, PORTS[scheme]) : [], tls }
+    return {
+      hosts: parseHosts(hosts, PORTS[scheme]),
+      tls: isAlwaysPlain ? undefined : (tls ?? (isAlwaysSecure ? {} : undefined)),
+    }
   } catch (error) {
     if (!isFenbuError(error, 'HOST_ADDRESS_INVALID')) throw error
-    return { hosts: [], tls }
+    return none
   }
 }
 

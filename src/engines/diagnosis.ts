@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { isFenbuError, normalizeUrl, onAbort, shownError, withoutCredentials } from '../base/index.ts'
+import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../base/index.ts'
 import { causesOf, type TlsOptions } from '../host/index.ts'
 import { accessProblemOf, findAccessProblem } from './access-problem.ts'
 import { openConsul } from './consul/consul.ts'
@@ -85,7 +85,7 @@ export async function examine(given: string, options: DiagnosisOptions = {}): Pr
     return { url: shown, ...(await examiner(engineUrl(url), options)) }
   } catch (error) {
     const tls = url.startsWith('amqp:') ? undefined : options.tls
-    const problem = await findAccessProblem(error, { url, tls, timeoutMs: options.timeoutMs })
+    const problem = await findAccessProblem(error, { url, tls })
     if (problem !== undefined) {
       const findings = [unfit(`${problem.what}: ${shownError(rootOf(error))}`, problem.todo)]
       return { url: shown, version: undefined, findings, accessProblem: `${problem.what}; ${problem.todo}` }
@@ -108,12 +108,8 @@ function unfit(what: string, todo: string): Finding {
 
 async function examineCoordination(url: string, { tls, ...options }: DiagnosisOptions): Promise<Report> {
   const engine = await openCoordinationEngine(url, tls && { tls })
-  // A TLS port waits for more than the four bytes of `srvr`, so the session is the first to find that it is refused.
-  const refused = new AbortController()
-  engine.ready(options).catch((error: unknown) => accessProblemOf(error) && refused.abort(error))
-  const stopListening = onAbort(options.signal, (reason) => refused.abort(reason))
   try {
-    const version = await engine.version({ ...options, signal: refused.signal })
+    const version = await engine.version(options)
     const { fullDisks } = await import('./zookeeper/findings.ts')
     const full = await fullDisks(url, tls, options)
     // A server with a full disk may refuse sessions, which would be reported as a missing quorum.
@@ -129,7 +125,6 @@ async function examineCoordination(url: string, { tls, ...options }: DiagnosisOp
     await checkLogin(engine.client.exists('/', options))
     return { version, findings: [] }
   } finally {
-    stopListening()
     await engine.close()
   }
 }

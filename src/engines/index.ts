@@ -17,8 +17,7 @@ export {
   type TlsOptions,
   tlsFaultOf,
 } from '../host/index.ts'
-export { TlsRefusals } from '../host/probe/index.ts'
-export { type AccessTarget, accessProblemOf, findAccessProblem, serversOf } from './access-problem.ts'
+export { type AccessTarget, accessProblemOf, findAccessProblem } from './access-problem.ts'
 export type { BrokerEngine } from './broker.ts'
 export { type ConsulEngine, openConsul } from './consul/consul.ts'
 export { isCatalogHidden } from './consul/findings.ts'

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
@@ -5,12 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { withUsers } from '../../src/cli/server-users.ts'
-import { connect as connectCoordination } from '../../src/coordination/index.ts'
-import { connect } from '../../src/index.ts'
-import { connectDataSets } from '../../src/kv/index.ts'
-import { connect as connectMq } from '../../src/mq/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { freePort } from '../free-port.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 const fileOf = (name) => `test/host/certificates/${name}`
@@ -18,6 +14,8 @@ const pem = (name) => readFileSync(fileOf(name), 'utf8')
 const OWN = { cert: pem('server.crt'), key: pem('server.key') }
 /** Longer than a test may take, so that a command which waits for its timeout fails the test. */
 const TIMEOUT_MS = 600_000
+/** A command waits for its timeout after a failure of TLS. The probe that follows has a time limit of its own. */
+const SHORT_MS = 100
 
 const SERVERS = {
   plain: {},
@@ -48,8 +46,9 @@ const CLIENT_COMMANDS = [
   'mq queues',
   'mq get orders',
   'mq publish orders text',
-  'tx list --database orders=sqlite:FOLDER/orders.db',
 ]
+/** It has no flag for its timeout. */
+const TX_LIST = 'tx list --database orders=sqlite:FOLDER/orders.db'
 /** These authenticate with a secret or a certificate, and not as a user. */
 const ADMIN_COMMANDS = ['cluster status', 'backup FOLDER/backup']
 
@@ -74,11 +73,11 @@ afterAll(async () => {
 const urlOf = (server, login = '') => `fenbu://${login}127.0.0.1:${servers[server].port}`
 
 /** The commands whose first line does not match, each with that line. */
-async function unexplained(commands, flags, pattern) {
+async function unexplained(commands, flags, pattern, timeoutMs = TIMEOUT_MS) {
   const found = []
   for (const command of commands) {
     const args = command.split(' ').map((word) => word.replace('FOLDER', folder))
-    const timeout = command.startsWith('tx') ? [] : ['--timeout-ms', `${TIMEOUT_MS}`]
+    const timeout = command === TX_LIST ? [] : ['--timeout-ms', `${timeoutMs}`]
     const { exitCode, stdout, stderr } = await fenbu(...args, ...flags, ...timeout)
     const [first] = (stdout + stderr).split('\n')
     if (exitCode !== EXIT.FAILED || !pattern.test(first)) found.push(`${command}: ${first}`)
@@ -86,18 +85,20 @@ async function unexplained(commands, flags, pattern) {
   return found
 }
 
-describe('the first line of each command names the cause and the remedy, without a timeout', () => {
+describe('the first line of each command names the cause and the remedy', () => {
   it.each(TLS_CAUSES)('of %s', async (_cause, server, authority, what, todo) => {
     const flags = ['--url', urlOf(server), ...(authority ? ['--tls-ca', fileOf(authority)] : [])]
     const pattern = new RegExp(`${what}.*; .*${todo}`)
-    expect(await unexplained([...CLIENT_COMMANDS, ...ADMIN_COMMANDS], flags, pattern)).toEqual([])
+    expect(await unexplained([...CLIENT_COMMANDS, ...ADMIN_COMMANDS], flags, pattern, SHORT_MS)).toEqual([])
   })
 
   it.each([
     ['a wrong password', 'nobody:wrong@', /rejects the user or the password; correct them/],
     ['no password', '', /password; .*put user:password@ into the URL/],
   ])('of %s', async (_cause, login, pattern) => {
-    expect(await unexplained(CLIENT_COMMANDS, ['--url', urlOf('users', login)], pattern)).toEqual([])
+    expect(
+      await unexplained([...CLIENT_COMMANDS, TX_LIST], ['--url', urlOf('users', login)], pattern),
+    ).toEqual([])
   })
 
   it('of a missing or wrong secret', async () => {
@@ -109,51 +110,11 @@ describe('the first line of each command names the cause and the remedy, without
   })
 })
 
-describe('an application', () => {
-  it.each(TLS_CAUSES)(
-    'learns of %s with the code of the timeout',
-    async (_cause, server, authority, what) => {
-      const url = urlOf(server)
-      const options = authority ? { tls: { ca: pem(authority) } } : {}
-      await using tree = connectCoordination(url, options)
-      await using mq = connectMq(url, options)
-      await using sets = connectDataSets(url, options)
-      const wait = { timeoutMs: TIMEOUT_MS }
-      const attempts = {
-        COORDINATION_REQUEST_TIMEOUT: () => tree.get('/', wait),
-        MQ_UNREACHABLE: () => mq.ready(wait),
-        KV_UNAVAILABLE: () => sets.ready(wait),
-        APP_ENGINE_UNREACHABLE: () => connect(url, { ...options, ...wait, registry: { cacheFolder: false } }),
-      }
-      for (const [code, attempt] of Object.entries(attempts))
-        await expect(attempt()).rejects.toMatchObject({ code, message: expect.stringContaining(what) })
-    },
-  )
-
-  it('connects if only one of its servers has a bad certificate', async () => {
-    const url = `${urlOf('expired')},127.0.0.1:${servers.secure.port}`
-    // Each client begins with a random server.
-    for (let round = 0; round < 8; round++) {
-      await using tree = connectCoordination(url, { tls: { ca: pem('ca.crt') } })
-      await expect(tree.ready({ timeoutMs: TIMEOUT_MS })).resolves.toBeUndefined()
-    }
-  })
-
-  it('keeps waiting at a proxy that hangs up until its server has started', async () => {
-    const port = await freePort()
-    let hangUps = 0
-    const proxy = createServer((socket) => {
-      socket.destroy()
-      hangUps++
-    }).listen(port, '127.0.0.1')
-    await using tree = connectCoordination(`fenbu://127.0.0.1:${port}`)
-    const outcome = tree.ready({ timeoutMs: TIMEOUT_MS }).catch((error) => error)
-
-    // Three attempts, the two connections of the probe, and a further attempt.
-    await expect.poll(() => hangUps, { timeout: 30_000 }).toBeGreaterThan(5)
-    await new Promise((resolve) => proxy.close(resolve))
-    const server = await startServer({ temporary: true, port, drainTimeoutMs: 100 })
-    onTestFinished(() => server.close())
-    expect(await outcome).toBeUndefined()
-  })
+it('a command blames no TLS setting for a proxy that hangs up', async () => {
+  const proxy = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  onTestFinished(() => void proxy.close())
+  await once(proxy, 'listening')
+  const flags = ['--url', `fenbu://127.0.0.1:${proxy.address().port}`]
+  for (const tls of [[], ['--tls-ca', fileOf('ca.crt')]])
+    expect(await unexplained(['zk ls'], [...flags, ...tls], /^fenbu: (?!the server)/, SHORT_MS)).toEqual([])
 })

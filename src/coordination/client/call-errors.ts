@@ -30,12 +30,4 @@ export const callErrors = {
       `${what}: no session with ${hosts.map(formatAddress).join(', ')} within ${timeoutMs} ms`,
       { outcome: 'not-executed', cause },
     ),
-
-  /** The code is that of the timeout which the call would otherwise wait for. */
-  tlsRefused: (what: string, hosts: readonly Address[], cause: Error): Error =>
-    coordinationError(
-      'COORDINATION_REQUEST_TIMEOUT',
-      `${what}: no session with ${hosts.map(formatAddress).join(', ')}: ${cause.message}`,
-      { outcome: 'not-executed', cause },
-    ),
 } as const

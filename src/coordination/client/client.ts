@@ -44,10 +44,7 @@ export interface CoordinationClient extends OperationMethods {
   readonly session: Session | undefined
   /** Calls the listener on every later state change. Returns a function that unsubscribes it. */
   onState(listener: (state: ClientState) => void): () => void
-  /**
-   * Resolves once a session is connected. Before the first one it fails without waiting for its timeout if a server rejects
-   * the credentials, or if all servers refuse the TLS settings.
-   */
+  /** Resolves once a session is connected. */
   ready(options?: CallOptions): Promise<void>
   /**
    * Adds credentials to this and every later connection: `addAuth({ scheme: 'digest', secret: 'user:password' })`. They

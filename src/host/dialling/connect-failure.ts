@@ -74,24 +74,9 @@ const FAULT_CODES: readonly (readonly [RegExp, TlsFault])[] = [
   [/^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/, 'tls-unsupported'],
 ]
 
-/** A failure to connect whose cause is a `TlsFault`. It is the cause of the error that a client reports. */
-export class TlsFaultError extends Error {
-  readonly fault: TlsFault
-  /** `host:port`, if a probe has found the fault. */
-  readonly server: string | undefined
-
-  constructor(fault: TlsFault, server: string | undefined, cause?: unknown) {
-    const { what, todo } = TLS_FAULTS[fault]
-    super(`${server === undefined ? '' : `${server}: `}${what} (${todo})`, { cause })
-    this.fault = fault
-    this.server = server
-  }
-}
-
 /** The fault that an error or one of its causes proves. */
 export function tlsFaultOf(error: unknown): TlsFault | undefined {
   for (const cause of causesOf(error)) {
-    if (cause instanceof TlsFaultError) return cause.fault
     // If OpenSSL fails during a write, Node reports `EPROTO`, and the reason is only in the message.
     const reason = cause.code === 'EPROTO' ? /:SSL routines:\w*:([^:]+)/.exec(cause.message)?.[1] : undefined
     const code = reason === undefined ? cause.code : `ERR_SSL_${reason.toUpperCase().replaceAll(' ', '_')}`
@@ -103,16 +88,11 @@ export function tlsFaultOf(error: unknown): TlsFault | undefined {
 
 /** The text with which a wrapping error names its cause: the TLS fault behind it, or else its message. */
 export function reasonOf(error: unknown): string {
-  const chain = causesOf(error)
-  return (chain.find((cause) => cause instanceof TlsFaultError) ?? chain[0])?.message ?? String(error)
+  const fault = tlsFaultOf(error)
+  if (fault !== undefined) return `${TLS_FAULTS[fault].what} (${TLS_FAULTS[fault].todo})`
+  return error instanceof Error ? error.message : String(error)
 }
 
-/** True if the server closed the connection, or answered with bytes that are no frame, such as a TLS alert. */
-export function isHangUp(error: unknown): boolean {
-  return causesOf(error).some(({ code }) => HANG_UP.test(String(code)))
-}
-
-const HANG_UP = /^(?:ECONNRESET|EPIPE|HOST_CONNECTION_LOST|HOST_FRAME_\w+|MQ_FRAME_ERROR)$/
 /** Bounds a chain of causes that has a cycle. */
 const CAUSES_MAX = 16
 

@@ -1,7 +1,6 @@
 import { type FenbuError, isFenbuError, shownError, sleep, withTimeout } from '../../base/index.ts'
 import { copyOf } from '../../bytes/index.ts'
 import { dial, nodeClock, nodeTimers, type TlsOptions } from '../../host/index.ts'
-import { TlsRefusals } from '../../host/probe/index.ts'
 import { type DataFrame, type DataFrameOf, kvError, readDataFrame, writeDataFrame } from '../core/index.ts'
 import type { Call } from '../data-sets/backend.ts'
 import type { FenbuUrl } from '../data-sets/url.ts'
@@ -41,9 +40,6 @@ export class DataClient {
   /** The current connection, and earlier ones that still wait for answers. */
   #connections: DataConnection[] = []
   #connecting: Promise<DataConnection> | undefined
-  readonly #tlsRefusals: TlsRefusals
-  /** Set when all servers have refused the TLS settings. A call fails if that happens while it waits. */
-  #tlsRefusal: Error | undefined
   #nextHost = 0
   #usedMs = 0
   #isClosed = false
@@ -51,9 +47,6 @@ export class DataClient {
   constructor(url: FenbuUrl, tls: TlsOptions | undefined) {
     this.#url = url
     this.#tls = tls
-    this.#tlsRefusals = new TlsRefusals(url.hosts, tls, (reason) => {
-      this.#tlsRefusal = reason
-    })
   }
 
   async call<Type extends DataFrame['type']>(
@@ -63,7 +56,6 @@ export class DataClient {
   ): Promise<DataFrameOf<Type>> {
     const isWrite = request.type === 'write' || request.type === 'apUpdate'
     const deadlineMs = nodeClock.monotonicMs() + timeoutMs
-    const earlierRefusal = this.#tlsRefusal
     let last: FenbuError | undefined
     for (let leftMs = timeoutMs; leftMs > 0; leftMs = deadlineMs - nodeClock.monotonicMs()) {
       signal?.throwIfAborted()
@@ -82,11 +74,6 @@ export class DataClient {
         if (last === undefined || error.code !== 'KV_TIMEOUT') last = error
       }
       this.#checkOpen()
-      const refusal = this.#tlsRefusal
-      if (refusal !== undefined && refusal !== earlierRefusal)
-        throw kvError('KV_UNAVAILABLE', `no server handled the request: ${refusal.message}`, {
-          cause: refusal,
-        })
       await sleep(nodeTimers, RETRY_MS)
     }
     throw kvError(
@@ -98,7 +85,6 @@ export class DataClient {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#tlsRefusals.stop()
     await this.#connecting?.catch(() => undefined)
     for (const connection of this.#connections) connection.close()
   }
@@ -160,11 +146,8 @@ export class DataClient {
       answer = await connection.ask({ type: 'hello', credentials }, connectTimeoutMs)
     } catch (cause) {
       connection?.close()
-      this.#tlsRefusals.failed(cause)
       throw kvError('KV_UNAVAILABLE', isFenbuError(cause) ? cause.message : shownError(cause), { cause })
     }
-    this.#tlsRefusals.stop()
-    this.#tlsRefusal = undefined
     if (answer.type === 'failed') {
       connection.close()
       throw failureOf(answer)

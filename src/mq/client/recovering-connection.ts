@@ -1,13 +1,5 @@
 import { boundedWait, type FenbuError, type Timer } from '../../base/index.ts'
-import {
-  type Address,
-  dial,
-  HostRotation,
-  nodeDialWorld,
-  type Protocol,
-  type TlsOptions,
-} from '../../host/index.ts'
-import { TlsRefusals } from '../../host/probe/index.ts'
+import { type Address, dial, HostRotation, type Protocol, type TlsOptions } from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
 import { brokerFrameBytes } from '../core/index.ts'
 import { BrokerLink, isRefusal } from './broker-link.ts'
@@ -61,8 +53,6 @@ export class RecoveringConnection {
   readonly #log: ConnectionLog
   readonly #listeners = new Set<ConnectionListener>()
   readonly #waiters = new Set<Waiter>()
-  /** Undefined on a simulated network, which has no TLS and cannot be probed. */
-  readonly #tlsRefusals: TlsRefusals | undefined
   #attempt: AbortController | undefined
   #backoff: Timer | undefined
   /** The current link, open or still in its handshake. */
@@ -83,15 +73,6 @@ export class RecoveringConnection {
     this.#world = world
     this.#log = new ConnectionLog('amqp', setup.url.shown)
     this.#hosts = new HostRotation(setup.url.hosts, world.random, setup.reconnectDelayMsMax)
-    if (world.connect === nodeDialWorld.connect)
-      this.#tlsRefusals = new TlsRefusals(setup.url.hosts, setup.tls, (cause) => {
-        const error = mqClientError(
-          'MQ_UNREACHABLE',
-          `could not connect to ${setup.url.shown}: ${cause.message}`,
-          { cause },
-        )
-        for (const { failed } of [...this.#waiters]) failed(error)
-      })
   }
 
   get state(): ConnectionState {
@@ -155,7 +136,6 @@ export class RecoveringConnection {
   /** Closes the link gracefully and stops reconnecting. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#tlsRefusals?.stop()
     this.#attempt?.abort(closedError())
     this.#backoff?.cancel()
     for (const { failed } of [...this.#waiters]) failed(closedError())
@@ -165,10 +145,9 @@ export class RecoveringConnection {
   /** The error for a caller that has waited `timeoutMs` for the connection. */
   unreachable(timeoutMs: number): FenbuError {
     const { url } = this.#setup
-    const cause = this.#tlsRefusals?.latest ?? this.#problem
-    const why = cause ? `: ${cause.message}` : ''
+    const why = this.#problem ? `: ${this.#problem.message}` : ''
     return mqClientError('MQ_UNREACHABLE', `could not connect to ${url.shown} within ${timeoutMs} ms${why}`, {
-      cause,
+      cause: this.#problem,
     })
   }
 
@@ -222,7 +201,6 @@ export class RecoveringConnection {
 
   #opened(link: BrokerLink): void {
     this.#isOpen = true
-    this.#tlsRefusals?.stop()
     this.#log.connected()
     this.#product = link.product
     this.#blockedBy = undefined
@@ -253,7 +231,6 @@ export class RecoveringConnection {
     // Without a quorum most hosts are down, and only the reply of the remaining one names the cause.
     this.#problem = this.#brokerClose?.reason ?? error
     this.#log.lost(error)
-    this.#tlsRefusals?.failed(error)
     if (isRefusal(error)) {
       for (const listener of [...this.#listeners]) listener.refused(error)
       for (const { failed } of [...this.#waiters]) failed(error)

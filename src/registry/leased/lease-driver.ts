@@ -1,5 +1,5 @@
 import { type BackgroundTask, boundedWait, isFenbuError } from '../../base/index.ts'
-import { nodeTimers, serversOf, TlsRefusals } from '../../engines/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
 import { decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, OwnRecord, ReaderEvents, RegistryDriver } from '../driver.ts'
@@ -30,7 +30,6 @@ export class LeaseDriver implements RegistryDriver {
   readonly #log: ConnectionLog
   readonly #timeoutMs: number
   readonly #prober: BackgroundTask
-  readonly #tlsRefusals: TlsRefusals
   readonly #listeners = new Set<() => void>()
   /** Callers of `ready`. */
   readonly #waiters = new Set<{ resolve(): void; reject(error: unknown): void }>()
@@ -47,10 +46,6 @@ export class LeaseDriver implements RegistryDriver {
     this.#options = options
     this.#log = new ConnectionLog('registry', store.url)
     this.#timeoutMs = Math.min(TIMEOUT_MS_MAX, Math.max(TIMEOUT_MS_MIN, renewMs))
-    const { hosts, tls } = serversOf(store.url, options.tls)
-    this.#tlsRefusals = new TlsRefusals(hosts, tls, (reason) => {
-      for (const waiter of this.#waiters) waiter.reject(reason)
-    })
     this.#prober = registryTask({
       run: (signal) => this.#probe(signal),
       failed: (error) => this.#failed(error as Error),
@@ -129,7 +124,6 @@ export class LeaseDriver implements RegistryDriver {
   }
 
   async close(): Promise<void> {
-    this.#tlsRefusals.stop()
     await this.#prober.stop()
     this.state = 'down'
     const closed = registryError('REGISTRY_CLOSED', `the registry ${this.url} was closed`)
@@ -144,7 +138,6 @@ export class LeaseDriver implements RegistryDriver {
     if (this.state === 'down') this.#sessions++
     if (this.state !== 'connected') this.#connections++
     this.#log.connected()
-    this.#tlsRefusals.stop()
     this.#enter('connected')
     for (const waiter of this.#waiters) waiter.resolve()
     return this.repairIntervalMs
@@ -153,7 +146,6 @@ export class LeaseDriver implements RegistryDriver {
   #failed(error: Error): void {
     this.problem = error
     this.#log.lost(error)
-    this.#tlsRefusals.failed(error)
     const isExpired = performance.now() - this.#answeredMs > this.#options.sessionTimeoutMs
     this.#enter(isExpired ? 'down' : 'suspended')
     if (this.isRefusal(error)) for (const waiter of this.#waiters) waiter.reject(error)

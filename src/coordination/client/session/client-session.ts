@@ -1,7 +1,6 @@
 import { boundedWait, type Clock, onAbort, TIMER_MS_MAX, type Timers } from '../../../base/index.ts'
 import { type ByteReader, ByteWriter } from '../../../bytes/index.ts'
 import { Alarm, type Connection, nodeClock, nodeTimers } from '../../../host/index.ts'
-import { TlsRefusals } from '../../../host/probe/index.ts'
 import {
   ANY_WATCH,
   type CallOptions,
@@ -58,9 +57,8 @@ export class ClientSession {
   readonly #scratch = new ByteWriter(512)
   readonly #listeners = new Listeners<ClientState>()
   readonly #authentication: Authentication
-  /** Notified when a server rejects the credentials, or all refuse the TLS settings, before the first session is connected. */
+  /** Notified when a server rejects the credentials before the first session is connected. */
   readonly #refusals = new Listeners<Error>()
-  readonly #tlsRefusals: TlsRefusals
   readonly #closed: Promise<void>
   #resolveClosed: () => void = () => {}
   #link: ServerLink | undefined
@@ -78,9 +76,6 @@ export class ClientSession {
     this.watches = new Watches(chroot)
     this.#calls = new CallQueue(options)
     this.#connector = new Connector(url, options)
-    this.#tlsRefusals = new TlsRefusals(url.hosts, options.tls, (reason) =>
-      this.#refuseWaiting((what) => callErrors.tlsRefused(what, url.hosts, reason)),
-    )
     this.#authentication = new Authentication([...url.credentials, ...options.credentials])
     this.#alarm = new Alarm(this.#clock, this.#timers, () => this.#tick())
     this.#machine = new SessionMachine({
@@ -260,7 +255,6 @@ export class ClientSession {
       (connection) => this.#opened(connection),
       (error) => {
         this.#lastFailure = error
-        this.#tlsRefusals.failed(error)
         this.#step((nowMs, out) => this.#machine.disconnected(nowMs, out))
       },
     )
@@ -295,15 +289,12 @@ export class ClientSession {
       this.#authenticated()
       return
     }
-    if (isWanted && this.state === 'connecting') this.#refuseWaiting(() => refusal)
+    if (isWanted && this.state === 'connecting') {
+      for (const call of this.#calls.takeWaiting()) call.fail(refusal)
+      this.#refusals.notify(refusal)
+    }
     this.#linkEnded(this.#link!.drop(refusal.message))
     this.#step((nowMs, out) => this.#machine.disconnected(nowMs, out))
-  }
-
-  /** Fails the callers that wait for the first session. */
-  #refuseWaiting(errorOf: (what: string) => Error): void {
-    for (const call of this.#calls.takeWaiting()) call.fail(errorOf(call.what))
-    this.#refusals.notify(errorOf('ready'))
   }
 
   #control(send: (link: ServerLink, nowMs: number) => void): void {
@@ -387,7 +378,6 @@ export class ClientSession {
 
   #enter(state: ClientState): void {
     this.#states.push(state)
-    if (state !== 'connecting') this.#tlsRefusals.stop()
     if (state === 'lost')
       for (const call of this.#calls.takeWaiting()) call.fail(callErrors.sessionLost(call, this.#lastFailure))
     if (state !== 'closed') return
@@ -437,7 +427,6 @@ export class ClientSession {
       reply: (xid, error, reader) => this.#reply(xid, error, reader),
       closed: (reason) => {
         this.#linkEnded(reason)
-        this.#tlsRefusals.failed(reason)
         this.#step((nowMs, out) => this.#machine.disconnected(nowMs, out))
       },
     }
@@ -487,12 +476,7 @@ export class ClientSession {
   }
 
   #unreachable(what: string, timeoutMs: number): Error {
-    return callErrors.unreachable(
-      what,
-      timeoutMs,
-      this.#url.hosts,
-      this.#tlsRefusals.latest ?? this.#lastFailure,
-    )
+    return callErrors.unreachable(what, timeoutMs, this.#url.hosts, this.#lastFailure)
   }
 }
 
