@@ -79,7 +79,7 @@ const REFUSALS: readonly (readonly [RegExp, AccessProblem])[] = [
 
 /** The codes of a server that has hung up or stayed silent. */
 const NO_ANSWER =
-  /_(?:UNREACHABLE|UNAVAILABLE|REQUEST_TIMEOUT|CONNECT_FAILED|CONNECTION_LOS[ST]|MANAGEMENT_FAILED)$/
+  /_(?:UNREACHABLE|UNAVAILABLE|REQUEST_TIMEOUT|CONNECT_(?:FAILED|TIMEOUT)|CONNECTION_LOS[ST]|MANAGEMENT_FAILED)$|^CLUSTER_UNKNOWN$/
 
 /** Default ports of the schemes whose TLS begins with the connection. A database negotiates it, and reports a mismatch. */
 const PORTS: Readonly<Record<string, number>> = {
