@@ -3,7 +3,7 @@
 // error. No message of this file contains the material.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import { optionError } from '../base/index.ts'
 import { hostError } from './errors.ts'
@@ -17,6 +17,8 @@ export type MaterialNames = Readonly<Record<Part, string>>
 export type TlsMaterial = { readonly [part in Part]?: Buffer }
 
 const SERVER_SECRET_CHARS_MIN = 16
+/** Limit on a file. The bundle of all public authorities has about 220 KiB. */
+const FILE_MIB_MAX = 16
 const LABEL = '(?:TRUSTED |X509 )?CERTIFICATE'
 const AFTER_CERTIFICATE = new RegExp(`(?<=^-----END ${LABEL}-----.*\\r*\\n)`, 'm')
 /** Also matches an indented line, which OpenSSL would skip together with its certificate. */
@@ -98,13 +100,33 @@ export function readKeyFile(
   if (path.trim() === '') throw invalid(`${option} is empty; give the path of a file, or leave it out`)
   const isPath = !NOT_A_PATH.test(path)
   const name = isPath ? `${option} ${path}` : option
+  let text: string | undefined
   try {
-    return { name, text: readFileSync(path, 'utf8') }
+    text = readBounded(path)
   } catch (error) {
     // The error is not kept as the cause, because it quotes the path.
     const { code = 'unknown error' } = error as NodeJS.ErrnoException
     const reason = isPath ? (READ_FAILURES[code] ?? code) : 'it takes the path of a file, not its content'
     throw invalid(`${name} cannot be read: ${reason}`)
+  }
+  if (text === undefined) throw invalid(`${name} exceeds the limit of ${FILE_MIB_MAX} MiB`)
+  return { name, text }
+}
+
+/** Returns undefined for a file above the limit. It may be a pipe, whose size is unknown. */
+function readBounded(path: string): string | undefined {
+  const bytes = Buffer.allocUnsafe(FILE_MIB_MAX * 2 ** 20 + 1)
+  const file = openSync(path, 'r')
+  try {
+    let length = 0
+    while (length < bytes.length) {
+      const count = readSync(file, bytes, length, bytes.length - length, null)
+      if (count === 0) return bytes.toString('utf8', 0, length)
+      length += count
+    }
+    return undefined
+  } finally {
+    closeSync(file)
   }
 }
 

@@ -102,6 +102,7 @@ const PATHS = [
   ...CONTENTS.map(([part, content, problem]) => [part, file(content), problem]),
   ['ca', '', 'is empty'],
   ['ca', folder, 'it is a directory'],
+  ['ca', file('#'.repeat(16 * 2 ** 20 + 1)), 'exceeds the limit of 16 MiB'],
   ['cert', join(folder, 'missing'), 'it does not exist'],
   ['key', GOOD.key, 'it takes the path of a file'],
 ]
@@ -166,7 +167,7 @@ describe('unusable certificates and keys are refused as the option of', () => {
     ...forSchemes('ids', ['fenbu', 'etcd'], (url, options) =>
       using(connectIds(url, options), (ids) => ids.snowflakes('order')),
     ),
-    ...forSchemes('sessions', ['fenbu'], connectSessions),
+    ...forSchemes('sessions', ['fenbu', 'rediss'], connectSessions),
     ...forSchemes('a registry', ['fenbu', 'etcd', 'consul', 'rediss'], openRegistry),
     ...forSchemes('Dubbo', ['zookeeper'], openDubboRegistry),
     ...forSchemes('Spring Cloud', ['eureka', 'consul', 'zookeeper'], openSpringRegistry),
