@@ -95,9 +95,12 @@ async function open(
 
   const dataSets = targets.kv === undefined ? undefined : await openDataSets(targets.kv, embedded, options)
 
+  const sessionTls =
+    targets.session === targets.registry ? registryTls(targets.registry, options).tls : undefined
+
   const engines = {
     dataSets,
-    sessions: new AppSessions(targets.session, embedded, options),
+    sessions: new AppSessions(targets.session, embedded, options, sessionTls),
     coordination,
     registry,
     hasRegistry: targets.hasRegistry,

@@ -35,7 +35,8 @@ export interface ConnectOptions {
    */
   readonly drainTimeoutMs?: number
   /**
-   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `amqps:` URLs, and for `rediss:` as registry or limit store:
+   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `amqps:` URLs, and for `rediss:` as registry or limit store.
+   * Locks and sessions on the registry's Redis use it too.
    * `ca` verifies the server, `cert` and `key` identify the client.
    * Calls between services use `provide.tls` and `consume.tls` instead.
    */

@@ -1,4 +1,5 @@
 import { checkRecord, normalizeUrl } from '../base/index.ts'
+import type { TlsOptions } from '../engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
@@ -22,17 +23,21 @@ export class AppSessions {
   readonly #target: SessionsTarget | undefined
   readonly #embedded: EmbeddedServers
   readonly #options: ResolvedConnectOptions
+  readonly #tls: TlsOptions | undefined
   readonly #clients = new Set<Promise<{ close(): Promise<void> }>>()
   #isClosed = false
 
+  /** `tlsOfRegistry` is given if the store is also the registry. Any other Redis may have a public certificate. */
   constructor(
     target: SessionsTarget | undefined,
     embedded: EmbeddedServers,
     options: ResolvedConnectOptions,
+    tlsOfRegistry: TlsOptions | undefined,
   ) {
     this.#target = target
     this.#embedded = embedded
     this.#options = options
+    this.#tls = typeof target === 'string' && /^fenbu:/i.test(target) ? options.tls : tlsOfRegistry
   }
 
   open<Data extends object>(options: SessionsOptions<Data> = {}): Promise<Sessions<Data>> {
@@ -57,9 +62,8 @@ export class AppSessions {
         'this application has no session store: name it in connect({ session: URL, … })',
       )
     const to = typeof target === 'string' ? await this.#embedded.resolve(target) : target
-    const { createTables, tls } = this.#options
+    const { createTables } = this.#options
     const { connect } = await import('../session/index.ts')
-    // An embedded server listens on loopback without TLS.
-    return connect(to, { createTables, ...(tls && to === target && { tls }), ...options })
+    return connect(to, { createTables, ...(this.#tls && { tls: this.#tls }), ...options })
   }
 }

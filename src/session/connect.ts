@@ -24,7 +24,7 @@ export async function connect<Data extends object = SessionData>(
   const backend = await openBackend(target, resolved)
   let legacy: LegacyStore | undefined
   try {
-    legacy = resolved.takeOver && (await LegacyStore.open(resolved.takeOver, target, resolved.timeoutMs))
+    legacy = resolved.takeOver && (await LegacyStore.open(resolved.takeOver, target, resolved))
     await legacy?.probe(PROBE)
     await backend.read(PROBE).catch((cause) => {
       throw isFenbuError(cause, 'ENGINE_TABLE_MISSING')

@@ -58,7 +58,7 @@ export interface SessionsOptions<Data extends object = SessionData> {
   readonly sweepIntervalMs?: number
   /** Creates the SQL table if it is missing. With false, that is an error: see `fenbu schema`. Default true. */
   readonly createTables?: boolean
-  /** TLS for a `fenbu:` URL. Other stores take their TLS settings from the URL. */
+  /** Enables TLS for `fenbu:`, and configures it for `rediss:`. SQL stores take their TLS settings from the URL. */
   readonly tls?: TlsOptions
   /** Takes over the sessions of connect-redis on first use. Default: off. */
   readonly takeOver?: TakeOverOptions

@@ -1,7 +1,8 @@
 import { invalidOption } from '../base/index.ts'
 import { openRedis, type RedisEngine, type RedisScript, redisScript } from '../engines/index.ts'
 import { warn } from '../telemetry/index.ts'
-import { redisOf, type SessionsTarget } from './backends/open-backend.ts'
+import type { BackendOptions } from './backends/backend.ts'
+import { redisOf, redisTls, type SessionsTarget } from './backends/open-backend.ts'
 import {
   GENERATION_PROPERTY,
   generationOf,
@@ -44,16 +45,18 @@ export class LegacyStore {
   static async open(
     options: TakeOverOptions,
     store: SessionsTarget,
-    timeoutMs: number,
+    { timeoutMs, tls }: BackendOptions,
   ): Promise<LegacyStore> {
     const redis = redisOf(options.from ?? store)
     if (!redis) {
       const allowed = 'the redis: URL that connect-redis uses, or { redis: client }'
       throw invalidOption('sessions: takeOver', 'from', options.from && 'another URL', allowed)
     }
-    const clients = [await openRedis(redis)]
+    // `tls` describes the store, and `from` may be a server of another authority.
+    const ownTls = options.from === undefined ? redisTls(redis, tls) : undefined
+    const clients = [await openRedis(redis, ownTls)]
     const unprefixed = typeof redis === 'string' && withoutKeyPrefix(redis)
-    if (unprefixed) clients.push(await openRedis(unprefixed))
+    if (unprefixed) clients.push(await openRedis(unprefixed, ownTls))
     return new LegacyStore(clients, options, timeoutMs)
   }
 

@@ -1,5 +1,5 @@
 import { checkKnownOptions, invalidOption, normalizeUrl, withoutCredentials } from '../../base/index.ts'
-import { engineError, engineUrl, type RedisClient } from '../../engines/index.ts'
+import { engineError, engineUrl, type RedisClient, type TlsOptions } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 
 /** A Redis or Valkey URL, or the application's `ioredis` client, which may use Sentinel or be a `Cluster`. */
@@ -14,7 +14,11 @@ const EXAMPLES =
 /** Creates the back end of a target and loads its driver, without contacting it. */
 export async function openBackend(target: SessionsTarget, options: BackendOptions): Promise<Backend> {
   const redis = redisOf(target)
-  if (redis !== undefined) return (await import('./redis.ts')).openRedisBackend(redis, options)
+  if (redis !== undefined)
+    return (await import('./redis.ts')).openRedisBackend(redis, {
+      ...options,
+      tls: redisTls(redis, options.tls),
+    })
   const url = engineUrl(target as string | URL)
   switch (/^[a-z][a-z0-9+.-]*(?=:)/i.exec(url)?.[0].toLowerCase()) {
     case 'fenbu':
@@ -54,6 +58,11 @@ export function redisOf(target: SessionsTarget): string | RedisClient | undefine
       'an ioredis client; if you use node-redis, pass the URL instead',
     )
   return to.redis
+}
+
+/** The option `tls` applies to `rediss:` and `valkeys:`. Another URL is unencrypted, and a client has its own settings. */
+export function redisTls(redis: string | RedisClient, tls: TlsOptions | undefined): TlsOptions | undefined {
+  return typeof redis === 'string' && /^(?:redis|valkey)s:/i.test(redis) ? tls : undefined
 }
 
 function shownUrl(url: string): string {

@@ -58,9 +58,9 @@ const LIST = redisScript(`return redis.call('zrange', KEYS[1], 0, -1)`)
  */
 export async function openRedisBackend(
   to: string | RedisClient,
-  { timeoutMs }: BackendOptions,
+  { timeoutMs, tls }: BackendOptions,
 ): Promise<Backend> {
-  const redis = await openRedis(to)
+  const redis = await openRedis(to, tls)
   const options = { timeoutMs }
   const readOne = batched(async (keys: readonly string[]) => {
     const values = (await redis.run(READ, keys, [], options)) as unknown[]
