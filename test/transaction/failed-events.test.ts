@@ -175,7 +175,7 @@ it('the metrics have the age of the oldest event, and an event that is gone leav
     'without a relay': hours(2),
   })
   expect(outbox.problems).toHaveLength(1)
-  db.exec('delete from fenbu_event')
+  db.exec('delete from fenbu_event; delete from fenbu_outbox')
   await advance(1_001)
   expect([outbox.problems, db.prepare('select 1 from fenbu_outbox_failure').all()]).toEqual([[], []])
 })
