@@ -8,6 +8,7 @@ import {
   tlsFaultOf,
 } from '../host/index.ts'
 import { parseHosts } from './hosts.ts'
+import { sqlLoginFaultOf } from './sql-errors.ts'
 import { probeTls } from './tls-probe.ts'
 
 /** The reason why a server does not let a command in, and the remedy in the terms of the command line. */
@@ -50,7 +51,7 @@ const WRONG_SECRET: AccessProblem = {
   todo: 'give both sides the same --users, --cluster-secret-file, --admin-secret-file or --cluster-certificate-name',
 }
 
-/** Refusals by `code: message` of an error or of one of its causes. Most engines have no code for them. */
+/** Refusals by `code: message` of an error or of one of its causes. Most engines have no code for them. Those of databases are in `sql-errors.ts`. */
 const REFUSALS: readonly (readonly [RegExp, AccessProblem])[] = [
   // fenbu and ZooKeeper.
   [/^COORDINATION_SASL_REQUIRED:/, NO_PASSWORD],
@@ -65,16 +66,6 @@ const REFUSALS: readonly (readonly [RegExp, AccessProblem])[] = [
   // Consul.
   [/^ENGINE_REFUSED: consul:.*\(HTTP status 403\)$/s, WRONG_TOKEN],
   [/^ENGINE_REFUSED:.*an HTTP request to an HTTPS server/, tlsProblem('tls-required')],
-  // PostgreSQL.
-  [/^: SASL: .*client password must be a/, NO_PASSWORD],
-  [/^28P01:|^28000: role .* does not exist/, WRONG_PASSWORD],
-  [/^28000: connection requires a valid client certificate/, tlsProblem('client-certificate')],
-  [/^: The server does not support SSL connections/, tlsProblem('tls-unsupported')],
-  // MySQL and MariaDB.
-  [/^ER_ACCESS_DENIED_ERROR:.*using password: NO/, NO_PASSWORD],
-  [/^ER_ACCESS_DENIED_(?:NO_PASSWORD_)?ERROR:/, WRONG_PASSWORD],
-  [/^HANDSHAKE_NO_SSL_SUPPORT:/, tlsProblem('tls-unsupported')],
-  [/^\w*: Connections using insecure transport are prohibited/, tlsProblem('tls-required')],
 ]
 
 /** The codes of a server that has hung up or stayed silent. */
@@ -105,6 +96,11 @@ export function accessProblemOf(error: unknown): AccessProblem | undefined {
     return undefined
   const fault = tlsFaultOf(error)
   if (fault !== undefined) return tlsProblem(fault)
+
+  const login = causesOf(error).map(sqlLoginFaultOf).find(Boolean)
+  if (login === 'no-password') return NO_PASSWORD
+  if (login === 'wrong-password') return WRONG_PASSWORD
+  if (login !== undefined) return tlsProblem(login)
 
   const texts = causesOf(error).map(({ code = '', message }) => `${code}: ${message}`)
   return REFUSALS.find(([pattern]) => texts.some((text) => pattern.test(text)))?.[1]

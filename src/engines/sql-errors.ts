@@ -104,6 +104,28 @@ export function isSocketError(error: unknown): boolean {
   return Number(Object(error).errno) < 0
 }
 
+type LoginFault = 'no-password' | 'wrong-password' | 'client-certificate' | 'tls-required' | 'tls-unsupported'
+
+/** By `code: message`. The drivers' own errors have no code. */
+const LOGIN_FAULTS: readonly (readonly [RegExp, LoginFault])[] = [
+  // PostgreSQL
+  [/^: SASL: .*client password must be a/, 'no-password'],
+  [/^28P01:|^28000: role .* does not exist/, 'wrong-password'],
+  [/^28000: connection requires a valid client certificate/, 'client-certificate'],
+  [/^: The server does not support SSL connections/, 'tls-unsupported'],
+  // MySQL and MariaDB
+  [/^ER_ACCESS_DENIED_ERROR:.*using password: NO/, 'no-password'],
+  [/^ER_ACCESS_DENIED_(?:NO_PASSWORD_)?ERROR:/, 'wrong-password'],
+  [/^HANDSHAKE_NO_SSL_SUPPORT:/, 'tls-unsupported'],
+  [/^\w*: Connections using insecure transport are prohibited/, 'tls-required'],
+]
+
+/** The reason for which PostgreSQL, MySQL or MariaDB has refused a login, if the error shows it. */
+export function sqlLoginFaultOf(error: unknown): LoginFault | undefined {
+  const { code = '', message }: DriverError = Object(error)
+  return LOGIN_FAULTS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1]
+}
+
 /** Rebuilds a driver's error from its code and message, which is all that some ORMs keep. */
 export function sqlErrorFromCode(code: string, message: string | undefined, cause: unknown): Error {
   // An SQLSTATE has five characters; error numbers of MySQL have four digits.

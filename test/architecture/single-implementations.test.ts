@@ -79,6 +79,7 @@ const OTHER_NUMBERS = {
   // Type OIDs.
   'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802],
   // Default ports.
+  'engines/access-problem.ts': [2181, 2379],
   'engines/etcd/etcd.ts': [2379],
   'engines/mssql.ts': [1433],
   // A bit mask, and ten years in days.
