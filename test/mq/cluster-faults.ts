@@ -28,6 +28,11 @@ class Flow {
   readonly confirmed = new Set<number>()
   /** The numbers in the order of their first delivery. */
   readonly delivered = new Set<number>()
+  /**
+   * Confirmed and not yet delivered. Computing it from a million numbers at each poll would block the event loop for longer
+   * than the heartbeat, so that the consumers could never drain their queues.
+   */
+  readonly missing = new Set<number>()
   readonly violations: string[] = []
   duplicates = 0
   isPublishing = true
@@ -56,7 +61,7 @@ class Flow {
             const body = Buffer.from(`${number}`.padEnd(BODY_BYTES))
             channel.sendToQueue(this.#queue, body, { persistent: true }, (error) => {
               inFlight--
-              if (!error) this.confirmed.add(number)
+              if (!error) this.#confirm(number)
               else if (/nacked/.test(error.message)) this.violations.push(`${number} got a nack`)
             })
           }
@@ -80,6 +85,7 @@ class Flow {
             if (!message.fields.redelivered) this.violations.push(`${number} came again without the flag`)
           }
           this.delivered.add(number)
+          this.missing.delete(number)
           channel.ack(message)
         })
         while (isOpen()) await delay(BATCH_MS)
@@ -87,8 +93,9 @@ class Flow {
     )
   }
 
-  get missing() {
-    return [...this.confirmed].filter((number) => !this.delivered.has(number))
+  #confirm(number) {
+    this.confirmed.add(number)
+    if (!this.delivered.has(number)) this.missing.add(number)
   }
 
   /** An unconfirmed message may arrive at any time, for example from a relay that was frozen. */
@@ -168,7 +175,7 @@ export async function survivesFaults(faults, consensus = 'raft') {
 
   for (const flow of flows) flow.isPublishing = false
   await Promise.all(running.filter((_, at) => at % 2 === 0))
-  await expect.poll(() => flows.flatMap(({ missing }) => missing), { interval: 200 }).toEqual([])
+  await expect.poll(() => flows.flatMap(({ missing }) => [...missing]), { interval: 200 }).toEqual([])
   expect(flows.flatMap(({ reordered }) => reordered)).toEqual([])
   expect(flows.flatMap(({ violations }) => violations)).toEqual([])
   expect(
