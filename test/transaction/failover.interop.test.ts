@@ -108,8 +108,11 @@ it('concludes nothing from a standby that lags, and completes every commit after
   // The standby shows none of them, and each coordinator keeps asking.
   const standby = poolOf(pair.url)
   expect(await names(standby)).toEqual([])
-  for (const transactions of [withAgent, withPivot, withBranch])
+  const reported = [withAgent, withPivot, withBranch].map(async (transactions) => {
     await expect.poll(() => transactions.problems.join()).toMatch(/read-only transaction|during recovery/)
+  })
+  // A run that concludes a rollback rejects.
+  await Promise.race([Promise.all(reported), runs])
 
   // The other checks refuse it too.
   const database = databaseOf('standby', standby)

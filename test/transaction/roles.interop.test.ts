@@ -93,7 +93,9 @@ describe('a request that switches to the role of its tenant', () => {
         await (kind === 'a pivot' ? tx.call(step, null) : asTenant(tx, right))
       })
 
-      await expect.poll(async () => (await admin.left.query('table audit')).rows).toEqual([{ role: tenant }])
+      const audited = async () => (await admin.left.query('table audit')).rows
+      await expect.poll(audited).toHaveLength(1)
+      expect(await audited()).toEqual([{ role: tenant }])
       // A saga that its pivot has decided has no decision in the log.
       await expect.poll(() => confirmed).toEqual(kind === 'a pivot' ? [[{ decision: null }]] : [])
     },
