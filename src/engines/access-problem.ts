@@ -42,6 +42,10 @@ const WRONG_PASSWORD: AccessProblem = {
   what: 'the server rejects the user or the password',
   todo: 'correct them, or put user:password@ into the URL if it has none',
 }
+const UNCHECKED_PASSWORD: AccessProblem = {
+  what: 'the server rejects the user or the password, or needs TLS to check them',
+  todo: 'correct them, or add ssl-mode=REQUIRED to the URL if they are right',
+}
 const WRONG_TOKEN: AccessProblem = {
   what: 'the token is missing, unknown or not permitted',
   todo: 'put a valid one into the URL: consul://token@host',
@@ -100,6 +104,7 @@ export function accessProblemOf(error: unknown): AccessProblem | undefined {
   const login = causesOf(error).map(sqlLoginFaultOf).find(Boolean)
   if (login === 'no-password') return NO_PASSWORD
   if (login === 'wrong-password') return WRONG_PASSWORD
+  if (login === 'unchecked-password') return UNCHECKED_PASSWORD
   if (login !== undefined) return tlsProblem(login)
 
   const texts = causesOf(error).map(({ code = '', message }) => `${code}: ${message}`)

@@ -104,7 +104,13 @@ export function isSocketError(error: unknown): boolean {
   return Number(Object(error).errno) < 0
 }
 
-type LoginFault = 'no-password' | 'wrong-password' | 'client-certificate' | 'tls-required' | 'tls-unsupported'
+type LoginFault =
+  | 'no-password'
+  | 'wrong-password'
+  | 'unchecked-password'
+  | 'client-certificate'
+  | 'tls-required'
+  | 'tls-unsupported'
 
 /** By `code: message`. The drivers' own errors have no code. */
 const LOGIN_FAULTS: readonly (readonly [RegExp, LoginFault])[] = [
@@ -116,6 +122,8 @@ const LOGIN_FAULTS: readonly (readonly [RegExp, LoginFault])[] = [
   // MySQL and MariaDB
   [/^ER_ACCESS_DENIED_ERROR:.*using password: NO/, 'no-password'],
   [/^ER_ACCESS_DENIED_(?:NO_PASSWORD_)?ERROR:/, 'wrong-password'],
+  // MySQL asks for the password itself, which needs encryption, if its cache has no matching hash.
+  [/^\w*: Server requested authentication using \w+, which needs the server's RSA/, 'unchecked-password'],
   [/^HANDSHAKE_NO_SSL_SUPPORT:/, 'tls-unsupported'],
   [/^\w*: Connections using insecure transport are prohibited/, 'tls-required'],
 ]
