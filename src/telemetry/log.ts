@@ -18,8 +18,8 @@ export type LogFields = Readonly<Record<string, unknown>> & { readonly error?: u
 export const LOG_CHANNEL = 'fenbu:log'
 /** Each event is logged at most `RECORDS_MAX` times in a window. */
 const RECORDS_MAX = 10
-/** Audit records, which only authenticated users cause, are never dropped. */
-const UNLIMITED: LogEvent = 'management.changed'
+/** These tell who has changed what, and who can log in, so none may be dropped. */
+const UNLIMITED: readonly LogEvent[] = ['management.changed', 'users.loaded']
 const WINDOW_MS = 10_000
 const TEXT_LENGTH_MAX = 4_000
 const CAUSES_MAX = 3
@@ -35,7 +35,7 @@ export function isLogging(): boolean {
 
 /** Passes an event to the loggers of this process, if there are any. */
 export function log(event: LogEvent, fields: LogFields): void {
-  if (isLogging() && (event === UNLIMITED || isWithinRate(event))) publish(event, fields)
+  if (isLogging() && (UNLIMITED.includes(event) || isWithinRate(event))) publish(event, fields)
 }
 
 /** Logs a problem. Without a logger it becomes a process warning of that type. */
