@@ -18,6 +18,7 @@ const NO_HANDLES = [
   ...['Broadcast', 'Bulkhead', 'Session', 'SessionStore', 'StepFunctions', 'Provider'],
   // Parts that their owner releases, and the application's own client.
   ...[
+    'BudgetShare',
     'Connection',
     'FileWriter',
     'HttpEndpoint',
