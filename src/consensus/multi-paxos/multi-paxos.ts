@@ -266,9 +266,7 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
         this.#source.send(from, message.fromSlot, out)
         return
       case 'Chosen':
-        // A leader announces its own values as chosen, so it learns from no other node.
-        if (this.#leader) out.dropped('a leader needs no entries')
-        else if (this.#learner.chosen(message.entries, out)) this.#candidate?.prepare(from, out)
+        this.#chosen(from, message, out)
         return
       case 'Snapshot':
         out.dropped('Snapshot without a snapshot')
@@ -338,6 +336,17 @@ export class MultiPaxos implements ReplicatedLog<MultiPaxosMessage> {
       }
       this.#acceptor.prepare(from, prepare, out)
     }
+  }
+
+  #chosen(from: NodeId, { entries }: MultiPaxosMessageOf<'Chosen'>, out: PaxosOutput): void {
+    const nextSlot = this.#state.chosenIndex + 1
+    // A leader announces its own values as chosen, so it learns from no other node.
+    if (this.#leader) out.dropped('a leader needs no entries')
+    // The acceptor has learned these slots between two pages of its promise. They start at the page that the candidate
+    // asked for, so the candidate needs the slots before them first.
+    else if (this.#candidate && entries[0]!.index > nextSlot)
+      out.sendNow(from, { type: 'CatchUp', fromSlot: nextSlot })
+    else if (this.#learner.chosen(entries, out)) this.#candidate?.prepare(from, out)
   }
 
   #receiveAsLeader(
