@@ -39,6 +39,7 @@ export const LOG_EVENTS = {
   'cluster.problem': { level: 'warn', message: 'the cluster reports a problem' },
   'connections.limited': { level: 'warn', message: 'too many connections; a port refuses further clients' },
   'login.refused': { level: 'warn', message: 'a login was refused' },
+  'zookeeper.connection.closed': { level: 'warn', message: 'the coordination server closed a connection' },
   'amqp.channel.closed': { level: 'warn', message: 'the broker closed a channel' },
   'amqp.check.failed': {
     level: 'info',

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { ERROR_CODE, OPEN_ACL, operations as op, RESERVED_XID } from '../../src/coordination/core/index.ts'
+import { logged } from '../server/logged.ts'
 import { type EmbeddedEngine, type EmbeddedOptions, startEmbedded } from './embedded-engine.ts'
 import { GatedDisk } from './gated-disk.ts'
 import { ManualTime } from './manual-time.ts'
@@ -206,4 +207,21 @@ describe('requests to the server', () => {
     client.send(11, op.setData, { path: '/a', data: EMPTY, version: -1 })
     expect(await client.next()).toMatchObject({ xid: 11 })
   })
+})
+
+it('the server logs why it closes the connection of a client that is ahead of it, or above a limit', async () => {
+  const records = logged('zookeeper.connection.closed')
+  const port = await start({ server: { maxSessions: 1 } })
+  const ahead = await RawClient.open(port)
+  ahead.hello({ lastZxidSeen: 0x5_0000_0001n })
+  await ahead.closed
+
+  await join(port)
+  const surplus = await RawClient.open(port)
+  surplus.hello({})
+  await surplus.closed
+  expect(records.map(({ reason }) => reason)).toEqual([
+    expect.stringMatching(/has seen zxid 0x500000001.* has lost its data/),
+    expect.stringContaining('maxSessions'),
+  ])
 })

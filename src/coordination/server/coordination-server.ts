@@ -112,6 +112,7 @@ export class CoordinationServer {
       shared.facts = setup.facts ?? {}
       shared.loginRefused = (client, reason) =>
         log('login.refused', { protocol: 'zookeeper', client, reason })
+      shared.connectionRefused = (client, reason) => log('zookeeper.connection.closed', { client, reason })
       const replica = await Replica.open<CoordinationOutput>({
         world,
         wal,

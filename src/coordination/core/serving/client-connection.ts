@@ -136,8 +136,11 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#endWhenAnswered()
   }
 
-  closed({ code }: FenbuError): void {
+  closed({ code, message }: FenbuError): void {
     this.#state = 'closed'
+    // The transport reports its own reasons with other codes.
+    if (code.startsWith('COORDINATION_'))
+      this.#coordinator.connectionRefused(this.#connection.remoteAddress, message)
     const { ended } = this.#coordinator.statistics
     ended.set(code, (ended.get(code) ?? 0) + 1)
     const { count, bytes } = this.#pending

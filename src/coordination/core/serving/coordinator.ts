@@ -55,6 +55,8 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   facts: ServerFacts = {}
   /** Called with the client's address for each refused login. */
   loginRefused: (client: string, reason: string) => void = () => undefined
+  /** Called when the server closes a connection for a reason that the protocol cannot tell the client. */
+  connectionRefused: (client: string, reason: string) => void = () => undefined
   readonly soon: CoordinatorWorld['soon']
   readonly sha1: CoordinatorWorld['sha1']
   readonly verifyPassword: CoordinatorWorld['verifyPassword']

@@ -75,10 +75,20 @@ export class Handshake {
     const request = { ...rest, password: password && new Uint8Array(password) }
     this.#coordinator.proposer.barrier((failure) => {
       if (!this.#client.isJoining) return
-      if (failure !== undefined || this.#coordinator.isAhead(request.lastZxidSeen))
-        this.#refuse('client_ahead')
+      if (failure !== undefined) this.#refuse('client_ahead')
+      else if (this.#coordinator.isAhead(request.lastZxidSeen)) this.#refuseAfterDataLoss(request)
       else this.#coordinator.join(this.#client, request)
     })
+  }
+
+  /** Closes without a response, as ZooKeeper does. The session may be alive on another address of the client's list. */
+  #refuseAfterDataLoss({ lastZxidSeen }: ConnectRequest): void {
+    this.#coordinator.connectionRefused(
+      this.#connection.remoteAddress,
+      `the client has seen zxid 0x${lastZxidSeen.toString(16)}, which this server has not reached: the server has lost ` +
+        'its data or belongs to another cluster; restore its data, or restart the client',
+    )
+    this.#refuse('client_ahead')
   }
 
   /** Closes without a response, so that the client tries another server, unless the client accepts read-only mode. */
