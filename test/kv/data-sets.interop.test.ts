@@ -45,6 +45,34 @@ describe('a CP data set on etcd', () => {
     expect((await set.get('b')).value).toEqual({ id: 1234567890123456789n })
   })
 
+  it('ends a page of large values at about 4 MiB, also if small ones come first, and the pages have every key', async () => {
+    const set = apps[0]!.kv(randomUUID())
+    const small = Array.from({ length: 100 }, (_, at) => `a${100 + at}`)
+    const large = Array.from({ length: 12 }, (_, at) => `b${100 + at}`)
+    await set.write(small.map((key) => ({ type: 'put', key, value: 1 })))
+    for (const key of large) await set.put(key, 'x'.repeat(500_000))
+
+    const first = await set.list()
+    const second = await set.list({ after: first.next })
+    expect([first.entries.length, second.next]).toEqual([109, undefined])
+    expect([...first.entries, ...second.entries].map(({ key }) => key)).toEqual([...small, ...large])
+    expect(await set.list({ limit: 40 })).toMatchObject({ entries: { length: 40 }, next: small[39] })
+  })
+
+  it('reads all parts of a page at one revision', async () => {
+    const set = apps[0]!.kv(randomUUID())
+    const keys = Array.from({ length: 100 }, (_, at) => `k${at}`)
+    const writeAll = (value) => set.write(keys.map((key) => ({ type: 'put', key, value })))
+    await writeAll(0)
+    let isWriting = true
+    const writing = (async () => {
+      for (let value = 1; value <= 30; value++) await writeAll(value)
+      isWriting = false
+    })()
+    while (isWriting) expect(new Set((await set.list()).entries.map(({ value }) => value)).size).toBe(1)
+    await writing
+  })
+
   async function compact(revision) {
     await using engine = openEtcd(etcd.url)
     await engine.call('kv/compaction', { revision, physical: true })

@@ -35,6 +35,11 @@ interface TxnReply extends Reply {
 const RETRY_MS = 50
 /** Time limit of one attempt of a read, in ms, after which the next server is tried. */
 const ATTEMPT_MS = 2_000
+/** Number of characters at which a page takes no further record. It is the default limit of a gRPC message. */
+const PAGE_CHARS = 4 * 2 ** 20
+/** Number of keys in the first request for a page, and the most in a later one. */
+const FIRST_READ_KEYS = 16
+const READ_KEYS_MAX = 256
 
 /** CP data sets on etcd 3.4 or later. A TTL is a lease, and an atomic write is a transaction. */
 export class EtcdBackend implements DataBackend {
@@ -56,15 +61,48 @@ export class EtcdBackend implements DataBackend {
     return this.#range(name, { key: base64(rootOf(name) + key) }, level, call)
   }
 
-  list(name: string, { prefix, after, limit }: KeyRange, level: ReadLevel, call: Call): Promise<Page> {
-    const from = compareKeys(after, prefix) >= 0 ? `${after}\0` : prefix
-    const range = { key: base64(rootOf(name) + from), range_end: endOf(rootOf(name) + prefix), limit }
-    return this.#range(name, range, level, call)
+  /**
+   * etcd limits a reply only by its number of keys. A page is therefore read in parts, all at the revision of the first,
+   * and the largest record so far decides how many keys the next part may have.
+   */
+  async list(name: string, { prefix, after, limit }: KeyRange, level: ReadLevel, call: Call): Promise<Page> {
+    const rest = remainderOf(call)
+    const rangeAfter = (key: string, keys: number): object => ({
+      key: base64(rootOf(name) + (compareKeys(key, prefix) >= 0 ? `${key}\0` : prefix)),
+      range_end: endOf(rootOf(name) + prefix),
+      limit: keys,
+    })
+
+    let part = await this.#range(name, rangeAfter(after, Math.min(limit, FIRST_READ_KEYS)), level, call)
+    const { version } = part
+    const records: DataRecord[] = []
+    let chars = 0
+    let largestChars = 1
+    for (;;) {
+      for (const record of part.records) {
+        if (chars >= PAGE_CHARS) return { records, hasMore: true, version }
+        const recordChars = record.key.length + record.value.length
+        records.push(record)
+        chars += recordChars
+        largestChars = Math.max(largestChars, recordChars)
+      }
+      const fitting = Math.ceil((PAGE_CHARS - chars) / largestChars)
+      const keys = Math.min(fitting, limit - records.length, READ_KEYS_MAX)
+      if (!part.hasMore || keys <= 0) return { records, hasMore: part.hasMore, version }
+
+      try {
+        const range = { ...rangeAfter(records.at(-1)!.key, keys), revision: version }
+        part = await this.#range(name, range, 'local', rest())
+      } catch (error) {
+        // etcd has compacted the revision meanwhile, or another member answers that lacks it. A shorter page is correct.
+        if (!isFenbuError(error, 'KV_REFUSED') || !error.message.includes('required revision')) throw error
+        return { records, hasMore: true, version }
+      }
+    }
   }
 
   async write(name: string, operations: readonly WriteOperation[], call: Call): Promise<WriteResult> {
-    const deadlineMs = nodeClock.monotonicMs() + call.timeoutMs
-    const rest = (): Call => ({ ...call, timeoutMs: Math.ceil(deadlineMs - nodeClock.monotonicMs()) })
+    const rest = remainderOf(call)
     const leases = new Map<number, string>()
     for (const { ttlMs } of operations)
       if (ttlMs > 0 && !leases.has(ttlMs)) {
@@ -173,6 +211,12 @@ export class EtcdBackend implements DataBackend {
     const why = last?.message ?? 'no time was left'
     throw kvError('KV_UNAVAILABLE', `no server handled the request in time: ${why}`, { cause: last })
   }
+}
+
+/** Returns a function that gives the call with the time that it has left. */
+function remainderOf(call: Call): () => Call {
+  const deadlineMs = nodeClock.monotonicMs() + call.timeoutMs
+  return () => ({ ...call, timeoutMs: Math.ceil(deadlineMs - nodeClock.monotonicMs()) })
 }
 
 function refusalOf(cause: Error): Error {

@@ -129,6 +129,6 @@ function isCompacted(etcd: EtcdEngine, key: string, revision: number, signal: Ab
 function behind(name: string, version: number): Error {
   return kvError(
     'KV_WATCH_BEHIND',
-    `etcd has compacted the changes of ${shown(name)} after version ${version}; list the keys and watch again`,
+    `etcd has compacted or lost the changes of ${shown(name)} after version ${version}; list the keys and watch again`,
   )
 }
