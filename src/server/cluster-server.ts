@@ -146,6 +146,7 @@ export class ClusterServer extends BaseServer {
         world,
         wal: log,
         nodeId: identity.nodeId,
+        clusterId: () => node.peers.identity.clusterId,
         onFailure,
       })
       services.push(this.#dataSets.service())

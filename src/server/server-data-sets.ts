@@ -13,6 +13,8 @@ interface DataSetsSetup {
   readonly world: World
   readonly wal: WriteAheadLog
   readonly nodeId: string
+  /** A new member knows it once it has joined. */
+  readonly clusterId: () => string
   readonly onFailure: (error: FenbuError) => void
 }
 
@@ -88,7 +90,8 @@ export class ServerDataSets {
     const { DataServer } = await import('../kv/server/index.ts')
     const { requireAuth, superDigest } = this.#options.coordination
     const users = requireAuth && [...requireAuth, ...(superDigest ? [superDigest] : [])]
-    this.#server ??= new DataServer({ world: this.#setup.world, users, maxBytes: this.#options.kv.maxBytes })
+    const { world, clusterId } = this.#setup
+    this.#server ??= new DataServer({ world, users, maxBytes: this.#options.kv.maxBytes, clusterId })
     return this.#server
   }
 

@@ -77,7 +77,8 @@ export class StandaloneServer extends BaseServer {
     wal.onFailure = onFailure
     const setup = { world, wal, nodeId, onFailure }
     await Promise.all([this.#openCoordination(setup), this.#openMq(setup)])
-    if (this.options.only.includes('kv')) this.#dataSets = new ServerDataSets(this.options, setup)
+    if (this.options.only.includes('kv'))
+      this.#dataSets = new ServerDataSets(this.options, { ...setup, clusterId: () => clusterId })
     await this.#dataSets?.openStored()
     if (this.options.definitions) {
       const { checkImported, definitionsRequest } = await import('./start-definitions.ts')

@@ -8,7 +8,13 @@ import { connect } from '../../src/index.ts'
 import { readDataFrame, writeDataFrame } from '../../src/kv/core/index.ts'
 import { connectDataSets, type DataSets } from '../../src/kv/index.ts'
 import { dataProtocol } from '../../src/kv/protocol.ts'
-import { type FenbuServer, restoreData, startServer } from '../../src/server/index.ts'
+import {
+  createBackup,
+  type FenbuServer,
+  restoreBackup,
+  restoreData,
+  startServer,
+} from '../../src/server/index.ts'
 import { freePort } from '../free-port.ts'
 import { apContract, type Loose } from './ap-contract.ts'
 import { cpContract, take } from './cp-contract.ts'
@@ -189,5 +195,55 @@ it('data sets and watches survive a restart, and a restore repeats no version', 
   expect((await set.put('c', 3)).version).toBeGreaterThan(2 ** 40)
   await expect(take(await set.watch({ afterVersion: version }), 1)).rejects.toMatchObject({
     code: 'KV_WATCH_BEHIND',
+  })
+})
+
+describe('after the loss of data, a watch fails', () => {
+  const BEHIND = { code: 'KV_WATCH_BEHIND' }
+
+  async function serverAndClient() {
+    const folder = await mkdtemp(join(tmpdir(), 'fenbu-data-sets-'))
+    onTestFinished(() => rm(folder, { recursive: true }))
+    const port = await freePort()
+    const server = await started({ data: join(folder, 'old'), port, only: ['coordination', 'kv'] })
+    const data = closing(connectDataSets(server.url, { timeoutMs: 30_000 }))
+    return { folder, port, server, data }
+  }
+
+  it.each([
+    ['other data sets', ['older']],
+    ['no data set', []],
+  ])('from a stored position, if the backup has %s', async (_, names) => {
+    const { folder, port, server, data } = await serverAndClient()
+    for (const name of names) await data.open(name).put('a', 1)
+    await createBackup(join(folder, 'backup'), { servers: [`127.0.0.1:${port}`] })
+    const set = data.open('newer')
+    const { version } = await set.put('lost', 1)
+    await server.close()
+
+    const target = { data: [join(folder, 'new')], ledger: join(folder, 'ledger'), newLedger: true }
+    await restoreBackup(join(folder, 'backup'), target)
+    await started({ data: join(folder, 'new'), port })
+    await expect(take(await set.watch({ afterVersion: version }), 1)).rejects.toMatchObject(BEHIND)
+    const listed = await set.list()
+    await set.put('later', 1)
+    await expect(take(await set.watch({ afterVersion: version }), 1)).rejects.toMatchObject(BEHIND)
+
+    for (const afterVersion of [listed.version, 0])
+      expect(await take(await set.watch({ afterVersion }), 1)).toMatchObject([{ key: 'later' }])
+  })
+
+  it('although an empty server has passed its version', async () => {
+    const { folder, port, server, data } = await serverAndClient()
+    const set = data.open('a')
+    const changes = (await set.watch())[Symbol.asyncIterator]()
+    await set.put('lost', 1)
+    await changes.next()
+    await server.close()
+
+    await started({ data: join(folder, 'empty'), port })
+    const other = closing(connectDataSets(server.url)).open('a')
+    for (const key of ['one', 'two', 'three']) await other.put(key, 1)
+    await expect(changes.next()).rejects.toMatchObject(BEHIND)
   })
 })

@@ -1,7 +1,14 @@
 import { type FenbuError, isFenbuError, shownError, sleep, withTimeout } from '../../base/index.ts'
 import { copyOf } from '../../bytes/index.ts'
 import { dial, nodeClock, nodeTimers, type TlsOptions } from '../../host/index.ts'
-import { type DataFrame, type DataFrameOf, kvError, readDataFrame, writeDataFrame } from '../core/index.ts'
+import {
+  type DataFrame,
+  type DataFrameOf,
+  kvError,
+  readDataFrame,
+  type ServerReport,
+  writeDataFrame,
+} from '../core/index.ts'
 import type { Call } from '../data-sets/backend.ts'
 import type { FenbuUrl } from '../data-sets/url.ts'
 import { dataProtocol } from '../protocol.ts'
@@ -35,6 +42,14 @@ const DATA_REQUESTS: RequestProtocol<DataFrame> = {
  * effect, are retried on the next server until the call's timeout.
  */
 export class DataClient {
+  /** The id that a server has reported last. Servers of 0.2.0 report none. */
+  clusterId: string | undefined
+  readonly #protocol: RequestProtocol<DataFrame> = {
+    ...DATA_REQUESTS,
+    unasked: (frame) => {
+      if (frame.type === 'report') this.clusterId = (JSON.parse(frame.json) as ServerReport).clusterId
+    },
+  }
   readonly #url: FenbuUrl
   readonly #tls: TlsOptions | undefined
   /** The current connection, and earlier ones that still wait for answers. */
@@ -142,7 +157,7 @@ export class DataClient {
         connectTimeoutMs,
         ...(this.#tls && { tls: this.#tls }),
       })
-      connection = new RequestConnection(DATA_REQUESTS, socket, hosts.length > 1)
+      connection = new RequestConnection(this.#protocol, socket, hosts.length > 1)
       answer = await connection.ask({ type: 'hello', credentials }, connectTimeoutMs)
     } catch (cause) {
       connection?.close()

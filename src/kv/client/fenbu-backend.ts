@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, shown } from '../../base/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
 import {
   AP_TYPES,
@@ -11,6 +11,7 @@ import {
   encodeOperations,
   joined,
   type KeyRange,
+  kvError,
   levelFields,
   type Page,
   type ReadLevel,
@@ -79,6 +80,7 @@ export class FenbuBackend implements DataBackend, ApBackend {
   ): AsyncIterable<readonly DataRecord[]> {
     let version = afterVersion
     let timeoutMs = POLL_TIMEOUT_MS
+    let clusterId = this.#client.clusterId
     for (;;)
       try {
         signal?.throwIfAborted()
@@ -89,6 +91,10 @@ export class FenbuBackend implements DataBackend, ApBackend {
           afterVersion: version,
         } as const
         const page = this.#saw(await this.#client.call(request, 'page', { timeoutMs, signal }))
+
+        // Servers that have started empty count their versions from 1 again, and may have passed this watch's already.
+        clusterId ??= this.#client.clusterId
+        if (clusterId !== this.#client.clusterId) throw replaced(name)
         version = page.version
         timeoutMs = POLL_TIMEOUT_MS
         yield decodeRecords(page.records)
@@ -134,6 +140,13 @@ export class FenbuBackend implements DataBackend, ApBackend {
     const required = ownWrites === undefined ? NO_DOTS : encodeDots(ownWrites)
     return { set: this.#namespace + name, crdt: AP_TYPES.indexOf(crdt), required }
   }
+}
+
+function replaced(name: string): Error {
+  return kvError(
+    'KV_WATCH_BEHIND',
+    `the servers were restored or started empty during the watch of ${shown(name)}; list the keys and watch again`,
+  )
 }
 
 function pageOf({ records, hasMore, version }: DataFrameOf<'page'>): Page {

@@ -14,6 +14,8 @@ export interface RequestProtocol<Frame> {
   write(writer: ByteWriter, frame: Frame): void
   /** Returns a frame that shares no memory with the connection's read buffer. */
   read(bytes: Uint8Array, start: number, end: number): Frame
+  /** Receives the frames with id 0, which no request waits for. */
+  unasked?(frame: Frame): void
 }
 
 interface Waiting<Frame> {
@@ -88,6 +90,7 @@ export class RequestConnection<Frame extends { readonly id: number }> implements
 
   frame(bytes: Uint8Array, start: number, end: number): void {
     const frame = this.#protocol.read(bytes, start, end)
+    if (frame.id === 0) this.#protocol.unasked?.(frame)
     const waiting = this.#waiting.get(frame.id)
     this.#waiting.delete(frame.id)
     this.#framesReceived++

@@ -45,7 +45,10 @@ export interface DataFrames {
   }
   /** `value` is a decimal integer. */
   readonly updated: Identified & { readonly value: string; readonly dots: Uint8Array }
-  /** `json` is an `ApReport`. */
+  /**
+   * `json` is an `ApReport`. With id 0 it is a `ServerReport`, which a server sends unasked before the first page of a
+   * connection. Clients that do not know it ignore an answer to no request.
+   */
   readonly report: Identified & { readonly json: string }
   readonly failed: Identified & { readonly code: string; readonly outcome: string; readonly message: string }
 }
@@ -77,6 +80,11 @@ interface Range {
   readonly prefix: string
   readonly after: string
   readonly limit: number
+}
+
+/** The identity of a server's data. A restore or a start with empty directories changes it. */
+export interface ServerReport {
+  readonly clusterId: string
 }
 
 /** One server's view of an AP data set. */

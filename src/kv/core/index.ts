@@ -31,6 +31,7 @@ export {
   levelFields,
   levelOf,
   readDataFrame,
+  type ServerReport,
   writeDataFrame,
 } from './data-frames.ts'
 export * from './data-limits.ts'

@@ -139,19 +139,23 @@ export class CpReplica {
 
   /** Waits for changes after a version. Rejects with `KV_WATCH_BEHIND` or `KV_UNAVAILABLE`. */
   async changes(set: string, prefix: string, afterVersion: number): Promise<Page> {
+    // This server may only be lagging. Otherwise the watch must fail now, before new writes have reached its version.
+    if (afterVersion > this.machine.version) await this.#barrier()
+    if (afterVersion > this.machine.version)
+      throw kvError(
+        'KV_WATCH_BEHIND',
+        `version ${afterVersion} is ahead of the server's, ${this.machine.version}: its data was replaced; list the keys and watch again`,
+      )
+
     const { clock } = this.#world
     const untilMs = clock.monotonicMs() + CHANGES_WAIT_MS
     let page = this.#changesNow(set, prefix, afterVersion)
     while (page.records.length === 0 && (await this.#watches.wait(set, untilMs - clock.monotonicMs())))
       page = this.#changesNow(set, prefix, page.version)
     if (page.records.length > 0) return page
+
     // A server that is cut off sees no changes either, so the client must learn of that and move on.
     await this.#barrier()
-    if (afterVersion > this.machine.version)
-      throw kvError(
-        'KV_WATCH_BEHIND',
-        `version ${afterVersion} is ahead of the server's, ${this.machine.version}: its data was replaced; list the keys and watch again`,
-      )
     return this.#changesNow(set, prefix, page.version)
   }
 

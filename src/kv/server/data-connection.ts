@@ -7,6 +7,7 @@ import {
   kvError,
   type Page,
   readDataFrame,
+  type ServerReport,
   writeDataFrame,
 } from '../core/index.ts'
 import type { PasswordCheck } from './password-check.ts'
@@ -21,7 +22,9 @@ export class DataConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #passwords: PasswordCheck
   readonly #execute: (request: DataFrame) => Promise<DataFrame | Page>
+  readonly #report: () => ServerReport
   #isGreeted = false
+  #hasReported = false
   #waiting = 0
   /** The waiting requests that only poll for changes. A shutdown does not wait for them. */
   readonly #polls = new Set<number>()
@@ -33,10 +36,12 @@ export class DataConnection implements ConnectionHandler {
     connection: Connection,
     passwords: PasswordCheck,
     execute: (request: DataFrame) => Promise<DataFrame | Page>,
+    report: () => ServerReport,
   ) {
     this.#connection = connection
     this.#passwords = passwords
     this.#execute = execute
+    this.#report = report
   }
 
   frame(bytes: Uint8Array, start: number, end: number): void {
@@ -94,12 +99,20 @@ export class DataConnection implements ConnectionHandler {
       const answer = await this.#execute(request)
       if ('type' in answer) this.#answer(answer)
       else if (!this.#connection.closed) {
+        this.#reportOnce()
         this.#held.push({ id, page: answer })
         this.writable()
       }
     } catch (error) {
       this.#fail(id, error)
     }
+  }
+
+  /** Waits for the first page, because a new member may accept connections before it knows its cluster. */
+  #reportOnce(): void {
+    if (this.#hasReported) return
+    this.#hasReported = true
+    writeDataFrame(this.#connection.writer, { type: 'report', id: 0, json: JSON.stringify(this.#report()) })
   }
 
   #canWrite(): boolean {

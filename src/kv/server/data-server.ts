@@ -30,6 +30,8 @@ export interface DataServerSetup {
   readonly users: readonly string[] | undefined
   /** Approximate memory, in bytes, above which writes that add data are rejected. */
   readonly maxBytes: number
+  /** Called only while a replica is open. */
+  readonly clusterId: () => string
 }
 
 /** Time for which the first write to an AP data set waits for a quorum to reserve its name, in ms. */
@@ -51,7 +53,12 @@ export class DataServer {
   }
 
   accept(connection: Connection): ConnectionHandler {
-    return new DataConnection(connection, this.#passwords, (request) => this.#execute(request))
+    return new DataConnection(
+      connection,
+      this.#passwords,
+      (request) => this.#execute(request),
+      () => ({ clusterId: this.#setup.clusterId() }),
+    )
   }
 
   /** Approximate memory of all data sets. */

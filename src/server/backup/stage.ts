@@ -108,8 +108,12 @@ async function beginGroups(world: World, wal: WriteAheadLog, setup: StageSetup):
   }
   if (isMember) await restoreGroup({ ...(await openMapGroup(world)), ...beginning })
   if (backup.groups.includes(MQ_STREAM)) await restoreBrokerGroup({ world, folder: MQ_FOLDER, ...beginning })
-  if (backup.groups.includes(DATA_GROUP))
-    await restoreGroup({ ...(await openDataGroup(world)), ...beginning })
+
+  // A standalone server creates the group of its data sets for their first client, which may have come after the backup.
+  const hasDataSets = backup.groups.includes(DATA_GROUP)
+  if (!hasDataSets && isMember) return
+  if (!hasDataSets) await createStream(DATA_GROUP)
+  await restoreGroup({ ...(await openDataGroup(world)), ...beginning })
 }
 
 /** Reads the directory from the disk as a server does at its start, one group at a time, and every queued message. */

@@ -32,6 +32,8 @@ export interface CpOutput {
 const EXPIRED_PER_ENTRY_MAX = 2_000
 /** The bits of a safe integer that remain beside a 31-bit epoch. */
 const VERSIONS_PER_EPOCH = 2 ** 22
+/** The name of a data set without keys whose version is that of the last restore. No client can use an empty name. */
+const LAST_RESTORE = ''
 
 /**
  * The state machine of all CP data sets of a server. TTLs run on the replicated time of the log's entries, so every
@@ -72,8 +74,12 @@ export class CpMachine implements ReplicatedStateMachine<CpOutput> {
     return pageOf(this.#inRange(name, range), range.limit, this.version)
   }
 
-  /** The changes after a version. Undefined if some of them are no longer in the history. */
+  /** The changes after a version. Undefined if some of them are no longer in the history, or were lost in a restore. */
   changes(name: string, prefix: string, afterVersion: number): Page | undefined {
+    // A data set that the backup lacks may have had keys at any version before the restore, except at version 0.
+    const restoredVersion = this.#state.sets.get(LAST_RESTORE)?.version ?? 0
+    if (afterVersion > 0 && afterVersion < restoredVersion) return undefined
+
     const set = this.#state.sets.get(name)
     const version = Math.max(afterVersion, this.version)
     if (set === undefined || set.version <= afterVersion) return { records: [], hasMore: false, version }
@@ -112,6 +118,7 @@ export class CpMachine implements ReplicatedStateMachine<CpOutput> {
   beginAfterRestore({ epoch }: Entry): void {
     const state = this.#state
     state.version = Math.max(state.version, epoch * VERSIONS_PER_EPOCH)
+    if (!state.sets.has(LAST_RESTORE)) state.addSet(LAST_RESTORE, 'cp')
     for (const set of state.sets.values()) set.version = state.version
   }
 
