@@ -80,7 +80,8 @@ and fenbu/kv clients can connect to any member:
   fenbu server --port 7433 --data c --cluster 127.0.0.1:7431,127.0.0.1:7432,127.0.0.1:7433
 
 The server prints one line when it is ready. Ctrl-C or SIGTERM drains the connections and stops it; a second
-signal stops it immediately. With --tls-cert, SIGHUP reloads the certificates. Logs go to standard error.
+signal stops it immediately. The server reloads its certificates and users files when they change; with
+--tls-cert, SIGHUP reloads them at once. Logs go to standard error.
 Durations and sizes may have a unit, such as 2s or 1GiB.`
 
 /** Adds the flags of `fenbu server`, grouped by task. */

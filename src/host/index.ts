@@ -33,6 +33,7 @@ export {
   checkServerTls,
   checkValidity,
   materialNames,
+  purposeProblem,
   renewedTls,
   type TlsOptions,
   validityProblem,

@@ -24,6 +24,8 @@ const NAMES: readonly (keyof TlsOptions)[] = ['cert', 'key', 'ca', 'requireClien
 const RELOAD = 'reloadTls'
 /** Time by which the issuer's clock may be ahead, in ms. */
 const CLOCK_SKEW_MS = 60_000
+/** Object identifiers of the extended key usage (RFC 5280 §4.2.1.12). */
+const PURPOSES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const
 
 // In the functions below, `where` is the name of the option in the user's program, such as `provide.tls`.
 
@@ -97,6 +99,17 @@ export function checkValidity({ cert, ca }: Certificates, names: MaterialNames):
 /** Describes why peers will refuse this certificate chain now. Undefined if it is within its validity period. */
 export function validityProblem(cert: string | Uint8Array, name = 'cert'): string | undefined {
   return problemOf(name, parseCertificates(name, cert).slice(0, 1))
+}
+
+/** Describes why peers will refuse this certificate in the role of a server or a client. Undefined if it allows the role. */
+export function purposeProblem(
+  cert: string | Uint8Array,
+  purpose: keyof typeof PURPOSES,
+): string | undefined {
+  // Despite its name, this is the extended key usage. A certificate without that extension allows every purpose.
+  const allowed: readonly string[] | undefined = parseCertificates('cert', cert)[0]!.keyUsage
+  if (allowed === undefined || allowed.includes(PURPOSES[purpose])) return undefined
+  return `certificate lacks ${purpose} in its extended key usage`
 }
 
 /** Undefined if one of the certificates is valid now. */

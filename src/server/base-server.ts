@@ -5,9 +5,11 @@ import {
   type Certificates,
   formatAddress,
   type HttpListener,
+  hostError,
   Listener,
   type ListenerOptions,
   nodeTaskWorld,
+  purposeProblem,
   renewedTls,
   type Service,
   type TlsOptions,
@@ -19,18 +21,19 @@ import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
-import type { FenbuServer } from './fenbu-server.ts'
+import type { FenbuServer, ReloadableServer } from './fenbu-server.ts'
 import type { ServerIdentity } from './identity.ts'
 import { LOG_FOLDER } from './open-log.ts'
-import type { ResolvedServerOptions } from './options.ts'
+import type { ResolvedServerOptions, ServerOptions } from './options.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
 import { alarmsOf, ServerWatch } from './server-watch.ts'
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
  */
-export abstract class BaseServer implements FenbuServer {
-  protected readonly options: ResolvedServerOptions
+export abstract class BaseServer implements FenbuServer, ReloadableServer {
+  /** Replaced when the users are reloaded. */
+  protected options: ResolvedServerOptions
   protected readonly folder: DataFolder
   protected log: WriteAheadLog | undefined
   protected listener: Listener | undefined
@@ -105,9 +108,27 @@ export abstract class BaseServer implements FenbuServer {
 
   async reloadTls(certificates: Certificates): Promise<void> {
     const tls = renewedTls(this.#tls, certificates)
+    const problem = certificates.cert === undefined ? undefined : this.purposeProblem(tls)
+    // A server whose present certificate has the same defect loses nothing, and may need the new validity period.
+    if (problem !== undefined && this.purposeProblem(this.#tls!) === undefined)
+      throw hostError('HOST_TLS_INVALID', `reloadTls: ${problem}`)
+    if (problem !== undefined) warn(problem, { type: 'FenbuServer' })
+
     this.useTls(tls)
     this.#tls = tls
     log('tls.reloaded', {})
+  }
+
+  async reloadUsers({
+    coordination = {},
+    mq = {},
+  }: Pick<ServerOptions, 'coordination' | 'mq'>): Promise<void> {
+    const { resolveBrokerOptions } = await import('../mq/server/internal.ts')
+    const { users } = resolveBrokerOptions(mq)
+
+    this.options = { ...this.options, coordination, mq }
+    this.useUsers()
+    log('users.reloaded', { configured: users.length })
   }
 
   onDeath(listener: (error: FenbuError) => void): void {
@@ -130,6 +151,15 @@ export abstract class BaseServer implements FenbuServer {
 
   /** Listener of the AMQP-only port. */
   protected abstract get amqpListener(): Listener | undefined
+
+  /** Passes the users of `options` to the open components. Call it again for one that was opening during a reload. */
+  protected abstract useUsers(): void
+
+  /** Describes who will refuse this server because its certificate was issued for another purpose. */
+  protected purposeProblem({ cert }: TlsOptions): string | undefined {
+    const problem = purposeProblem(cert!, 'serverAuth')
+    return problem && `clients will refuse this server: its ${problem}; issue one with serverAuth`
+  }
 
   protected useTls(tls: TlsOptions): void {
     for (const listener of this.#openListeners) listener.setTls(tls)
@@ -258,6 +288,8 @@ export abstract class BaseServer implements FenbuServer {
     if (this.#tls?.cert === undefined) return
     const problem = validityProblem(this.#tls.cert)
     if (problem) warn(`clients will refuse this server: its ${problem}`, { type: 'FenbuServer' })
+    const wrongPurpose = this.purposeProblem(this.#tls)
+    if (wrongPurpose) warn(wrongPurpose, { type: 'FenbuServer' })
   }
 
   get #openListeners(): readonly Listener[] {

@@ -9,6 +9,7 @@ import {
   nodeDialWorld,
   nodeRandom,
   nodeTimers,
+  purposeProblem,
   type Service,
   type TlsOptions,
 } from '../host/index.ts'
@@ -103,6 +104,22 @@ export class ClusterServer extends BaseServer {
     this.#credentials.tls = { ...tls, requireClientCertificate: false }
   }
 
+  /** A member presents its certificate as a client too. Only the other members would see why they refuse it. */
+  protected override purposeProblem(tls: TlsOptions): string | undefined {
+    const { members, certificateName } = this.#cluster
+    const hasPeers = members.length > 1 || Boolean(this.#node?.peers.status().length)
+    const isChecked = hasPeers && (tls.requireClientCertificate === true || certificateName !== undefined)
+    const problem = isChecked ? purposeProblem(tls.cert!, 'clientAuth') : undefined
+    if (problem === undefined) return super.purposeProblem(tls)
+    return `the other members will refuse this member: its ${problem}; issue one with both serverAuth and clientAuth`
+  }
+
+  protected useUsers(): void {
+    this.#coordination?.setUsers(this.options.coordination)
+    this.#mq?.broker.setUsers(this.options.mq)
+    this.#dataSets?.setUsers(this.options.coordination)
+  }
+
   /** Resolves once a majority of the members is up and this server has caught up. */
   protected async openComponents(): Promise<void> {
     const { isNew, identity, files, path } = this.folder
@@ -173,6 +190,7 @@ export class ClusterServer extends BaseServer {
       options: coordination,
       facts: { disk: this.diskSpace, members: () => this.#ensemble(node) },
     })
+    this.useUsers()
     this.#map = await ReplicatedMap.open({ ...common, ...agreement })
     node.addGroup('coordination', this.#coordination.replica)
     node.addGroup('kv', this.#map.replica)

@@ -1,6 +1,7 @@
 import type { FenbuError } from '../base/index.ts'
 import type { Certificates } from '../host/index.ts'
 import type { ServerIdentity } from './identity.ts'
+import type { ServerOptions } from './options.ts'
 
 /** A running server. */
 export interface FenbuServer {
@@ -36,3 +37,12 @@ export interface FenbuServer {
 
 /** The PEM files that a running server can replace. */
 export type ServerCertificates = Certificates
+
+/** The methods with which `fenbu server` applies changed files. They work before the server is ready. @internal */
+export interface ReloadableServer extends Pick<FenbuServer, 'reloadTls'> {
+  /**
+   * Replaces the configured users of all protocols, and closes the connections of those that were removed. A protocol must
+   * have users exactly if it had some at the start. Rejects with `OPTION_…`, and then changes nothing.
+   */
+  reloadUsers(options: Pick<ServerOptions, 'coordination' | 'mq'>): Promise<void>
+}

@@ -1,3 +1,4 @@
 // For `fenbu/testing`, whose main thread only starts the server's thread and should not load the rest of the server.
 export { type EmbeddedServer, startEmbedded } from './embedded-server.ts'
+export type { ReloadableServer } from './fenbu-server.ts'
 export type { ServerFeature } from './options.ts'

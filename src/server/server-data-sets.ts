@@ -31,12 +31,20 @@ interface Membership {
 export class ServerDataSets {
   readonly #options: ResolvedServerOptions
   readonly #setup: DataSetsSetup
+  #users: readonly string[] | undefined
   #server: DataServer | undefined
   #opening: Promise<DataServer> | undefined
 
   constructor(options: ResolvedServerOptions, setup: DataSetsSetup) {
     this.#options = options
     this.#setup = setup
+    this.setUsers(options.coordination)
+  }
+
+  /** Data sets have the users of coordination. */
+  setUsers({ requireAuth, superDigest }: ResolvedServerOptions['coordination']): void {
+    this.#users = requireAuth && [...requireAuth, ...(superDigest ? [superDigest] : [])]
+    if (this.#users) this.#server?.setUsers(this.#users)
   }
 
   /** Approximate memory of the data sets, and its limit. */
@@ -88,10 +96,9 @@ export class ServerDataSets {
 
   async #created(): Promise<DataServer> {
     const { DataServer } = await import('../kv/server/index.ts')
-    const { requireAuth, superDigest } = this.#options.coordination
-    const users = requireAuth && [...requireAuth, ...(superDigest ? [superDigest] : [])]
     const { world, clusterId } = this.#setup
-    this.#server ??= new DataServer({ world, users, maxBytes: this.#options.kv.maxBytes, clusterId })
+    const { maxBytes } = this.#options.kv
+    this.#server ??= new DataServer({ world, users: this.#users, maxBytes, clusterId })
     return this.#server
   }
 

@@ -51,6 +51,12 @@ export class StandaloneServer extends BaseServer {
     this.#management?.setTls(tls)
   }
 
+  protected useUsers(): void {
+    this.#coordination?.setUsers(this.options.coordination)
+    this.#mq?.setUsers(this.options.mq)
+    this.#dataSets?.setUsers(this.options.coordination)
+  }
+
   protected features(): FeatureState {
     return {
       coordination: this.#coordination,
@@ -77,6 +83,7 @@ export class StandaloneServer extends BaseServer {
     wal.onFailure = onFailure
     const setup = { world, wal, nodeId, onFailure }
     await Promise.all([this.#openCoordination(setup), this.#openMq(setup)])
+    this.useUsers()
     if (this.options.only.includes('kv'))
       this.#dataSets = new ServerDataSets(this.options, { ...setup, clusterId: () => clusterId })
     await this.#dataSets?.openStored()

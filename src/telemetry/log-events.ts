@@ -53,6 +53,8 @@ export const LOG_EVENTS = {
   'alarm.cleared': { level: 'info', message: 'a resource alarm has ended' },
   'tls.reloaded': { level: 'info', message: 'the certificates were reloaded' },
   'tls.rejected': { level: 'error', message: 'the new certificates are unusable; the old ones stay in use' },
+  'users.reloaded': { level: 'info', message: 'the users were reloaded' },
+  'users.rejected': { level: 'error', message: 'the new users file is unusable; the old users stay in use' },
   'backup.started': { level: 'info', message: 'a client has begun a backup' },
   'backup.finished': { level: 'info', message: 'a backup was sent completely' },
   'backup.failed': { level: 'error', message: 'a backup was refused or could not be completed' },

@@ -7,8 +7,9 @@ export function createAuthority(folder, name) {
 }
 
 /** Writes `NAME.crt` and `NAME.key`, signed by an authority of the folder. `altNames` is like `IP:127.0.0.1,DNS:a`. */
-export function issueCertificate(folder, authority, name, altNames) {
-  const extensions = `-addext subjectAltName=${altNames} -addext basicConstraints=CA:FALSE`
+export function issueCertificate(folder, authority, name, altNames, purposes = undefined) {
+  const usage = purposes ? ` -addext extendedKeyUsage=${purposes}` : ''
+  const extensions = `-addext subjectAltName=${altNames} -addext basicConstraints=CA:FALSE${usage}`
   return request(folder, name, `${extensions} -CA ${authority}.crt -CAkey ${authority}.key`)
 }
 

@@ -1,26 +1,23 @@
 import { once } from 'node:events'
 import { Command } from 'commander'
-import { FenbuError, isFenbuError } from '../../base/index.ts'
 import type { CoordinationServerOptions } from '../../coordination/server/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
 import { nodeUnrefTimers } from '../../host/internal.ts'
 import { mainModule } from '../../installation/index.ts'
-import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
-import type { ClusterOptions, FenbuServer, ServerOptions } from '../../server/index.ts'
+import type { ClusterOptions, ServerOptions } from '../../server/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { brokerOptionsOf, connectionLimitsOf } from '../broker-options.ts'
-import { cliError } from '../errors.ts'
+import { cliError, withFileName } from '../errors.ts'
 import { EXIT } from '../exit.ts'
 import { tuneHeapGrowth } from '../heap-growth.ts'
 import { print } from '../output.ts'
 import { readSecret } from '../secret.ts'
 import { type ServerFlags, withServerFlags } from '../server-flags.ts'
 import { startServerLog } from '../server-log.ts'
-import { listenForSignals, type ServerSignals } from '../server-signals.ts'
+import type { ServerReload } from '../server-reload.ts'
+import { listenForSignals } from '../server-signals.ts'
 import { emptyVariableWarnings, mergedOptions, nameOf } from '../settings.ts'
 import { readTls } from '../tls.ts'
-
-type StartingServer = Pick<FenbuServer, 'reloadTls'>
 
 export function serverCommand(): Command {
   return withServerFlags(new Command('server'))
@@ -30,22 +27,28 @@ export function serverCommand(): Command {
       const stopLog = startServerLog(flags)
       for (const problem of emptyVariableWarnings(command)) log('warning', { problem })
       const signals = listenForSignals()
-      await serve(flags, signals).finally(() => {
+      let reload: ServerReload | undefined
+      try {
+        if (flags.tlsCert !== undefined) signals.onHangUp(() => reload?.reloadAll())
+        if ((flags.tlsCert ?? flags.users ?? flags.amqpUsers) !== undefined)
+          reload = await (await import('../server-reload.ts')).ServerReload.start(flags)
+        await serve(flags, signals.stopping, reload)
+      } finally {
+        reload?.stop()
         signals.close()
         stopLog()
-      })
+      }
     })
 }
 
-async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals): Promise<void> {
+async function serve(
+  flags: ServerFlags,
+  stopping: AbortSignal,
+  reload: ServerReload | undefined,
+): Promise<void> {
   const startedMs = performance.now()
   const exitSoon = (): void => void nodeUnrefTimers.after(ABORT_START_MS, () => process.exit(EXIT.OK))
   stopping.addEventListener('abort', exitSoon)
-  let onStarting!: (server: StartingServer) => void
-  const created = new Promise<StartingServer>((resolve) => {
-    onStarting = resolve
-  })
-  if (flags.tlsCert !== undefined) onHangUp(() => void reloadCertificates(created, flags))
   const { startServer } = (await import(
     mainModule('server/index').href
   )) as typeof import('../../server/index.ts')
@@ -53,7 +56,6 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
   const { maxConnections, maxConnectionsPerAddress: maxConnectionsPerPeer } = flags
   const tls = serverTls(flags)
   const cluster = clusterOptions(flags)
-  const mq = await mqOptions(flags)
   const options: ServerOptions = {
     ...(flags.definitions !== undefined && { definitions: await readDefinitions(flags.definitions) }),
     port,
@@ -74,18 +76,16 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
     ...(amqp !== undefined && { amqpPort: amqp }),
     ...(management !== undefined && { managementPort: management }),
     ...(flags.managementHost !== undefined && { managementHost: flags.managementHost }),
-    ...(mq && { mq }),
+    mq: brokerOptionsOf(flags),
     ...(flags.adminSecretFile !== undefined && {
       adminSecret: readSecret(nameOf(flags, '--admin-secret-file'), flags.adminSecretFile),
     }),
     ...(flags.maxDataBytes !== undefined && { kv: { maxBytes: flags.maxDataBytes } }),
   }
-  const starting = startServer(
-    flags.users === undefined
-      ? options
-      : await (await import('../server-users.ts')).withUsers(options, flags.users),
-    { signal: stopping, onStarting },
-  )
+  const starting = startServer((await reload?.addUsers(options)) ?? options, {
+    signal: stopping,
+    onStarting: (server) => reload?.attach(server),
+  })
   const server = await starting.catch((error: unknown) => {
     if (stopping.aborted && error === stopping.reason) return undefined
     throw withFileName(error, flags)
@@ -108,15 +108,6 @@ async function serve(flags: ServerFlags, { stopping, onHangUp }: ServerSignals):
   await server.close()
 }
 
-/** Does not wait for readiness: a member with an expired certificate cannot join before it has a new one. */
-async function reloadCertificates(created: Promise<StartingServer>, flags: ServerFlags): Promise<void> {
-  try {
-    await (await created).reloadTls(readTls(flags, { isReload: true })!)
-  } catch (error) {
-    log('tls.rejected', { error })
-  }
-}
-
 function coordinationOptions(flags: ServerFlags): CoordinationServerOptions {
   const { tickMs, words, maxTreeBytes, maxSessions, maxWatchBytes, superDigest, requireAuth } = flags
   return {
@@ -128,15 +119,6 @@ function coordinationOptions(flags: ServerFlags): CoordinationServerOptions {
     ...(superDigest !== undefined && { superDigest }),
     ...(requireAuth !== undefined && { requireAuth: requireAuth.split(/\s*,\s*/) }),
   }
-}
-
-async function mqOptions(flags: ServerFlags): Promise<MqServerOptions | undefined> {
-  const { amqpUsers } = flags
-  const options = brokerOptionsOf(flags)
-  if (amqpUsers === undefined) return Object.keys(options).length > 0 ? options : undefined
-  const users = await readUsers(amqpUsers)
-  const named = Array.isArray(users) ? users.flatMap((user) => Object.keys(user?.permissions ?? {})) : []
-  return { ...options, users, virtualHosts: [...new Set(['/', ...named])] }
 }
 
 function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
@@ -171,43 +153,10 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
   }
 }
 
-const USER_KEYS: readonly (keyof UserDefinition)[] = [
-  'name',
-  'password',
-  'passwordHash',
-  'permissions',
-  'tags',
-  'isLocal',
-]
-
-/** Parses the file, and warns of unknown keys, which release 0733f47 accepted. The server validates the definitions. */
-async function readUsers(file: string): Promise<UserDefinition[]> {
-  const { readJsonFile } = await import('../json-file.ts')
-  const users = (await readJsonFile('--amqp-users', file)) as UserDefinition[]
-  for (const user of Array.isArray(users) ? users : [])
-    for (const key of typeof user?.name === 'string' ? Object.keys(user) : [])
-      if (!USER_KEYS.some((known) => known === key))
-        log('warning', {
-          problem: `--amqp-users ${file}: the key ${JSON.stringify(key)} of user ${JSON.stringify(user.name)} is ignored; known keys are ${USER_KEYS.join(', ')}`,
-        })
-  return users
-}
-
 /** The server validates the definitions. */
 async function readDefinitions(file: string): Promise<object> {
   const { readJsonFile } = await import('../json-file.ts')
   return (await readJsonFile('--definitions', file, { hasBigints: true })) as object
-}
-
-/** Adds the name of a file to the server's error about its content. */
-function withFileName(error: unknown, { amqpUsers, definitions }: ServerFlags): unknown {
-  if (!isFenbuError(error, 'OPTION_INVALID')) return error
-  const named = (file: string): Error =>
-    new FenbuError(error.code, error.outcome, `${file}: ${error.message}`)
-  if (error.message.startsWith('startServer: definitions')) return named(`--definitions ${definitions}`)
-  return amqpUsers !== undefined && /: users\b/.test(error.message)
-    ? named(`--amqp-users ${amqpUsers}`)
-    : error
 }
 
 /** Reads the TLS files. `--tls-ca` also makes client certificates mandatory. */

@@ -26,7 +26,7 @@ Examples:
   fenbu user add ops --admin --users users.json < password   read the password from standard input
   fenbu server --users users.json                            admit only these users, on all protocols
 
-A server reads the file when it starts. All members of a cluster need the same file, because it also holds their secret.
+A running server reloads the file when it changes. All members of a cluster need the same file, which also holds their secret.
 These commands rewrite it without its comments.`
 
 export function userCommand(): Command {
@@ -68,7 +68,9 @@ async function add(name: string, { users: file, admin, vhost = ['/'] }: AddFlags
   const permissions = Object.fromEntries(vhost.map((host) => [host, ALL_PERMISSIONS]))
   const user = { name, passwordHash: await newPasswordHash(name), ...(admin && { admin }), permissions }
   await changeUsers(file, (users) => [...absentFrom(users), user])
-  printMessage(`added ${name}; start or restart each server with: ${startCommand({ users: file })}`)
+  printMessage(
+    `added ${name}; a server that runs with this file reloads it; start one with: ${startCommand({ users: file })}`,
+  )
 }
 
 async function changePassword(name: string, { users: file }: Flags): Promise<void> {
@@ -78,12 +80,14 @@ async function changePassword(name: string, { users: file }: Flags): Promise<voi
     const index = indexOf(name, users, file)
     return users.with(index, { ...users[index]!, passwordHash })
   })
-  printMessage(`changed the password of ${name}; the old one works on each server until it is restarted`)
+  printMessage(
+    `changed the password of ${name}; servers reload the file within seconds, and open connections stay`,
+  )
 }
 
 async function remove(name: string, { users: file }: Flags): Promise<void> {
   await changeUsers(file, (users) => users.toSpliced(indexOf(name, users, file), 1))
-  printMessage(`removed ${name}, who can log in to each server until it is restarted`)
+  printMessage(`removed ${name}; servers reload the file within seconds, and close this user's connections`)
 }
 
 async function list({ users: file }: Flags): Promise<void> {

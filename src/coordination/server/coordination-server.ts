@@ -153,6 +153,11 @@ export class CoordinationServer {
     })
   }
 
+  /** Takes the users of these options, and closes the connections of those that were removed. @internal */
+  setUsers(options: CoordinationServerOptions): void {
+    this.#coordinator.setUsers(resolveServerOptions(options))
+  }
+
   /** False while a cluster member has no contact with a leader that a majority confirms. */
   get isServing(): boolean {
     return this.#coordinator.isServing

@@ -67,6 +67,7 @@ export class DataConnection implements ConnectionHandler {
 
   closed(): void {
     this.#held.length = 0
+    this.#passwords.closed(this.#connection)
   }
 
   async #greet(request: DataFrame): Promise<void> {

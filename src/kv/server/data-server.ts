@@ -61,6 +61,11 @@ export class DataServer {
     )
   }
 
+  /** Replaces the users, and closes the connections of those that were removed. */
+  setUsers(users: readonly string[]): void {
+    this.#passwords.setUsers(users)
+  }
+
   /** Approximate memory of all data sets. */
   get bytes(): number {
     return (this.cp?.machine.bytes ?? 0) + (this.ap?.machine.state.bytes ?? 0)

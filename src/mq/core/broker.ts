@@ -85,7 +85,8 @@ export interface HeldPublisher {
  * `tick` dispatches messages to consumers, sends confirms, and proposes the pending changes as one log entry.
  */
 export class Broker implements QueueContext {
-  readonly options: BrokerOptions
+  /** Replaced when the configured users change. */
+  options: BrokerOptions
   /** The fenbu version that is reported to clients. */
   readonly version: string
   readonly memory: PageMemory
@@ -193,6 +194,13 @@ export class Broker implements QueueContext {
   /** Frees the messages of all queues without logging anything, when another broker has taken over the durable state. */
   discard(): void {
     for (const host of this.state.hosts.values()) for (const queue of host.allQueues()) queue.delete()
+  }
+
+  /** Replaces the configured users, and creates the new virtual hosts. Existing ones keep their queues. */
+  setUsers({ users, virtualHosts }: Pick<BrokerOptions, 'users' | 'virtualHosts'>): void {
+    this.options = { ...this.options, users, virtualHosts }
+    this.users.configure(users)
+    if (this.#isServing) for (const name of virtualHosts) this.state.host(name)
   }
 
   /** Returns a random, unique name. */

@@ -77,7 +77,7 @@ export class User {
  * user is configured.
  */
 export class UserTable {
-  readonly #configured: ReadonlyMap<string, UserDefinition>
+  #configured: ReadonlyMap<string, UserDefinition> = new Map()
   readonly #accounts: () => Accounts
   readonly #verify: PasswordVerifier
   readonly #verifySlowly: SlowPasswordVerifier | undefined
@@ -88,11 +88,16 @@ export class UserTable {
     verify: PasswordVerifier,
     verifySlowly?: SlowPasswordVerifier,
   ) {
-    const configured = definitions.length === 1 && definitions[0] === GUEST ? [] : definitions
-    this.#configured = new Map(configured.map((definition) => [definition.name, definition]))
+    this.configure(definitions)
     this.#accounts = accounts
     this.#verify = verify
     this.#verifySlowly = verifySlowly
+  }
+
+  /** Replaces the configured users. */
+  configure(definitions: readonly UserDefinition[]): void {
+    const configured = definitions.length === 1 && definitions[0] === GUEST ? [] : definitions
+    this.#configured = new Map(configured.map((definition) => [definition.name, definition]))
   }
 
   /** Returns undefined if the name or password is wrong, or if a local user connects from another host. */
@@ -107,7 +112,11 @@ export class UserTable {
         ? undefined
         : new User(name, this)
     const hash = found?.definition.passwordHash
-    if (hash !== undefined) return this.#verifySlowly?.(password, hash, address).then(userIf)
+    // The user may be removed while the password is hashed.
+    if (hash !== undefined)
+      return this.#verifySlowly?.(password, hash, address).then((isRight) =>
+        userIf(isRight && this.#configured.get(name)?.passwordHash === hash),
+      )
     // Hash and compare even for an unknown user, so that timing does not reveal which users exist.
     const hasHash = this.#verify(password, found?.stored ?? INITIAL_USER)
     return userIf(isSame(password, found?.definition.password ?? `${password}.`) || hasHash)

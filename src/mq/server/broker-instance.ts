@@ -84,6 +84,29 @@ export class BrokerInstance {
     return [...this.#connections].flatMap(({ client, listing }) => (listing ? [{ client, listing }] : []))
   }
 
+  /** Replaces the configured users, and disconnects the clients whose user has lost access to their virtual host. */
+  setUsers(options: BrokerOptions): void {
+    const { users } = this.broker
+    const clients = this.connections().map(({ client }) => {
+      const name = client.userName
+      return { client, name, wasConfigured: users.isConfigured(name) }
+    })
+    this.broker.setUsers(options)
+
+    for (const { client, name, wasConfigured } of clients) {
+      // A stored user and a configured one may have the same name, but have different passwords.
+      const isReplaced = users.isConfigured(name) !== wasConfigured
+      const host = client.host.name
+      if (isReplaced || (wasConfigured && users.permissions(name, host) === undefined))
+        client.refuse(
+          mqError(
+            'MQ_CONNECTION_FORCED',
+            `user '${name}' was removed, or has lost access to vhost '${host}'`,
+          ),
+        )
+    }
+  }
+
   /** Runs a management request, which fails as soon as this broker stops serving. */
   whileServing<Result>(work: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {

@@ -50,7 +50,7 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
   /** Called before the current instance is replaced. */
   onReplacing: () => void = () => undefined
   readonly #setup: BrokerStoreSetup
-  readonly #options: BrokerOptions
+  #options: BrokerOptions
   readonly #disk: DiskMonitor
   /** The components that currently lack disk space. Publishers are blocked while there is any. */
   readonly #lowOnDisk = new Set<object>()
@@ -97,6 +97,12 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
 
   get current(): BrokerInstance {
     return this.#current
+  }
+
+  /** Takes the users and virtual hosts of these options. Throws `OPTION_…`. */
+  setUsers(options: BrokerOptionsInput | undefined): void {
+    this.#options = resolveBrokerOptions(options)
+    this.#current.setUsers(this.#options)
   }
 
   /** Loads the latest snapshot and starts the log. */
@@ -233,6 +239,8 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
     previous.log.close()
     previous.broker.discard()
     this.#current = next
+    // The users may have changed while the snapshot was loaded.
+    next.setUsers(this.#options)
     this.#lowOnDisk.delete(previous.log)
     if (this.#lowOnDisk.size > 0) next.broker.setAlarm(LOW_ON_DISK)
   }

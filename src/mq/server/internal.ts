@@ -1,4 +1,5 @@
 export type { UserOverview } from '../core/index.ts'
+export { resolveBrokerOptions } from '../core/index.ts'
 export type { BrokerStatistics } from './broker-statistics.ts'
 export { MQ_STREAM } from './broker-store.ts'
 export { ClusterBroker } from './cluster/cluster-broker.ts'

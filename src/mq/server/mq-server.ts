@@ -66,6 +66,11 @@ export class MqServer {
     return this.#store
   }
 
+  /** Takes the users and virtual hosts of these options. @internal */
+  setUsers(options: MqServerSetup['options']): void {
+    this.#store.setUsers(options)
+  }
+
   /** Stops accepting changes and writes the pending ones. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()

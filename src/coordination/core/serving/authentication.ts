@@ -57,8 +57,12 @@ export class Authentication {
       user.startsWith(`${name}:$`) ? user.slice(name.length + 1) : [],
     )
     if (hashes.length === 0 || verifyPassword === undefined) return this.#accept(proved, undefined)
-    return Promise.all(hashes.map((hash) => verifyPassword(password.join(':'), hash, client))).then(
-      (results) => this.#accept(proved, results.includes(true) ? name : undefined),
+    // The user may be removed while the password is hashed.
+    const isRight = async (hash: string): Promise<boolean> =>
+      (await verifyPassword(password.join(':'), hash, client)) &&
+      this.#coordinator.options.requireAuth.includes(`${name}:${hash}`)
+    return Promise.all(hashes.map(isRight)).then((results) =>
+      this.#accept(proved, results.includes(true) ? name : undefined),
     )
   }
 

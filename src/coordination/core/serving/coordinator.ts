@@ -38,7 +38,8 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   readonly closeQueue: CloseQueue
   readonly watches: Watches<SessionOwner>
   readonly statistics: ServerStatistics = new ServerStatistics()
-  readonly options: ResolvedServerOptions
+  /** Replaced when the users change. */
+  options: ResolvedServerOptions
   readonly outstanding: Outstanding
   readonly logins: Logins
   readonly proposer: Proposer
@@ -247,6 +248,24 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     const { session } = connection
     if (session) this.closeQueue.finished(session)
     if (session && this.#owners.get(session) === connection) this.#owners.delete(session)
+  }
+
+  /**
+   * Replaces the users. A connection keeps its identities for life, so those of a user who was removed, or is no longer a
+   * superuser, are closed.
+   */
+  setUsers({ requireAuth, superUsers }: Pick<ResolvedServerOptions, 'requireAuth' | 'superUsers'>): void {
+    const nameOf = (user: string): string => user.split(':', 1)[0]!
+    const remaining = new Set(requireAuth.map(nameOf))
+    const revoked = new Set([
+      ...this.options.requireAuth.map(nameOf).filter((name) => !remaining.has(name)),
+      ...this.options.superUsers.filter((name) => !superUsers.includes(name)),
+    ])
+    this.options = { ...this.options, requireAuth, superUsers }
+
+    for (const owner of [...this.#owners.values(), ...this.#readers])
+      if (owner.identities.some(({ scheme, id }) => scheme === 'digest' && revoked.has(nameOf(id))))
+        owner.dismiss()
   }
 
   /** True if no new session is accepted. Existing sessions can still be resumed. */

@@ -84,7 +84,7 @@ export class BrokerReplica {
     return this.#replica
   }
 
-  get store(): Pick<BrokerStore, 'openSnapshot' | 'current'> {
+  get store(): Pick<BrokerStore, 'openSnapshot' | 'current' | 'setUsers'> {
     return this.#store
   }
 

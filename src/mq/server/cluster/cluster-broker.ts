@@ -57,6 +57,8 @@ export class ClusterBroker {
   readonly #clients = new Set<RoutedClient>()
   /** Waiting clients must time out before the group exists and has ticks of its own. */
   readonly #routing: BackgroundTask
+  /** The options with the latest users. */
+  #options: ClusterBrokerSetup['options']
   #member: BrokerReplica | undefined
   #leaderSeenMs = 0
   #routedMs = 0
@@ -66,6 +68,7 @@ export class ClusterBroker {
   constructor(setup: ClusterBrokerSetup) {
     resolveBrokerOptions(setup.options)
     this.#setup = setup
+    this.#options = setup.options
     this.#tunnels = setup.node.peers.tunnels(amqpTunnel)
     this.#routing = new BackgroundTask(setup.world, {
       run: async () => {
@@ -120,8 +123,15 @@ export class ClusterBroker {
         agreement: agreementOf(firstMembers, LOG_OPTIONS),
         onTick: () => this.#routeAll(),
       })
+      this.#member.store.setUsers(this.#options)
       return this.#member.replica
     })
+  }
+
+  /** Takes the users and virtual hosts of these options. Only those of the leader decide about logins. */
+  setUsers(options: ClusterBrokerSetup['options']): void {
+    this.#options = options
+    this.#member?.store.setUsers(options)
   }
 
   /**
