@@ -1,5 +1,5 @@
 import { isFenbuError, withoutCredentials } from '../base/index.ts'
-import { openCoordinationEngine, openMqEngine, type TlsOptions } from '../engines/index.ts'
+import { openCoordinationEngine, openMqEngine, sharedRedisTls, type TlsOptions } from '../engines/index.ts'
 import {
   connect as connectLocks,
   type FencedLease,
@@ -16,10 +16,11 @@ import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
 import { openDataSets } from './data-sets.ts'
 import { EmbeddedServers } from './embedded-servers.ts'
+import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
-import { openAppLimitStore, openAppRegistry, openRegistryRules, registryTls } from './registry-engines.ts'
+import { openAppLimitStore, openAppRegistry, openRegistryRules } from './registry-engines.ts'
 import { isOutsideTree } from './registry-targets.ts'
 import { AppSessions } from './sessions.ts'
 import { type ConnectTargets, type LockLeaseOf, type ResolvedTargets, resolveTargets } from './targets.ts'
@@ -69,12 +70,16 @@ async function open(
 ): Promise<App> {
   const releaseLogger = options.logger && useLogger(options.logger)
   opened.push(async () => releaseLogger?.())
+  warnOfUnencrypted(targets, options)
   const embedded = new EmbeddedServers()
   opened.push(() => embedded.close())
 
   const coordinationUrl = targets.coordination && (await embedded.resolve(targets.coordination))
   const coordination = coordinationUrl
-    ? await openCoordinationEngine(coordinationUrl, connectionOptions(targets.coordination, options))
+    ? await openCoordinationEngine(coordinationUrl, {
+        sessionTimeoutMs: options.sessionTimeoutMs,
+        ...tlsFor(targets.coordination, options.tls),
+      })
     : undefined
   if (coordination) opened.push(() => coordination.close())
 
@@ -85,7 +90,7 @@ async function open(
   const limitStore = await openAppLimitStore(targets, embedded, options)
   if (limitStore) opened.push(() => limitStore.close())
 
-  const lockTls = locksInRegistry(targets) ? registryTls(targets.registry, options).tls : undefined
+  const lockTls = await tlsOfLocks(targets, options)
   const locks = targets.lock && (await openLocks(targets.lock, embedded, options, lockTls))
   if (locks) opened.push(() => locks.close())
 
@@ -93,14 +98,19 @@ async function open(
     targets.mq && (await openMqEngine(await embedded.resolve(targets.mq), mqOptions(targets.mq, options)))
   if (mq) opened.push(() => mq.close())
 
-  const dataSets = targets.kv === undefined ? undefined : await openDataSets(targets.kv, embedded, options)
-
-  const sessionTls =
-    targets.session === targets.registry ? registryTls(targets.registry, options).tls : undefined
+  const dataSets =
+    targets.kv === undefined
+      ? undefined
+      : await openDataSets(targets.kv, embedded, storeTls(targets.kv, targets, options).tls)
 
   const engines = {
     dataSets,
-    sessions: new AppSessions(targets.session, embedded, options, sessionTls),
+    sessions: new AppSessions(
+      targets.session,
+      embedded,
+      options,
+      storeTls(targets.session, targets, options),
+    ),
     coordination,
     registry,
     hasRegistry: targets.hasRegistry,
@@ -122,10 +132,16 @@ async function open(
   return new ConnectedApp({ options, releaseLogger, embedded, transactions, ...engines })
 }
 
-/** The `tls` option does not apply to `amqp:`, which is always unencrypted. */
 function mqOptions(url: string, { name, tls, mq }: ResolvedConnectOptions): MqClientOptions {
-  const isSecure = /^(?:fenbu|amqps):/i.test(url)
-  return { ...mq, ...(name !== undefined && { name }), ...(tls && isSecure && { tls }) }
+  return { ...mq, ...(name !== undefined && { name }), ...tlsFor(url, tls) }
+}
+
+async function tlsOfLocks(
+  targets: ResolvedTargets,
+  options: ResolvedConnectOptions,
+): Promise<TlsOptions | undefined> {
+  const { tls, isShared } = storeTls(targets.lock, targets, options)
+  return tls && isShared ? await sharedRedisTls(targets.lock as string, tls, options) : tls
 }
 
 /** Uses the coordination session's timeout, so that the locks share that session. */
@@ -133,25 +149,14 @@ async function openLocks(
   target: LocksTarget,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
-  tlsOfRegistry: TlsOptions | undefined,
+  tls: TlsOptions | undefined,
 ): Promise<Locks<FencedLease>> {
-  const url = typeof target === 'string' ? target : ''
-  const { tls = tlsOfRegistry, sessionTimeoutMs: ttlMs } = connectionOptions(url, options)
   const to = typeof target === 'string' ? await embedded.resolve(target) : target
   return connectLocks(to, {
-    ttlMs,
+    ttlMs: options.sessionTimeoutMs,
     createTables: options.createTables,
     ...(tls && { tls }),
   }) as Locks<FencedLease>
-}
-
-/** The `tls` option applies only to these schemes; an embedded server listens on loopback without TLS. */
-function connectionOptions(
-  url: string | undefined,
-  { sessionTimeoutMs, tls }: ResolvedConnectOptions,
-): { readonly sessionTimeoutMs: number; readonly tls?: TlsOptions } {
-  const speaksTls = /^(?:zookeeper|fenbu|etcd):/i.test(url ?? '')
-  return { sessionTimeoutMs, ...(tls && speaksTls && { tls }) }
 }
 
 /** True if the locks are in the application's Redis or etcd registry, which may start from its cache. */

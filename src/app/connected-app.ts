@@ -54,7 +54,7 @@ export interface Engines {
   /** The rules in the registry's engine, if the application has no coordination. */
   readonly registryRules: RuleSource | undefined
   readonly limitStore: LimitStore | undefined
-  /** TLS options of a registry that also holds the locks and ids. */
+  /** TLS options of the engine that holds the locks and ids. */
   readonly lockTls: TlsOptions | undefined
   readonly locks: Locks<FencedLease> | undefined
   readonly lockTarget: LocksTarget | undefined

@@ -1,8 +1,7 @@
 import { normalizeUrl, shown, withoutCredentials } from '../base/index.ts'
-import { engineError } from '../engines/index.ts'
+import { engineError, type TlsOptions } from '../engines/index.ts'
 import { connectDataSets, type DataSets } from '../kv/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
-import type { ResolvedConnectOptions } from './options.ts'
 
 const HAS_DATA_SETS = /^(?:fenbu|embedded|etcd):/i
 
@@ -27,8 +26,7 @@ export function dataSetsTarget(
 export async function openDataSets(
   url: string,
   embedded: EmbeddedServers,
-  { tls }: ResolvedConnectOptions,
+  tls: TlsOptions | undefined,
 ): Promise<DataSets> {
-  const isEmbedded = /^embedded:/i.test(url)
-  return connectDataSets(await embedded.resolve(url), tls && !isEmbedded ? { tls } : {})
+  return connectDataSets(await embedded.resolve(url), tls ? { tls } : {})
 }

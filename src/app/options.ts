@@ -35,8 +35,8 @@ export interface ConnectOptions {
    */
   readonly drainTimeoutMs?: number
   /**
-   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `amqps:` URLs, and for `rediss:` as registry or limit store.
-   * Locks and sessions on the registry's Redis use it too.
+   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `amqps:` and `rediss:` URLs. A database takes its TLS parameters from
+   * its URL. `connect` warns of each URL that stays unencrypted.
    * `ca` verifies the server, `cert` and `key` identify the client.
    * Calls between services use `provide.tls` and `consume.tls` instead.
    */

@@ -1,8 +1,9 @@
-import { checkClientTls, type TlsOptions } from '../engines/index.ts'
+import { checkClientTls } from '../engines/index.ts'
 import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
+import { registryTls, tlsFor } from './engine-tls.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import { isOutsideTree } from './registry-targets.ts'
 import type { ResolvedTargets } from './targets.ts'
@@ -24,7 +25,7 @@ export async function openAppRegistry(
       ...(options.name !== undefined && { app: options.name }),
       ...(!isCached && { cacheFolder: false as const }),
       ...options.registry,
-      ...(options.registry.tls === undefined && tlsOf(target, options)),
+      ...(options.registry.tls === undefined && tlsFor(target, options.tls)),
     }
     parts.push({ url, options: own })
   }
@@ -47,19 +48,9 @@ export async function openAppLimitStore(
   options: ResolvedConnectOptions,
 ): Promise<LimitStore | undefined> {
   if (limits === undefined) return undefined
-  const tls = registries.includes(limits) ? registryTls(limits, options) : tlsOf(limits, options)
+  const tls = registries.includes(limits) ? registryTls(limits, options) : tlsFor(limits, options.tls)
   return openLimitStore(await embedded.resolve(limits), {
     ...options.limits,
     ...(options.limits.tls === undefined && tls),
   })
-}
-
-/** The TLS options of a registry, for the other connections to its engine. */
-export function registryTls(url: string, options: ResolvedConnectOptions): { readonly tls?: TlsOptions } {
-  return tlsOf(url, { ...options, tls: options.registry.tls ?? options.tls })
-}
-
-/** The `tls` option applies only to these schemes; `redis:` and an embedded server are unencrypted. */
-function tlsOf(url: string, { tls }: ResolvedConnectOptions): { readonly tls?: TlsOptions } {
-  return tls && /^(?:zookeeper|fenbu|etcd|consul|rediss|valkeys):/i.test(url) ? { tls } : {}
 }

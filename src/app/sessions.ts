@@ -1,7 +1,8 @@
 import { checkRecord, normalizeUrl } from '../base/index.ts'
-import type { TlsOptions } from '../engines/index.ts'
+import { sharedRedisTls } from '../engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
+import type { StoreTls } from './engine-tls.ts'
 import { appError } from './errors.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 
@@ -23,21 +24,20 @@ export class AppSessions {
   readonly #target: SessionsTarget | undefined
   readonly #embedded: EmbeddedServers
   readonly #options: ResolvedConnectOptions
-  readonly #tls: TlsOptions | undefined
+  readonly #tls: StoreTls
   readonly #clients = new Set<Promise<{ close(): Promise<void> }>>()
   #isClosed = false
 
-  /** `tlsOfRegistry` is given if the store is also the registry. Any other Redis may have a public certificate. */
   constructor(
     target: SessionsTarget | undefined,
     embedded: EmbeddedServers,
     options: ResolvedConnectOptions,
-    tlsOfRegistry: TlsOptions | undefined,
+    tls: StoreTls,
   ) {
     this.#target = target
     this.#embedded = embedded
     this.#options = options
-    this.#tls = typeof target === 'string' && /^fenbu:/i.test(target) ? options.tls : tlsOfRegistry
+    this.#tls = tls
   }
 
   open<Data extends object>(options: SessionsOptions<Data> = {}): Promise<Sessions<Data>> {
@@ -64,6 +64,8 @@ export class AppSessions {
     const to = typeof target === 'string' ? await this.#embedded.resolve(target) : target
     const { createTables } = this.#options
     const { connect } = await import('../session/index.ts')
-    return connect(to, { createTables, ...(this.#tls && { tls: this.#tls }), ...options })
+    let { tls } = this.#tls
+    if (tls && this.#tls.isShared && !('tls' in options)) tls = await sharedRedisTls(to as string, tls)
+    return connect(to, { createTables, ...(tls && { tls }), ...options })
   }
 }

@@ -46,10 +46,12 @@ export {
   type PostgresClient,
   type PostgresEngine,
 } from './postgres/postgres.ts'
+export { onAnyShard } from './redis/cluster.ts'
 export { checkRedisClient, type RedisClient } from './redis/connection.ts'
 export { redisSetting } from './redis/findings.ts'
 export { openRedis, openRedisDatabase, type RedisEngine } from './redis/redis.ts'
 export { allowWhenFull, type RedisScript, redisScript, slotScript } from './redis/scripts.ts'
+export { isSecureRedis, sharedRedisTls } from './redis/shared-tls.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,

@@ -21,20 +21,28 @@ type Answer = 'text' | 'tls' | 'closed' | 'none' | TlsFault
  * show that: a proxy without a backend and a server without a quorum hang up too. So the port is tried once with TLS and once
  * without. Neither connection carries a password or data.
  */
-export async function probeTls(
-  { host, port }: Address,
-  tls: TlsOptions | undefined,
-): Promise<TlsFault | undefined> {
-  const options = { host, port, ...(!isIP(host) && { servername: host }), ...nodeTlsOptions(tls ?? {}) }
-  const plainSocket = connect(port, host)
+export async function probeTls(address: Address, tls: TlsOptions | undefined): Promise<TlsFault | undefined> {
+  const secureSocket = openTls(address, tls ?? {})
+  const plainSocket = connect(address.port, address.host)
   plainSocket.write(PLAIN_REQUEST)
-  const [plain, secure] = await Promise.all([firstAnswer(plainSocket), firstAnswer(connectTls(options))])
+  const [plain, secure] = await Promise.all([firstAnswer(plainSocket), firstAnswer(secureSocket)])
 
   const speaksTls = !['closed', 'none', 'tls-unsupported'].includes(secure)
   // ZooKeeper with `portUnification` speaks both.
   if (tls === undefined) return speaksTls && plain === 'closed' ? 'tls-required' : undefined
   if (!speaksTls) return plain === 'text' ? 'tls-unsupported' : undefined
   return secure === 'tls' ? undefined : (secure as TlsFault)
+}
+
+/** Resolves with the fault of a TLS handshake, or with undefined if it has none. Rejects if the server does not answer. */
+export async function tryHandshake(address: Address, tls: TlsOptions): Promise<TlsFault | undefined> {
+  const answer = await firstAnswer(openTls(address, tls))
+  if (answer === 'closed' || answer === 'none' || answer === 'text') throw new Error('no TLS handshake')
+  return answer === 'tls' ? undefined : answer
+}
+
+function openTls({ host, port }: Address, tls: TlsOptions): Socket {
+  return connectTls({ host, port, ...(!isIP(host) && { servername: host }), ...nodeTlsOptions(tls) })
 }
 
 function firstAnswer(socket: Socket): Promise<Answer> {

@@ -1,5 +1,5 @@
 import { isFenbuError } from '../base/index.ts'
-import { openBackend, type SessionsTarget } from './backends/open-backend.ts'
+import { openBackend, type SessionsTarget, warnOfUnusedTls } from './backends/open-backend.ts'
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records.ts'
 import { Sessions } from './sessions.ts'
@@ -22,11 +22,12 @@ export async function connect<Data extends object = SessionData>(
 ): Promise<Sessions<Data>> {
   const resolved = resolveSessionsOptions(options as SessionsOptions)
   const backend = await openBackend(target, resolved)
+  if (resolved.tls) warnOfUnusedTls([target, resolved.takeOver?.from])
   let legacy: LegacyStore | undefined
   try {
     legacy = resolved.takeOver && (await LegacyStore.open(resolved.takeOver, target, resolved))
     await legacy?.probe(PROBE)
-    await backend.read(PROBE).catch((cause) => {
+    await (backend.probe?.(PROBE) ?? backend.read(PROBE)).catch((cause) => {
       throw isFenbuError(cause, 'ENGINE_TABLE_MISSING')
         ? cause
         : unavailable(backend.name, cause, 'not-executed')

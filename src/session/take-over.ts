@@ -1,5 +1,13 @@
 import { invalidOption } from '../base/index.ts'
-import { openRedis, type RedisEngine, type RedisScript, redisScript } from '../engines/index.ts'
+import {
+  isSecureRedis,
+  onAnyShard,
+  openRedis,
+  type RedisEngine,
+  type RedisScript,
+  redisScript,
+  sharedRedisTls,
+} from '../engines/index.ts'
 import { warn } from '../telemetry/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import { redisOf, redisTls, type SessionsTarget } from './backends/open-backend.ts'
@@ -52,8 +60,9 @@ export class LegacyStore {
       const allowed = 'the redis: URL that connect-redis uses, or { redis: client }'
       throw invalidOption('sessions: takeOver', 'from', options.from && 'another URL', allowed)
     }
-    // `tls` describes the store, and `from` may be a server of another authority.
-    const ownTls = options.from === undefined ? redisTls(redis, tls) : undefined
+    // `tls` may be meant only for the store, and `from` may be a server of another authority.
+    const isShared = options.from !== undefined && tls !== undefined && isSecureRedis(redis)
+    const ownTls = isShared ? await sharedRedisTls(redis, tls) : redisTls(redis, tls)
     const clients = [await openRedis(redis, ownTls)]
     const unprefixed = typeof redis === 'string' && withoutKeyPrefix(redis)
     if (unprefixed) clients.push(await openRedis(unprefixed, ownTls))
@@ -74,9 +83,10 @@ export class LegacyStore {
   /** Checks the connections. If an ACL confines the user to the URL's key prefix, only the keys under it are read. */
   async probe(id: string): Promise<void> {
     const [given, unprefixed] = this.#clients
-    await this.#run(given!, READ, id)
+    const read = (redis: RedisEngine) => onAnyShard(redis, id, (each) => this.#run(redis, READ, each))
+    await read(given!)
     if (unprefixed === undefined) return
-    await this.#run(unprefixed, READ, id).catch(async (error: Error) => {
+    await read(unprefixed).catch(async (error: Error) => {
       if (!ACL_DENIED.test(error.message)) throw error
       await this.#clients.pop()!.close()
       warn(`takeOver may not read "${this.#prefix}*", and finds only sessions under the URL's key prefix`, {

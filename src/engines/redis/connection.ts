@@ -1,13 +1,13 @@
 import { isIP } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
 import { optionError, withoutCredentials } from '../../base/index.ts'
-import type { TlsOptions } from '../../host/index.ts'
+import { type Address, parseAddress, type TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
 import { engineError } from '../errors.ts'
 import { ReplicaBackoff } from '../replica-backoff.ts'
 import { nodeTlsOptions } from '../tls.ts'
-import { renewalOptions } from './cluster.ts'
+import { ownClusterOptions } from './cluster.ts'
 import { parseRedisUrl } from './url.ts'
 
 /** The part of an `ioredis` client that fenbu uses: a `Redis`, with or without sentinels, or a `Cluster`. */
@@ -31,8 +31,8 @@ export interface RedisClient {
   disconnect(): void
 }
 
-/** Creates a client that fenbu owns. It connects on its first command. `forRenewals` matters only to a `Cluster`. */
-export type RedisClientFactory = (forRenewals?: boolean) => RedisClient
+/** Creates a client that fenbu owns. It connects on its first command. A `Cluster` with a `seed` starts from that node alone. */
+export type RedisClientFactory = (seed?: Address) => RedisClient
 
 /** The driver neither resends nor resubscribes: the caller decides what is repeated. */
 const OWN_OPTIONS = {
@@ -72,13 +72,18 @@ export function bytesReceivedBy(client: RedisClient): number | undefined {
   return (client as { readonly stream?: { readonly bytesRead?: number } }).stream?.bytesRead
 }
 
-/** True for a Sentinel client that stays with the old primary after a planned failover. */
-export function missesFailovers({ options }: RedisClient): boolean {
-  const { sentinels, failoverDetector } = (options ?? {}) as {
+/**
+ * True for an application's client that fenbu only duplicates. A Sentinel client without the failover detector stays with the old
+ * primary after a planned failover. A `Cluster` with auto-pipelining fails all commands of a pipeline together, those of the
+ * application too, and ioredis 5 puts a script into the pipeline of a wrong shard.
+ */
+export function needsSubstitute({ isCluster, options }: RedisClient): boolean {
+  const { sentinels, failoverDetector, enableAutoPipelining } = (options ?? {}) as {
     sentinels?: unknown
     failoverDetector?: boolean
+    enableAutoPipelining?: boolean
   }
-  return Array.isArray(sentinels) && failoverDetector !== true
+  return isCluster ? Boolean(enableAutoPipelining) : Array.isArray(sentinels) && failoverDetector !== true
 }
 
 /** Clients for a `redis:`, `rediss:`, `valkey:` or `valkeys:` URL. `tls` applies to the schemes that end in `s`. */
@@ -99,9 +104,8 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
   if (topology === undefined) return () => new Redis(url.replace(/^valkey/i, 'redis'), { ...own, ...secure })
   const { hosts, sentinel, server } = topology
   if (sentinel === undefined) {
-    const options = { lazyConnect: true, keyPrefix, redisOptions: { ...server, ...secure } }
-    return (forRenewals) =>
-      new Cluster([...hosts], { ...options, ...(forRenewals && renewalOptions(options)) }) as RedisClient
+    const options = { keyPrefix, ...ownClusterOptions({ redisOptions: { ...server, ...secure } }) }
+    return (seed) => new Cluster(seed ? [seed] : [...hosts], options) as RedisClient
   }
   const sentinelTls = secure && { enableTLSForSentinelMode: true, sentinelTLS: secure.tls }
   return () =>
@@ -129,17 +133,20 @@ export function duplicatesOf(client: RedisClient): RedisClientFactory {
     readonly condition?: { readonly select?: number } | null
     duplicate(...overrides: object[]): RedisClient
   }
-  return (forRenewals) => {
-    if (client.isCluster)
-      return source.duplicate([], {
-        lazyConnect: true,
-        enableOfflineQueue: true,
-        ...(forRenewals && renewalOptions(client.options)),
-      })
+  return (seed) => {
+    if (client.isCluster) return source.duplicate(seed ? [seed] : [], ownClusterOptions(client.options))
     // `duplicate` copies only the options, and would miss a later `select`: the locks would be in another database.
     const db = source.condition?.select
     return source.duplicate({ ...OWN_OPTIONS, ...FAILOVER_OPTIONS, ...(db !== undefined && { db }) })
   }
+}
+
+/** A client like that of a Cluster's node, for the node at `host:port`. It ends with its connection, since the primary may change. */
+export function clientOfNode(like: RedisClient, address: string): RedisClient {
+  // The driver writes an IPv6 address without brackets.
+  const { host, port } = parseAddress(address.replace(/^(.*:.*):(\d+)$/, '[$1]:$2'))
+  const source = like as { duplicate(overrides: object): RedisClient }
+  return source.duplicate({ ...OWN_OPTIONS, host, port, retryStrategy: null })
 }
 
 /**
@@ -147,7 +154,7 @@ export function duplicatesOf(client: RedisClient): RedisClientFactory {
  * which is never disconnected: the application's own commands may be in flight on it.
  */
 export class RedisConnection {
-  readonly #create: RedisClientFactory
+  readonly #create: () => RedisClient
   readonly #borrowed: RedisClient | undefined
   readonly #onDiscard: () => void
   #client: RedisClient | undefined
@@ -157,7 +164,7 @@ export class RedisConnection {
   readonly #draining = new Set<RedisClient>()
   readonly #replicaBackoff = new ReplicaBackoff()
 
-  constructor(create: RedisClientFactory, onDiscard: () => void, borrowed?: RedisClient) {
+  constructor(create: () => RedisClient, onDiscard: () => void, borrowed?: RedisClient) {
     this.#create = create
     this.#onDiscard = onDiscard
     this.#borrowed = borrowed
@@ -200,14 +207,16 @@ export class RedisConnection {
     this.#onDiscard()
   }
 
-  /**
-   * Like `discard`, but the commands in flight get their replies. If the address keeps leading to a replica, the client is kept
-   * for a backoff period, since it still serves reads.
-   */
-  leaveReplica(client: RedisClient): void {
-    if (client !== this.#client || !this.#replicaBackoff.tryReplace()) return
+  /** Like `discard`, but the commands in flight get their replies. */
+  replace(client: RedisClient): void {
+    if (client !== this.#client) return
     if (client !== this.#borrowed && this.#inFlight.get(client)) this.#draining.add(client)
     this.discard(client)
+  }
+
+  /** Like `replace`. If the address keeps leading to a replica, the client is kept for a backoff period, since it still serves reads. */
+  leaveReplica(client: RedisClient): void {
+    if (client === this.#client && this.#replicaBackoff.tryReplace()) this.replace(client)
   }
 
   /** Disconnects every client of its own at once. */

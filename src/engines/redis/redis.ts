@@ -1,28 +1,30 @@
 import { withoutCredentials } from '../../base/index.ts'
-import { keepAlive, type TlsOptions } from '../../host/index.ts'
+import { type Address, keepAlive, type TlsOptions } from '../../host/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
-import { closedError, engineError } from '../errors.ts'
-import { Subscriptions } from '../subscriptions.ts'
+import { closedError } from '../errors.ts'
 import { idleTimers, TimeLimitError, withinTime } from '../time-limit.ts'
-import { disconnectSilent, primariesOf } from './cluster.ts'
+import { answeringNode, findSeed, primaryOf, reloadSlots } from './cluster.ts'
 import {
   bytesReceivedBy,
+  clientOfNode,
   clientsOfUrl,
   duplicatesOf,
-  missesFailovers,
+  needsSubstitute,
   type RedisClient,
   type RedisClientFactory,
   RedisConnection,
   warnIfSelectFailed,
 } from './connection.ts'
+import { type RedisRequest, redisFailure } from './failures.ts'
 import { redisSetting } from './findings.ts'
 import type { RedisScript } from './scripts.ts'
 import { ignoreOtherPrimaries } from './sentinel.ts'
 import { SocketCorker } from './socket-corker.ts'
+import { RedisSubscriber } from './subscriber.ts'
 import { checkRedisDatabase } from './url.ts'
 
 const CALL_TIMEOUT_MS = 5_000
-/** After a renewal on a Cluster has timed out, each node gets this share of the timeout to answer a ping. */
+/** After a command on a Cluster has timed out, the nodes get this share of its timeout to answer a ping. */
 const NODE_CHECK_SHARE = 0.25
 
 /** Replies of a server that is not the primary, or not any more. The command did not run. */
@@ -30,13 +32,14 @@ const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
 /** The error of a client without an offline queue that is not connected. The command was not sent. */
 const NOT_CONNECTED = /enableOfflineQueue/
 const NOT_AUTHENTICATED = /\b(NOAUTH|WRONGPASS)\b/
-const REDIRECTED = /^(MOVED|ASK) /
 /** A `slotScript` has removed its keys on the old node of a migrating slot. */
 const KEY_NOT_LOCAL = /non local key/
-/** A `Cluster` has given up after these replies. */
-const SLOT_MIGRATING = /Too many Cluster redirections.*\b(TRYAGAIN|ASK|MOVED)\b/
 
 export interface RedisEngine extends Engine {
+  /** True for a Redis Cluster, where all keys of a script must be in one slot. */
+  readonly isCluster: boolean
+  /** Names the shard that serves the key. Empty for a single server, and until a Cluster has answered. */
+  shardOf(key: string): string
   /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
   run(
     script: RedisScript,
@@ -57,8 +60,8 @@ export interface RedisEngine extends Engine {
 
 /**
  * One connection to Redis or Valkey, and one each for subscriptions and renewals, opened on first use. A connection that does not answer, or that leads to a
- * replica, is replaced. The application's client is used until that happens to it, and is never closed. A Sentinel client
- * that does not follow failovers is only duplicated.
+ * replica, is replaced. The application's client is used until that happens to it, and is never closed. Some clients are
+ * only duplicated (`needsSubstitute`).
  */
 export async function openRedis(to: string | RedisClient, tls?: TlsOptions): Promise<RedisEngine> {
   if (typeof to !== 'string')
@@ -78,6 +81,7 @@ export async function openRedisDatabase(url: string, tls?: TlsOptions): Promise<
 class Redis implements RedisEngine {
   readonly name = 'redis'
   readonly url: string
+  readonly isCluster: boolean
   readonly #keyPrefix: string
   readonly #borrowed: RedisClient | undefined
   readonly #requiresDatabase: boolean
@@ -87,14 +91,17 @@ class Redis implements RedisEngine {
   readonly #socketErrors = new WeakMap<RedisClient, unknown>()
   readonly #commands: RedisConnection
   readonly #renewals: RedisConnection
-  /** Takes the place of `#commands` for an application's client that does not follow failovers. */
+  /** Takes the place of `#commands` for an application's client that is only duplicated. */
   readonly #substitute: RedisConnection | undefined
-  readonly #subscriber: RedisConnection
-  readonly #subscriptions = new Subscriptions({
-    subscribe: (channel) => this.#send(this.#subscriber, (client) => client.subscribe(channel)),
-    unsubscribe: async (channel) =>
-      this.#subscriber.isOpen && this.#send(this.#subscriber, (client) => client.unsubscribe(channel)),
-  })
+  readonly #factory: RedisClientFactory
+  /** By shard. Any node of a Cluster delivers every message, but a channel must not depend on another shard than its key does. */
+  readonly #subscribers = new Map<string, RedisSubscriber>()
+  /** The `Cluster` that has last carried a command other than a renewal. Its slot map outlives its connections. */
+  #lastCluster: RedisClient | undefined
+  /** The node that answered after the last timeout on a Cluster. New clients start from it. */
+  #seed: Address | undefined
+  /** Clients of a Cluster on which a command has timed out. */
+  readonly #timedOut = new WeakSet<RedisClient>()
   readonly #corker = new SocketCorker()
   /** Number of commands that await their reply. */
   #inFlight = 0
@@ -103,7 +110,6 @@ class Redis implements RedisEngine {
   #isClosed = false
   /** True if a duplicate cannot log in, because the application authenticated its client with a command. */
   #isDuplicateRefused = false
-  #nodeCheck: Promise<void> | undefined
   /** An open engine keeps the process alive, also while it has no connection. */
   #stopKeepAlive: (() => void) | undefined
 
@@ -115,43 +121,36 @@ class Redis implements RedisEngine {
     this.url = url
     this.#borrowed = borrowed
     this.#requiresDatabase = requiresDatabase
-    const create = (forRenewals?: boolean): RedisClient => {
-      const client = factory(forRenewals)
-      ignoreOtherPrimaries(client)
-      // Without a listener, the driver prints the error.
-      client.on('error', (error) => {
-        this.#socketErrors.set(client, error)
-        if (!requiresDatabase) warnIfSelectFailed(error)
-      })
-      client.on('ready', () => this.#socketErrors.delete(client))
-      return client
-    }
+    this.#factory = factory
+    const create = (): RedisClient => this.#observed(factory(this.#seed))
+
     const onDiscard = (): void => {
       this.#stopKeepAlive ??= keepAlive()
       // The subscriber leads to the same server as the connection that was found to be bad.
-      this.#subscriber.discard()
+      if (!this.isCluster) this.#subscribers.get('')?.reconnect()
     }
     this.#commands = new RedisConnection(create, onDiscard, borrowed)
+
     // An application that ends its own client, without closing this engine, expects its process to exit.
-    const endingWithBorrowed = (forRenewals: boolean): RedisConnection => {
+    const endingWithBorrowed = (): RedisConnection => {
       const discard = (): void => connection.discard()
       const open = (): RedisClient => {
         borrowed?.on('end', discard)
-        return create(forRenewals)
+        return create()
       }
       const connection = new RedisConnection(open, () => borrowed?.off?.('end', discard))
       return connection
     }
-    this.#renewals = endingWithBorrowed(true)
-    this.#substitute = borrowed && missesFailovers(borrowed) ? endingWithBorrowed(false) : undefined
-    this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
-    const createSubscriber = (): RedisClient => {
-      const client = create()
-      client.on('close', () => this.#subscriptions.lost())
-      client.on('message', (channel) => this.#subscriptions.notify(channel))
-      return client
-    }
-    this.#subscriber = new RedisConnection(createSubscriber, () => this.#subscriptions.lost())
+    this.#renewals = endingWithBorrowed()
+    this.#substitute = borrowed && needsSubstitute(borrowed) ? endingWithBorrowed() : undefined
+
+    const { isCluster = false, options } = this.#commands.client()
+    this.isCluster = isCluster
+    this.#keyPrefix = options?.keyPrefix ?? ''
+  }
+
+  shardOf(key: string): string {
+    return (this.#lastCluster && primaryOf(this.#lastCluster, this.#keyPrefix + key)) ?? ''
   }
 
   async run(
@@ -167,20 +166,34 @@ class Redis implements RedisEngine {
       const undeclared = keys.slice(1).map((key) => this.#keyPrefix + key)
       return evaluateOn(client, script.onCluster, keys.slice(0, 1), [...args, ...undeclared])
     }
+    const describe = (): RedisRequest => ({
+      script: (this.isCluster && script.onCluster) || script,
+      key: this.#keyPrefix + (keys[0] ?? ''),
+    })
     const connection = this.#connectionFor(options)
     try {
-      return await this.#send(connection, evaluate, options)
+      return await this.#send(connection, evaluate, options, describe)
     } catch (error) {
       const cause = (error as Error | undefined)?.cause
       // After a failover the address leads to the new primary, and so does a new client.
       const mayReachPrimary = isNotPrimary(cause) && !connection.has(used)
       if (!mayReachPrimary && !(script.onCluster && KEY_NOT_LOCAL.test(String(cause)))) throw error
-      return await this.#send(connection, evaluate, options)
+      return await this.#send(connection, evaluate, options, describe)
     }
   }
 
-  subscribe(channel: string, listener: () => void): Promise<() => void> {
-    return this.#subscriptions.add(this.#keyPrefix + channel, listener)
+  async subscribe(channel: string, listener: () => void): Promise<() => void> {
+    const isKnown = !this.isCluster || this.#subscribers.has(this.shardOf(channel))
+    const node = isKnown ? undefined : await this.#send(this.#connectionFor(), answeringNode)
+    if (this.#isClosed) throw closedError(this.url)
+
+    const shard = this.shardOf(channel)
+    let subscriber = this.#subscribers.get(shard)
+    if (subscriber === undefined) {
+      subscriber = this.#openSubscriber(channel, node)
+      this.#subscribers.set(shard, subscriber)
+    }
+    return await subscriber.add(this.#keyPrefix + channel, listener)
   }
 
   async ready(options?: EngineCallOptions): Promise<void> {
@@ -199,7 +212,7 @@ class Redis implements RedisEngine {
   info(options?: EngineCallOptions): Promise<string> {
     const connection = this.#connectionFor()
     const ask = async (client: RedisClient): Promise<string> => {
-      const info = await client.info('default')
+      const info = await (client.isCluster ? await answeringNode(client) : client).info('default')
       if (!client.isCluster && redisSetting(info, 'role') === 'slave') connection.leaveReplica(client)
       return info
     }
@@ -213,13 +226,12 @@ class Redis implements RedisEngine {
   }
 
   health(options?: EngineCallOptions): Promise<EngineHealth> {
-    return healthOf(() => this.#send(this.#connectionFor(), (client) => client.ping(), options))
+    return healthOf(() => this.#send(this.#connectionFor(), pingAny, options))
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#subscriptions.close()
-    this.#subscriber.discard()
+    for (const subscriber of this.#subscribers.values()) subscriber.close()
     this.#renewals.close()
     this.#substitute?.close()
     this.#commands.close()
@@ -236,20 +248,58 @@ class Redis implements RedisEngine {
     return options?.isRenewal ? this.#renewals : (this.#substitute ?? this.#commands)
   }
 
-  /** Renewals on a Cluster keep their client, which also carries those of healthy shards. A resent renewal is harmless. */
+  /** Prepares a new client of fenbu's own. */
+  #observed(client: RedisClient): RedisClient {
+    ignoreOtherPrimaries(client)
+    // Without a listener, the driver prints the error.
+    client.on('error', (error) => {
+      this.#socketErrors.set(client, error)
+      if (!this.#requiresDatabase) warnIfSelectFailed(error)
+    })
+    client.on('ready', () => this.#socketErrors.delete(client))
+    return client
+  }
+
+  /** On a Cluster, `node` is any of its nodes, and each connection of the subscriber leads to the channel's current primary. */
+  #openSubscriber(channel: string, node: RedisClient | undefined): RedisSubscriber {
+    const describe = (): RedisRequest => ({ key: this.#keyPrefix + channel })
+    const create = (): RedisClient => {
+      const shard = this.shardOf(channel)
+      return this.#observed(node && shard ? clientOfNode(node, shard) : this.#factory())
+    }
+    return new RedisSubscriber(create, (connection, command) =>
+      this.#send(connection, command, {}, describe).catch((error: unknown) => {
+        // A replica may have been promoted, which a process that only listens would not learn.
+        if (node) void this.#send(this.#connectionFor(), reloadSlots).catch(() => {})
+        throw error
+      }),
+    )
+  }
+
+  /**
+   * On a Cluster only one shard may be silent, so the commands in flight to the others get their replies first. Disconnecting
+   * just the silent node would make the driver resend its commands, long after their callers have given up.
+   */
   #replaceSilent(connection: RedisConnection, client: RedisClient, timeoutMs: number): void {
-    const nodes = connection === this.#renewals ? primariesOf(client) : []
-    if (nodes.length === 0) connection.discard(client)
-    else
-      this.#nodeCheck ??= disconnectSilent(nodes, timeoutMs * NODE_CHECK_SHARE).then(() => {
-        this.#nodeCheck = undefined
-      })
+    const isCurrent = connection.has(client)
+    if (!client.isCluster || client.status !== 'ready') connection.discard(client)
+    if (!client.isCluster || !isCurrent || this.#timedOut.has(client)) return
+
+    this.#timedOut.add(client)
+    this.#seed = undefined
+    const connected = [client, this.#lastCluster, this.#borrowed].find((each) => each?.status === 'ready')
+    if (connected === undefined) return
+    void findSeed(connected, timeoutMs * NODE_CHECK_SHARE).then((seed) => {
+      this.#seed = seed
+      connection.replace(client)
+    })
   }
 
   async #send<Reply>(
     connection: RedisConnection,
     command: (client: RedisClient) => Promise<Reply>,
     options: EngineCallOptions = {},
+    describe?: () => RedisRequest,
   ): Promise<Reply> {
     const { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge } = options
     if (this.#isClosed) throw closedError(this.url)
@@ -264,46 +314,26 @@ class Redis implements RedisEngine {
       return await withinTime(this.#inDatabase(client, command), { timeoutMs, signal }, timers)
     } catch (cause) {
       signal?.throwIfAborted()
-      const { name, message } = cause as Error
+      const { message } = cause as Error
       if (client === this.#borrowed && NOT_CONNECTED.test(message)) {
         connection.discard(client)
-        return await this.#send(connection, command, options)
+        return await this.#send(connection, command, options, describe)
       }
       const isDuplicate = connection === this.#renewals || connection === this.#substitute
       if (isDuplicate && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
         this.#isDuplicateRefused = true
         connection.discard(client)
-        return await this.#send(this.#commands, command, options)
+        return await this.#send(this.#commands, command, options, describe)
       }
       const isBehindLargeReply = !isLarge && received !== undefined && received !== bytesReceivedBy(client)
       // The second kind of timeout is the `commandTimeout` of the application's client.
       if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
         this.#replaceSilent(connection, client, timeoutMs)
       if (isNotPrimary(cause)) connection.leaveReplica(client)
-      if (name === 'ReplyError') {
-        const remedy = REDIRECTED.test(message)
-          ? '; for Redis Cluster pass { redis: new Cluster(nodes) }'
-          : ''
-        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message}${remedy}`, { cause })
-      }
-      const details = { cause, outcome: 'unknown' } as const
-      if (SLOT_MIGRATING.test(message)) {
-        const remedy = 'finish the migration, or run redis-cli --cluster fix'
-        throw engineError(
-          'ENGINE_UNREACHABLE',
-          `${this.url} is migrating the slot of the key; ${remedy}`,
-          details,
-        )
-      }
-      const reason =
-        name === 'MaxRetriesPerRequestError'
-          ? (this.#socketErrors.get(client) ?? 'the connection was closed')
-          : cause
-      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(reason)}`, {
-        ...details,
-        cause: reason instanceof Error ? reason : cause,
-      })
+      throw redisFailure(this.url, cause as Error, this.#socketErrors.get(client), describe?.())
     } finally {
+      if (client.isCluster && client.status === 'ready' && connection === this.#connectionFor())
+        this.#lastCluster = client
       connection.end(client)
       this.#inFlight--
       if (isLarge) this.#largeInFlight--
@@ -332,13 +362,9 @@ function evaluateOn(
   })
 }
 
-/** A `Cluster` is usable if any shard answers. Its own `ping` asks a random one. */
+/** A `Cluster` is usable if any shard answers. */
 function pingAny(client: RedisClient): Promise<unknown> {
-  const nodes = primariesOf(client)
-  if (nodes.length === 0) return client.ping()
-  return Promise.any(nodes.map((node) => node.ping())).catch(({ errors }: AggregateError) => {
-    throw errors[0]
-  })
+  return client.isCluster ? answeringNode(client) : client.ping()
 }
 
 function isNotPrimary(error: unknown): boolean {

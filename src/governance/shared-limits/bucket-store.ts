@@ -14,8 +14,10 @@ export interface PermitRequest {
 /** Token buckets in an engine, refilled by the engine's clock. */
 export interface BucketStore {
   ready(options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<void>
-  /** Sends a write that takes no permit. Rejects if the engine refuses it, or does not answer within the timeout. */
-  probe(timeoutMs: number): Promise<void>
+  /** Names the part of the engine that holds the bucket. Absent if the engine fails as a whole. */
+  shardOf?(bucket: string): string
+  /** Sends a write that takes no permit to the bucket's shard. Rejects if the engine refuses it, or does not answer in time. */
+  probe(timeoutMs: number, bucket: string): Promise<void>
   /** Takes permits atomically. Rejects if the engine does not answer within the timeout. */
   take(request: PermitRequest, timeoutMs: number): Promise<Grant>
   close(): Promise<void>

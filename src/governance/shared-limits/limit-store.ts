@@ -28,7 +28,7 @@ export interface LimitStoreOptions {
 export interface LimitStore extends AsyncClosable {
   /** Without credentials. */
   readonly url: string
-  /** The error of the last request, while limits follow their `whenStoreDown`; otherwise undefined. */
+  /** The error of a failed request, while some limits follow their `whenStoreDown`; otherwise undefined. */
   readonly problem: Error | undefined
   /** Resolves once the store has answered. Default time limit 5 000 ms. */
   ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
@@ -77,30 +77,26 @@ export function limitStoreOption(where: string, given: unknown): LimitStore | un
   throw invalidOption(where, 'limitStore', given, 'a store of openLimitStore(url), or app.limitStore')
 }
 
-/** Implements `LimitStore`: sends the requests of all limits, and knows whether the store is down. */
+/** Implements `LimitStore`: sends the requests of all limits, and knows which shards of the store are down. */
 export class PermitSource implements LimitStore {
   readonly url: string
   /** Monotonic clock, in ms. */
   readonly now: () => number
-  problem: Error | undefined
   readonly #open: () => Promise<BucketStore>
   readonly #timeoutMs: number
   #buckets: Promise<BucketStore> | undefined
-  /** Probes a store that is down, so that no call waits for it. */
+  /** The value of `#buckets`, once it has one. */
+  #store: BucketStore | undefined
+  /** The shards that are down, each with its latest error and one of its buckets. Only a Redis Cluster has more than one shard. */
+  readonly #down = new Map<string, { error: Error; readonly bucket: string }>()
+  /** Probes the shards that are down, so that no call waits for them. */
   readonly #prober = new BackgroundTask(nodeTaskWorld, {
-    run: async (signal) => {
-      await abortable((await this.#opened()).probe(PROBE_TIMEOUT_MS), signal)
-      this.problem = undefined
-    },
+    run: (signal) => abortable(this.#probe(), signal),
     timeoutMs: RUN_TIMEOUT_MS,
     backoffMs: PROBE_DELAY_MS,
     backoffMsMax: BACKOFF_MS_MAX,
-    reporter: {
-      failed: (error) => {
-        this.problem = error as Error
-      },
-      recovered() {},
-    },
+    // `problem` reports the failures.
+    reporter: { failed() {}, recovered() {} },
   })
   #isClosed = false
 
@@ -116,6 +112,15 @@ export class PermitSource implements LimitStore {
     this.#timeoutMs = timeoutMs
   }
 
+  get problem(): Error | undefined {
+    return this.#down.values().next().value?.error
+  }
+
+  /** True if the bucket's shard has failed a request, and has answered none since. */
+  isDown(bucket: string): boolean {
+    return this.#down.size > 0 && this.#down.has(this.#shardOf(bucket))
+  }
+
   async ready(options: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {}): Promise<void> {
     await (await this.#opened()).ready({ timeoutMs: READY_TIMEOUT_MS, ...options })
   }
@@ -124,10 +129,10 @@ export class PermitSource implements LimitStore {
   async take(request: PermitRequest): Promise<Grant | undefined> {
     try {
       const grant = await (await this.#opened()).take(request, this.#timeoutMs)
-      this.problem = undefined
+      if (this.#down.size > 0) this.#down.delete(this.#shardOf(request.bucket))
       return grant
     } catch (error) {
-      this.problem = error as Error
+      this.#down.set(this.#shardOf(request.bucket), { error: error as Error, bucket: request.bucket })
       this.#prober.schedule(PROBE_DELAY_MS)
       return undefined
     }
@@ -144,9 +149,27 @@ export class PermitSource implements LimitStore {
     return this.close()
   }
 
+  /** Rejects while any shard stays down. */
+  async #probe(): Promise<undefined> {
+    const probes = [...this.#down].map(async ([shard, failure]) => {
+      try {
+        await (await this.#opened()).probe(PROBE_TIMEOUT_MS, failure.bucket)
+        this.#down.delete(shard)
+      } catch (error) {
+        failure.error = error as Error
+      }
+    })
+    await Promise.all(probes)
+    if (this.problem !== undefined) throw this.problem
+  }
+
+  #shardOf(bucket: string): string {
+    return this.#store?.shardOf?.(bucket) ?? ''
+  }
+
   #opened(): Promise<BucketStore> {
     if (this.#isClosed) throw governanceError('GOVERNANCE_CLOSED', `the limit store ${this.url} was closed`)
-    this.#buckets ??= this.#open()
+    this.#buckets ??= this.#open().then((store) => (this.#store = store))
     return this.#buckets
   }
 }

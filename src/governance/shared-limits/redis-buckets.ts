@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto'
 import { allowWhenFull, type RedisEngine, redisScript } from '../../engines/index.ts'
 import type { BucketStore } from './bucket-store.ts'
 
@@ -21,20 +20,22 @@ redis.call('hset', KEYS[1], 'tokens', string.format('%.17g', tokens), 'atMs', st
 redis.call('pexpire', KEYS[1], string.format('%.0f', math.min((burst - tokens) / perMs + 1000, 2 ^ 40)))
 return { permits, string.format('%.17g', tokens) }`)
 
-/** KEYS: an absent bucket. A write that changes nothing; a server that refuses `TAKE` refuses it too. */
+/** KEYS: the bucket. A write that changes nothing; a server that refuses `TAKE` refuses it too. */
 const PROBE = redisScript(`redis.call('hdel', KEYS[1], '')`)
+
+const keyOf = (bucket: string): string => `fenbu:limits:${bucket}`
 
 /** Buckets in the hashes `fenbu:limits:<bucket>`. */
 export function redisBuckets(engine: RedisEngine): BucketStore {
   return {
     ready: (options) => engine.ready(options),
-    async probe(timeoutMs) {
-      // A random key, so that one failed shard of a Cluster does not keep the limits of the others down.
-      await engine.run(PROBE, [`fenbu:limits:${randomUUID()}`], [], { timeoutMs })
+    shardOf: (bucket) => engine.shardOf(keyOf(bucket)),
+    async probe(timeoutMs, bucket) {
+      await engine.run(PROBE, [keyOf(bucket)], [], { timeoutMs })
     },
     async take({ bucket, perSecond, burst, wanted, least }, timeoutMs) {
       const args = [perSecond, burst, wanted, least].map(String)
-      const reply = await engine.run(TAKE, [`fenbu:limits:${bucket}`], args, { timeoutMs })
+      const reply = await engine.run(TAKE, [keyOf(bucket)], args, { timeoutMs })
       const [permits, left] = reply as [number, string]
       return { permits, left: Number(left) }
     },

@@ -57,9 +57,10 @@ export class SharedLimiter {
     return this.#buckets.size
   }
 
-  /** Names the limit in a rejection. */
-  get description(): string {
-    const isDown = this.#source === undefined || this.#source.problem !== undefined
+  /** Names the limit in the rejection of a call with this key. */
+  describe(key: string): string {
+    const bucket = this.#buckets.get(this.#limit.keysMax === undefined ? '' : key)
+    const isDown = this.#source?.isDown(bucket?.name ?? this.#limit.shared.name) ?? true
     return `shared limit ${this.#limit.shared.name}${isDown ? ', whose store is down,' : ''}`
   }
 
@@ -71,10 +72,10 @@ export class SharedLimiter {
     const [bucket, atMs] = [this.#bucketOf(key), source.now()]
     bucket.batch.onCall(atMs, permits)
     if (bucket.waiters.length === 0 && bucket.batch.take(atMs, permits)) {
-      if (source.problem === undefined) this.#fetch(source, bucket, 0)
+      if (!source.isDown(bucket.name)) this.#fetch(source, bucket, 0)
       return 0
     }
-    if (source.problem !== undefined) return this.#withoutStore(atMs, key, permits)
+    if (source.isDown(bucket.name)) return this.#withoutStore(atMs, key, permits)
     const exhaustedMs = bucket.batch.exhaustedMs(atMs)
     if (exhaustedMs > 0) return refusal(exhaustedMs)
     return new Promise((resolve) => {

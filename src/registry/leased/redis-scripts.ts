@@ -95,5 +95,5 @@ export const REMOVE_NAME: RedisScript = redisScript(`return redis.call('srem', K
 export const HAS_NAME: RedisScript = redisScript(`return redis.call('sismember', KEYS[1], ARGV[1])`)
 export const NAMES: RedisScript = redisScript(`return redis.call('smembers', KEYS[1])`)
 
-/** KEYS: the set of service names. A write that changes nothing, since no name is empty; a replica refuses it. */
+/** KEYS: the set of service names, or an absent key. A write that changes nothing, since no name is empty; a replica refuses it. */
 export const PROBE: RedisScript = redisScript(`return redis.call('srem', KEYS[1], '')`)

@@ -2,6 +2,7 @@ import { onAbort, type Timer } from '../../base/index.ts'
 import {
   type EngineCallOptions,
   nodeTimers,
+  onAnyShard,
   openRedisDatabase,
   type RedisEngine,
   type RedisScript,
@@ -53,7 +54,7 @@ class RedisStore implements LeaseStore {
   }
 
   async probe(call: EngineCallOptions): Promise<void> {
-    await this.#engine.run(PROBE, this.#names, [], call)
+    await onAnyShard(this.#engine, this.#names[0]!, (key) => this.#engine.run(PROBE, [key], [], call))
   }
 
   async put(instance: Instance, call: EngineCallOptions): Promise<void> {

@@ -85,7 +85,7 @@ export class RateLimits {
     const [options, limiter] = [this.#limits[at]!, this.#limiters[at]]
     const { type, keysMax } = options
     const forKey = keysMax === undefined ? '' : ` of ${JSON.stringify(key)}`
-    const limit = `${limiter instanceof SharedLimiter ? limiter.description : `${type} limit`}${forKey}`
+    const limit = `${limiter instanceof SharedLimiter ? limiter.describe(key) : `${type} limit`}${forKey}`
     // `afterMs` is rounded up.
     const lacksTime = 'maxWaitMs' in options && leftMs + afterMs - 1 < options.maxWaitMs
     const state = lacksTime ? "has no slot before the call's deadline" : 'is reached'

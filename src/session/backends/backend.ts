@@ -43,6 +43,8 @@ export interface Write {
 export interface Backend {
   /** The URL without credentials, for messages. */
   readonly name: string
+  /** Checks the connection in place of a read of this key, which on a Redis Cluster would depend on one shard. */
+  probe?(key: string): Promise<void>
   /** Returns the latest acknowledged write, possibly after its `ttlMs`. */
   read(key: string): Promise<Row | undefined>
   /** Writes if the key has `ifVersion`, or is absent for undefined. Returns the new version, or undefined on a conflict. */

@@ -1,5 +1,12 @@
 import { checkKnownOptions, invalidOption, normalizeUrl, withoutCredentials } from '../../base/index.ts'
-import { engineError, engineUrl, type RedisClient, type TlsOptions } from '../../engines/index.ts'
+import {
+  engineError,
+  engineUrl,
+  isSecureRedis,
+  type RedisClient,
+  type TlsOptions,
+} from '../../engines/index.ts'
+import { warn } from '../../telemetry/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 
 /** A Redis or Valkey URL, or the application's `ioredis` client, which may use Sentinel or be a `Cluster`. */
@@ -62,7 +69,18 @@ export function redisOf(target: SessionsTarget): string | RedisClient | undefine
 
 /** The option `tls` applies to `rediss:` and `valkeys:`. Another URL is unencrypted, and a client has its own settings. */
 export function redisTls(redis: string | RedisClient, tls: TlsOptions | undefined): TlsOptions | undefined {
-  return typeof redis === 'string' && /^(?:redis|valkey)s:/i.test(redis) ? tls : undefined
+  return isSecureRedis(redis) ? tls : undefined
+}
+
+/** Warns if neither the store nor the Redis of a take-over is a URL to which the option `tls` applies. */
+export function warnOfUnusedTls(targets: readonly (SessionsTarget | undefined)[]): void {
+  const takesTls = (to: unknown): boolean =>
+    isSecureRedis(to) || (typeof to === 'string' && /^fenbu:/i.test(to))
+  if (targets.map(normalizeUrl).some(takesTls)) return
+  warn(
+    'sessions: the option tls has no effect on this store. It applies to fenbu: and rediss: URLs; a database takes its TLS parameters from its URL, and a client has its own settings',
+    { type: 'FenbuTls' },
+  )
 }
 
 function shownUrl(url: string): string {

@@ -12,7 +12,7 @@ interface Call<Input, Result> {
  * Joins the calls of one event-loop iteration into one script with many keys, which costs far less than a script for each.
  *
  * A batch is only a shortcut. A sharding proxy may run it on the shard of its first key, so a call that finds nothing there
- * (undefined) is repeated alone. After a refusal, such as the CROSSSLOT of a Cluster, all calls run alone; after
+ * (undefined) is repeated alone. After a refusal, such as the CROSSSLOT of a proxy, all calls run alone; after
  * one for lack of memory, only those of that batch.
  */
 export function batched<Input, Result>(
@@ -20,7 +20,7 @@ export function batched<Input, Result>(
 ): (input: Input) => Promise<Result | undefined> {
   let queued: Call<Input, Result | undefined>[] = []
   let isRefused = false
-  const runAlone = async (input: Input): Promise<Result | undefined> => (await runMany([input]))[0]
+  const runAlone = unbatched(runMany)
   const send = async (calls: typeof queued): Promise<void> => {
     if (calls.length === 1) return calls[0]!.resolve(runAlone(calls[0]!.input))
     try {
@@ -44,6 +44,13 @@ export function batched<Input, Result>(
       : new Promise((resolve, reject) => {
           if (queued.push({ input, resolve, reject }) === 1) setImmediate(flush)
         })
+}
+
+/** Like `batched`, but each call runs alone. */
+export function unbatched<Input, Result>(
+  runMany: (inputs: readonly Input[]) => Promise<readonly (Result | undefined)[]>,
+): (input: Input) => Promise<Result | undefined> {
+  return async (input) => (await runMany([input]))[0]
 }
 
 /** True if Redis refused a command because it has reached `maxmemory`. */

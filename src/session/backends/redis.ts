@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
-import { allowWhenFull, openRedis, type RedisClient, redisScript } from '../../engines/index.ts'
+import { allowWhenFull, onAnyShard, openRedis, type RedisClient, redisScript } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
-import { batched, isFull } from './redis-batch.ts'
+import { batched, isFull, unbatched } from './redis-batch.ts'
 
 const SESSION_PREFIX = 'fenbu:session:1:'
 const USER_PREFIX = 'fenbu:session:1:user:'
@@ -62,7 +62,9 @@ export async function openRedisBackend(
 ): Promise<Backend> {
   const redis = await openRedis(to, tls)
   const options = { timeoutMs }
-  const readOne = batched(async (keys: readonly string[]) => {
+  // The keys of a batch would be in different slots of a Cluster.
+  const join = redis.isCluster ? unbatched : batched
+  const readOne = join(async (keys: readonly string[]) => {
     const values = (await redis.run(READ, keys, [], options)) as unknown[]
     return values.map((value) => (typeof value === 'string' ? value : undefined))
   })
@@ -77,9 +79,10 @@ export async function openRedisBackend(
       (done) => Number(done) === 1 || undefined,
     )
   }
-  const swapOne = batched(swapMany)
+  const swapOne = join(swapMany)
   return {
     name: redis.url,
+    probe: (key) => onAnyShard(redis, SESSION_PREFIX + key, readOne),
     async read(key) {
       const value = await readOne(SESSION_PREFIX + key)
       if (value === undefined) return undefined

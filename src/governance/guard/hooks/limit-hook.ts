@@ -51,7 +51,7 @@ export class LimitHook implements Hook {
     if (admission === 0) return undefined
     if (admission > 0) return this.#awaitSlot(admission, call)
     const whose = this.#options.keysMax === undefined ? '' : ` of ${JSON.stringify(call.key)}`
-    const limit = this.#shared?.description ?? `${this.#options.type} limit`
+    const limit = this.#shared?.describe(call.key) ?? `${this.#options.type} limit`
     const refusal = new GovernanceRefusal(
       'GOVERNANCE_LIMITED',
       `${this.#name}: the ${limit}${whose} is reached; ${again(admission)}`,

@@ -1,0 +1,44 @@
+import { Subscriptions } from '../subscriptions.ts'
+import { type RedisClient, RedisConnection } from './connection.ts'
+
+/** Sends a command on a connection, within a time limit. */
+export type Send = (
+  connection: RedisConnection,
+  command: (client: RedisClient) => Promise<unknown>,
+) => Promise<unknown>
+
+/** A connection to one server that carries only subscriptions. They are re-created when it is replaced. */
+export class RedisSubscriber {
+  readonly #connection: RedisConnection
+  readonly #subscriptions: Subscriptions
+
+  constructor(create: () => RedisClient, send: Send) {
+    const createListening = (): RedisClient => {
+      const client = create()
+      client.on('close', () => this.#subscriptions.lost())
+      client.on('message', (channel) => this.#subscriptions.notify(channel))
+      return client
+    }
+    const connection = new RedisConnection(createListening, () => this.#subscriptions.lost())
+
+    this.#connection = connection
+    this.#subscriptions = new Subscriptions({
+      subscribe: (channel) => send(connection, (client) => client.subscribe(channel)),
+      unsubscribe: async (channel) =>
+        connection.isOpen && send(connection, (client) => client.unsubscribe(channel)),
+    })
+  }
+
+  add(channel: string, listener: () => void): Promise<() => void> {
+    return this.#subscriptions.add(channel, listener)
+  }
+
+  reconnect(): void {
+    this.#connection.discard()
+  }
+
+  close(): void {
+    this.#subscriptions.close()
+    this.#connection.discard()
+  }
+}
