@@ -12,7 +12,13 @@ export { hasSolePeer } from './connection/sole-peer.ts'
 export type { ConnectionStatistics } from './connection/statistics.ts'
 export { causesOf, reasonOf, TLS_FAULTS, type TlsFault, tlsFaultOf } from './dialling/connect-failure.ts'
 export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerification } from './dialling/dial.ts'
-export { HostRotation } from './dialling/host-rotation.ts'
+export {
+  type AttemptOptions,
+  reconnectDelayMs,
+  SELECTIONS_MAX,
+  type Selection,
+  ServerSelector,
+} from './dialling/server-selector.ts'
 export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'
 export { checkServerSecret, type MaterialNames, readKeyFile, secretProblem } from './key-material.ts'
 export type { ListenerStatistics } from './listening/acceptor.ts'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { connect } from 'node:net'
+import { connect, type LookupFunction } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { runDetached } from '../async-context/index.ts'
 import type { ByteStream, Clock, Random, TaskWorld, Timer, Timers } from '../base/index.ts'
@@ -20,7 +20,7 @@ export interface ConnectionWorld {
 /** The environment of a client that opens connections. */
 export interface DialWorld extends ConnectionWorld {
   /** Starts connecting. The stream emits `connect`, or `error` and `close`. */
-  connect(address: Address): ByteStream
+  connect(address: Address, lookup?: LookupFunction): ByteStream
 }
 
 export const nodeClock: Clock = {
@@ -80,7 +80,7 @@ export const nodeDialWorld: DialWorld = {
     after: (delayMs, action) => runDetached(() => nodeUnrefTimers.after(delayMs, action)),
     detach: runDetached,
   },
-  connect: ({ host, port }) => connect({ host, port, noDelay: true }),
+  connect: ({ host, port }, lookup) => connect({ host, port, lookup, noDelay: true }),
 }
 
 class NodeTimer implements Timer {

@@ -10,7 +10,7 @@ import { openCoordinationEngine, type ZooKeeperEngine } from '../engines/index.t
 import { nodeTimers } from '../host/index.ts'
 import { connect as connectMq, type MqClient } from '../mq/index.ts'
 import { inspectError } from './errors.ts'
-import { type InspectSettings, timeoutFor, tlsFor, urlsOf } from './settings.ts'
+import { type InspectSettings, tlsFor, urlsOf } from './settings.ts'
 import { hasTable, isReplicatedLog, openDatabases, type Targets } from './transactions/index.ts'
 
 interface Closable {
@@ -107,14 +107,14 @@ export async function checkChroot(settings: InspectSettings, url: string): Promi
 
 export async function openTree(settings: InspectSettings, url: string): Promise<ZooKeeperEngine> {
   await checkChroot(settings, url)
-  const [callTimeoutMs, secret] = [timeoutFor(settings, url), settings.digest]
+  const { timeoutMs: callTimeoutMs, digest: secret } = settings
   const credentials = secret ? { credentials: [{ scheme: 'digest', secret }] } : {}
   return await openCoordinationEngine(url, { callTimeoutMs, ...credentials, ...tlsFor(settings, url) })
 }
 
 export function openBroker(settings: InspectSettings): MqClient {
   const [url] = urlsOf(settings, 'mq')
-  return connectMq(url, { sendTimeoutMs: timeoutFor(settings, url), ...tlsFor(settings, url) })
+  return connectMq(url, { sendTimeoutMs: settings.timeoutMs, ...tlsFor(settings, url) })
 }
 
 export async function openTargets(settings: InspectSettings): Promise<Targets & Closable> {

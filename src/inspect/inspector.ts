@@ -28,7 +28,6 @@ import {
   QueueMonitor,
   readDeadLetters,
   replayDeadLetters,
-  servingHost,
   type TransferPlan,
   type WatchedQueue,
 } from './queues/index.ts'
@@ -75,7 +74,6 @@ export class Inspector {
   /** The time at which each in-doubt transaction was first listed. */
   #listedMs: ReadonlyMap<string, number> = new Map()
   /** The host that has answered last. Each server computes rates of its own, so the polls stay with one. */
-  #managementHost = 0
 
   constructor(settings: InspectSettings) {
     this.settings = settings
@@ -324,9 +322,7 @@ export class Inspector {
     const [url] = urlsOf(this.settings, 'management')
     const options = { timeoutMs: this.settings.timeoutMs, signal, ...tlsFor(this.settings, url) }
     try {
-      const firstHost = await servingHost(url, { ...options, firstHost: this.#managementHost })
-      this.#managementHost = firstHost
-      return await read(url, { ...options, firstHost })
+      return await read(url, options)
     } catch (error) {
       const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
       if (!url.startsWith('fenbu:') || cause?.code !== 'ECONNRESET') throw error

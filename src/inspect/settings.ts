@@ -75,7 +75,7 @@ export function notConfigured(source: Source): Error {
   return inspectError('INSPECT_NOT_CONFIGURED', `this needs the flag ${flagOf(source)}`)
 }
 
-/** The time limit of a request to a cluster. A new client may first try each server of a silent minority, for 5 s each. */
+/** The time limit of a request to a registry. On etcd or Consul, a new client may first wait 5 s for each server of a silent minority. */
 export function timeoutFor({ timeoutMs }: InspectSettings, url: string): number {
   const hosts = /:\/\/(?:[^/?#]*@)?([^/?#]*)/.exec(url)?.[1]?.split(',').length ?? 1
   return timeoutMs * (1 + Math.floor(hosts / 2))

@@ -24,6 +24,7 @@ const REPEATING_TIMERS = {
     'cluster/peers/connection/peer-link.ts',
     'host/connection/linger.ts',
     'host/connection/watchdog.ts',
+    'host/dialling/server-selector.ts',
     'kv/client/request-connection.ts',
     'mq/client/broker-link.ts',
     'mq/client/recovering-connection.ts',

@@ -119,6 +119,35 @@ describe('the session of a client', () => {
     expect(machine.count).toBe(1)
   })
 
+  it('passes two more silent servers before its lease ends, one at a time', () => {
+    connectAt(0, first)
+    machine.tick(6_000, 3_000, out)
+    since()
+    // Each server gets half of what is left of the 9 000 ms.
+    for (const [dialMs, limitMs] of [
+      [6_100, 7_550],
+      [7_750, 8_375],
+    ]) {
+      machine.tick(dialMs, undefined, out)
+      machine.opened(dialMs, out)
+      expect(machine.wakeAtMs(dialMs)).toBe(limitMs)
+      machine.tick(limitMs, undefined, out)
+      expect(since()).toEqual(['dial', 'handshake 1', 'hang-up'])
+    }
+    machine.tick(8_675, undefined, out)
+    connectAt(8_700, first)
+    expect(since()).toEqual(['dial', 'handshake 1', 'authenticate', 'resumed', 'connected'])
+  })
+
+  it('waits for a resumption as long as a slow link needs', () => {
+    joinAt(0, first)
+    machine.authenticated(1_600, out)
+    machine.disconnected(6_000, out)
+    machine.tick(6_100, undefined, out)
+    machine.opened(6_100, out)
+    expect(machine.wakeAtMs(6_100)).toBe(8_500)
+  })
+
   it('does not time out a server to which it has sent nothing', () => {
     connectAt(0, first)
     since()

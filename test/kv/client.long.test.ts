@@ -63,7 +63,7 @@ test('a standalone server refuses the map at once, and the client tries the othe
 test('a server that hangs is abandoned for the next one, and the outcome of a write is unknown', async ({
   expect,
 }) => {
-  const hanging = await openServer(() => undefined)
+  const hanging = await openServer(answersFirst(1))
   const changed = { type: 'changed', applied: 1, done: 1, version: 7 } as const
   const next = await openServer(({ id }) => ({ ...changed, id }))
   const map = connect(`fenbu://${hanging},${next}`, { timeoutMs: 30_000 })
@@ -93,10 +93,11 @@ test('a connection to the only server that falls silent is closed, and another i
   expect,
 }) => {
   let first: Connection | undefined
-  const server = await openServer(({ id }, connection) => {
-    if (connection === first) return undefined
+  const greetingAndPut = answersFirst(2)
+  const server = await openServer((frame, connection) => {
     first ??= connection
-    return { type: 'changed', id, applied: 1, done: 1, version: 7 }
+    if (connection === first) return greetingAndPut(frame)
+    return { type: 'changed', id: frame.id, applied: 1, done: 1, version: 7 }
   })
   const map = connect(`fenbu://${server}`, { timeoutMs: 50_000 })
   onTestFinished(() => map.close())
@@ -111,6 +112,11 @@ test('a change that was not sent when the client is closed is not sent after it'
   const [put] = await Promise.allSettled([map.put('colour', red), map.close()])
   expect(put).toMatchObject({ reason: { code: 'KV_CLOSED', outcome: 'not-executed' } })
 })
+
+/** The script of a server that hangs after `count` requests, of which the first is the greeting. */
+function answersFirst(count: number): (frame: MapFrame) => MapFrame | undefined {
+  return ({ id }) => (count-- > 0 ? { type: 'changed', id, applied: 1, done: 1, version: 7 } : undefined)
+}
 
 /** Starts a scripted server and resolves with its address. */
 async function openServer(

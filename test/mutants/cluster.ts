@@ -94,8 +94,8 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     id: 'kv: a server that hangs is waited for',
     file: 'src/kv/client/request-connection.ts',
-    find: 'this.#connection.established(IDLE_TIMEOUT_MS)',
-    replace: 'this.#connection.established(0)',
+    find: 'else if (silentMs >= this.#silenceMsMax) this.#leave()',
+    replace: '',
     why: 'A client would stay with a server that is frozen while two others could serve it.',
     tests: ['test/kv/client.long.test.ts'],
     title: 'a server that hangs is abandoned for the next one, and the outcome of a write is unknown',

@@ -2,7 +2,7 @@
 // format.
 import { type FenbuError, isFenbuError } from '../../base/index.ts'
 import { clusterError } from '../errors.ts'
-import { type AdminOptions, openAdminSession } from './connection/admin-session.ts'
+import { type AdminOptions, type AdminSession, openAdminSession } from './connection/admin-session.ts'
 import { peerProtocol } from './connection/peer-frames.ts'
 import type { PeerStatus } from './connection/peers.ts'
 
@@ -91,9 +91,18 @@ export async function askServer(
   request: AdminRequest,
   options: AdminOptions = {},
 ): Promise<NodeReport> {
-  const session = await openAdminSession(address, peerProtocol, options)
+  const session = await openPeerSession(address, options)
+  return await askInSession(session, request).finally(session.close)
+}
+
+/** Opens a session for several admin requests, which all reach the same server even behind a load balancer. */
+export function openPeerSession(address: string, options: AdminOptions): Promise<AdminSession> {
+  return openAdminSession(address, peerProtocol, options)
+}
+
+export async function askInSession(session: AdminSession, request: AdminRequest): Promise<NodeReport> {
   const payload = new TextEncoder().encode(JSON.stringify({ ...request, version: ADMIN_VERSION }))
-  return decodeReport(await session.request(payload).finally(session.close))
+  return decodeReport(await session.request(payload))
 }
 
 /** Decodes an admin request, runs `serve`, and answers with its report or its error. */

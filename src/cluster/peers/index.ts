@@ -1,10 +1,12 @@
 export {
   type AdminRequest,
+  askInSession,
   askServer,
   type GroupReport,
   membersOf,
   type NodeName,
   type NodeReport,
+  openPeerSession,
 } from './admin.ts'
 export type { ClusterConsensus, Membership } from './bootstrap.ts'
 export { ClusterNode, type ClusterNodeSetup } from './cluster-node.ts'

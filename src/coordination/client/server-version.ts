@@ -1,5 +1,13 @@
 import { abortable } from '../../base/index.ts'
-import { type Address, dial, formatAddress, type Protocol } from '../../host/index.ts'
+import {
+  type Address,
+  type AttemptOptions,
+  dial,
+  formatAddress,
+  nodeUnrefTimers,
+  type Protocol,
+  ServerSelector,
+} from '../../host/index.ts'
 import { coordinationError } from '../core/index.ts'
 import type { ResolvedClientOptions } from './options.ts'
 
@@ -8,7 +16,7 @@ const ANSWER_BYTES_MAX = 64 * 1024
 /** The response to a four-letter word: text until the server closes the connection. */
 const textProtocol: Protocol = { name: 'four-letter word', frameLength: (_bytes, start, end) => end - start }
 
-/** Sends `srvr` to each server in turn, on a new connection, and returns the first product and version. */
+/** Sends `srvr` on a new connection, and returns the product and version of the first server that answers. */
 export async function askServerVersion(
   hosts: readonly Address[],
   options: ResolvedClientOptions,
@@ -16,28 +24,30 @@ export async function askServerVersion(
   signal?: AbortSignal,
 ): Promise<string> {
   const failures: unknown[] = []
-  for (const host of hosts) {
-    try {
-      return await versionOf(host, options, timeoutMs / hosts.length, signal)
-    } catch (error) {
-      signal?.throwIfAborted()
-      failures.push(error)
-    }
+  try {
+    return await new ServerSelector(hosts, nodeUnrefTimers).select({
+      signal,
+      attempt: (host, attempt) => versionOf(host, options, timeoutMs, attempt),
+      close: () => undefined,
+      failed: (error) => failures.push(error),
+    })
+  } catch {
+    signal?.throwIfAborted()
+    throw coordinationError(
+      'COORDINATION_CONNECTION_LOSS',
+      `srvr: no answer from ${hosts.map(formatAddress).join(', ')} within ${timeoutMs} ms`,
+      { outcome: 'not-executed', cause: failures[0] },
+    )
   }
-  throw coordinationError(
-    'COORDINATION_CONNECTION_LOSS',
-    `srvr: no answer from ${hosts.map(formatAddress).join(', ')} within ${timeoutMs} ms`,
-    { outcome: 'not-executed', cause: failures[0] },
-  )
 }
 
 async function versionOf(
   host: Address,
   options: ResolvedClientOptions,
   timeoutMs: number,
-  signal: AbortSignal | undefined,
+  { signal, lookup }: AttemptOptions,
 ): Promise<string> {
-  const text = await fourLetterWord('srvr', host, options, Math.max(1, Math.floor(timeoutMs)), signal)
+  const text = await fourLetterWord('srvr', host, options, Math.max(1, Math.floor(timeoutMs)), signal, lookup)
   const version = /^Zookeeper version: ([^,\n]+)/m.exec(text)?.[1]
   if (version !== undefined) return product(version.trim())
   throw coordinationError(
@@ -59,11 +69,13 @@ export async function fourLetterWord(
   options: ResolvedClientOptions,
   timeoutMs: number,
   signal: AbortSignal | undefined,
+  lookup?: AttemptOptions['lookup'],
 ): Promise<string> {
   const connection = await dial(address, textProtocol, {
     connectTimeoutMs: timeoutMs,
     ...(options.tls && { tls: options.tls }),
     ...(signal && { signal }),
+    ...(lookup && { lookup }),
     connection: { handshakeTimeoutMs: timeoutMs, maxFrameBytes: ANSWER_BYTES_MAX },
   })
   const chunks: Uint8Array[] = []

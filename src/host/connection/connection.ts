@@ -47,6 +47,8 @@ export class Connection {
   #state: 'open' | 'ending' | 'closed' = 'open'
   #closeReason: FenbuError | undefined
   #isAuthenticated = false
+  /** Set between `greet` and `start`. */
+  #greeting: { takeAnswer(): Uint8Array; failed(reason: FenbuError): void } | undefined
 
   /** `silentEndAdvice` is added to the error if the peer closes without having sent a byte. */
   constructor(
@@ -106,8 +108,34 @@ export class Connection {
   start(handler: ConnectionHandler, firstBytes?: Uint8Array): void {
     assert(this.#handler === undefined, 'a connection is started once')
     this.#handler = handler
+    const answer = this.#greeting?.takeAnswer()
+    this.#greeting = undefined
     if (this.#state === 'closed') process.nextTick(() => this.#notifyClosed())
-    else this.#receiver.start(handler, firstBytes)
+    else this.#receiver.start(handler, firstBytes ?? answer)
+    // The answer was not read in a poll phase, so no further replies would join this one.
+    if (answer) this.flush()
+  }
+
+  /**
+   * Sends `bytes` before `start`, and resolves when the peer begins to answer. Call `start` then, which delivers the
+   * answer. Rejects with the reason if the connection closes first.
+   */
+  greet(bytes: Uint8Array): Promise<void> {
+    return new Promise((resolve, failed) => {
+      if (this.#closeReason) throw this.#closeReason
+      const chunks: Uint8Array[] = []
+      const received = (chunk: Uint8Array): void => {
+        chunks.push(new Uint8Array(chunk))
+        resolve()
+      }
+      const takeAnswer = (): Uint8Array => {
+        this.#socket.off('data', received)
+        return Buffer.concat(chunks)
+      }
+      this.#greeting = { takeAnswer, failed }
+      this.#socket.on('data', received)
+      this.writer.bytes(bytes)
+    })
   }
 
   /** Counts incomplete frames in the small budget of unauthenticated peers, until `authenticated` or `established`. */
@@ -332,6 +360,7 @@ export class Connection {
     this.#closeReason = reason
     this.#watchdog.stop()
     this.#receiver.close()
+    this.#greeting?.failed(reason)
     this.#notifyClosed()
   }
 

@@ -1,7 +1,8 @@
-import { isIP, Socket } from 'node:net'
+import { isIP, type LookupFunction, Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { runDetached } from '../../async-context/index.ts'
 import {
+  abortable,
   abortableWait,
   type ByteStream,
   checkKnownOptions,
@@ -33,6 +34,10 @@ export interface DialOptions {
   /** Aborting closes the socket and rejects with the signal's reason. */
   readonly signal?: AbortSignal
   readonly connection?: ConnectionOptions
+  /** Resolves the host name. Default `dns.lookup`. */
+  readonly lookup?: LookupFunction
+  /** The first bytes to send. With them, `dial` also waits for the server's first bytes, for `handshakeTimeoutMs`. */
+  readonly greeting?: Uint8Array
 }
 
 export const CONNECT_TIMEOUT_MS_DEFAULT = 5_000
@@ -44,10 +49,12 @@ const NAMES: readonly (keyof DialOptions)[] = [
   'verification',
   'signal',
   'connection',
+  'lookup',
+  'greeting',
 ]
 
 /**
- * Opens a client connection. The caller calls `start` on it: until then nothing is read. Rejects with
+ * Opens a client connection. The caller calls `start` on it: until then no frame is delivered. Rejects with
  * HOST_CONNECT_FAILED, HOST_CONNECT_TIMEOUT, HOST_ADDRESS_INVALID, HOST_TLS_INVALID, OPTION_*, or the reason of the
  * signal.
  */
@@ -58,7 +65,7 @@ export async function dial(
   world: DialWorld = nodeDialWorld,
 ): Promise<Connection> {
   checkKnownOptions(WHERE, options, NAMES)
-  const { connectTimeoutMs, tls, verification = 'full', signal } = options
+  const { connectTimeoutMs, tls, verification = 'full', signal, lookup, greeting } = options
   const limitMs = wholeNumberOption(
     WHERE,
     'connectTimeoutMs',
@@ -71,12 +78,14 @@ export async function dial(
     throw hostError('HOST_ADDRESS_INVALID', `${WHERE}: host ${shown(address.host)}, port ${address.port}`)
   signal?.throwIfAborted()
   const socket = runDetached(() =>
-    tls === undefined ? world.connect(address) : openTls(address, tls, clientTlsMaterial(tls), verification),
+    tls === undefined
+      ? world.connect(address, lookup)
+      : openTls(address, tls, clientTlsMaterial(tls), verification, lookup),
   )
   // A simulated stream has no descriptor.
   if (socket instanceof Socket) countSocket(socket)
   const advice = silentEndAdvice(protocol, tls === undefined)
-  return connected(socket, {
+  const connection = await connected(socket, {
     world,
     event: tls === undefined ? 'connect' : 'secureConnect',
     limitMs,
@@ -84,6 +93,15 @@ export async function dial(
     target: `${protocol.name} to ${formatAddress(address)}`,
     made: () => new Connection(socket, protocol, connectionOptions, advice, world),
   })
+  if (greeting === undefined) return connection
+
+  try {
+    await abortable(connection.greet(greeting), signal)
+    return connection
+  } catch (error) {
+    connection.destroy()
+    throw error
+  }
 }
 
 interface Attempt {
@@ -141,6 +159,7 @@ function openTls(
   tls: TlsOptions,
   material: TlsMaterial,
   verification: TlsVerification,
+  lookup: LookupFunction | undefined,
 ): Socket {
   // An IP address is not a valid server name (RFC 6066 §3). The certificate is still checked against it.
   const serverName = tls.serverName ?? (isIP(host) || verification === 'chain' ? undefined : host)
@@ -148,6 +167,7 @@ function openTls(
     ...material,
     host,
     port,
+    lookup,
     ...(serverName !== undefined && { servername: serverName }),
     ...(verification === 'chain' && { checkServerIdentity: () => undefined }),
     ...(verification === 'none' && { rejectUnauthorized: false }),

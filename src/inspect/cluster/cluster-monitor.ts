@@ -6,10 +6,10 @@ import {
   membersHealth,
   quorumsWithout,
 } from '../../cluster/peers/index.ts'
-import { nodeTimers } from '../../host/index.ts'
+import { nodeTimers, nodeUnrefTimers, ServerSelector } from '../../host/index.ts'
 import { askStatus, type ServerStatus } from '../../server/status/index.ts'
 import type { Cluster, Group, Member } from '../types.ts'
-import { firstOf, LAG_MS_MAX, type SurveyOptions, surveyCluster } from './survey.ts'
+import { LAG_MS_MAX, type SurveyOptions, surveyCluster } from './survey.ts'
 
 /** The first wait for a voter that lags, in ms. Under load no follower has the newest entry, but it soon will. */
 const LAG_MS_MIN = 200
@@ -26,7 +26,13 @@ export class ClusterMonitor {
     if (this.#members.length === 0) {
       // A server of an earlier release has no status. If it is a member, it still has a report.
       const [first] = await Promise.allSettled([
-        firstOf(given.map(async (address) => ({ ...(await statusOf(address)), address }))),
+        new ServerSelector(given, nodeUnrefTimers).select({
+          attempt: async (address, attempt) => ({
+            ...(await askStatus(address, { ...options, attempt })),
+            address,
+          }),
+          close: () => undefined,
+        }),
       ])
       if (first.status === 'fulfilled' && !first.value.isMember)
         return standalone(first.value.address, first.value)

@@ -14,7 +14,7 @@ export {
 export { getMessages } from './get.ts'
 export { DEFAULT_URLS, fetchManagement, isPortClosed, type ManagementOptions } from './management.ts'
 export { deathOf, filterOf, type MessageFilter } from './message-filter.ts'
-export { type BrokerAlarm, listAlarms, listQueues, type QueueGroup, servingHost } from './queue-list.ts'
+export { type BrokerAlarm, listAlarms, listQueues, type QueueGroup } from './queue-list.ts'
 export { QueueMonitor, type WatchedQueue } from './queue-monitor.ts'
 export type { Delivered } from './reader.ts'
 export { copiedProperties, queueFor, replayRoute } from './replay.ts'

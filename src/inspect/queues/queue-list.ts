@@ -1,5 +1,4 @@
 // The counts of all queues, from the management API. Reading them delivers no message.
-import { parseMqUrl } from '../../mq/client/internal.ts'
 import { cliError } from '../cli-errors.ts'
 import { byName } from '../paging.ts'
 import type { QueueOutage, QueuePart, QueueRow } from '../types.ts'
@@ -85,20 +84,6 @@ export async function listAlarms(url: string, options: ManagementOptions): Promi
   if (status !== 'ok' && alarms === undefined)
     throw cliError('CLI_MANAGEMENT_FAILED', `the broker is not serving: ${reason}`)
   return alarms ?? []
-}
-
-/**
- * The first host from `firstHost` on that passes a health check, or else the remaining one. A list may take longer than
- * `timeoutMs`, so it cannot itself tell a silent host from a busy one.
- */
-export async function servingHost(url: string, options: ManagementOptions): Promise<number> {
-  const hosts = /^(?:fenbu|amqps?):/i.test(url) ? parseMqUrl(url).hosts.length : 1
-  let { firstHost = 0 } = options
-  for (let left = hosts; left > 1; left--, firstHost++) {
-    const [check] = await Promise.allSettled([listAlarms(url, { ...options, firstHost })])
-    if (check.status === 'fulfilled') break
-  }
-  return firstHost % hosts
 }
 
 function placeOf(

@@ -1,6 +1,6 @@
 import { type AsyncClosable, type FenbuError, isFenbuError, sleep } from '../../base/index.ts'
 import { copyOf } from '../../bytes/index.ts'
-import { type Address, dial, nodeClock, nodeTimers } from '../../host/index.ts'
+import { type Address, nodeClock, nodeTimers } from '../../host/index.ts'
 import {
   CONSISTENCIES,
   kvError,
@@ -24,7 +24,13 @@ import {
   resolveKvClientOptions,
   resolveTimeout,
 } from './options.ts'
-import { failureOf, RequestConnection, type RequestProtocol, type Unnumbered } from './request-connection.ts'
+import {
+  failureOf,
+  type RequestConnection,
+  type RequestProtocol,
+  type Unnumbered,
+} from './request-connection.ts'
+import { ServerConnections } from './server-connections.ts'
 
 /** A value and its version. */
 export interface KvValue {
@@ -36,7 +42,7 @@ export interface KvValue {
 type MapRequest = Unnumbered<Extract<MapFrame, { readonly type: 'get' | 'put' | 'delete' }>>
 
 const MAP_REQUESTS: RequestProtocol<MapFrame> = {
-  preface: mapProtocol.preface,
+  framing: mapProtocol,
   heartbeat: {
     type: 'get',
     id: 0,
@@ -45,14 +51,13 @@ const MAP_REQUESTS: RequestProtocol<MapFrame> = {
     key: 'heartbeat',
   },
   write: writeMapFrame,
+  failureOf: (answer) => (answer.type === 'failed' ? failureOf(answer) : undefined),
   read(bytes, start, end) {
     const frame = readMapFrame(bytes, start, end)
     return frame.type === 'value' ? { ...frame, value: copyOf(frame.value) } : frame
   },
 }
 
-/** Connect timeout for one server, after which the next is tried. */
-const CONNECT_TIMEOUT_MS = 1_000
 /** Delay before a request that had no effect is retried. */
 const RETRY_MS = 25
 
@@ -71,17 +76,15 @@ export function connect(url: string | URL, options: KvClientOptions = {}): KvCli
  * the call's timeout. A write that may have been applied is never retried.
  */
 export class KvClient implements AsyncClosable {
-  readonly #hosts: readonly Address[]
+  readonly #connections: ServerConnections<MapFrame>
   readonly #options: ResolvedKvClientOptions
-  #nextHost = 0
-  #connection: Promise<RequestConnection<MapFrame>> | undefined
   /** Highest applied index that any server has reported to this client. */
   #seen = 0
-  #isClosed = false
 
   /** @internal */
   constructor(hosts: readonly Address[], options: ResolvedKvClientOptions) {
-    this.#hosts = hosts
+    const greeting = MAP_REQUESTS.heartbeat
+    this.#connections = new ServerConnections({ hosts, tls: options.tls, protocol: MAP_REQUESTS, greeting })
     this.#options = options
   }
 
@@ -106,9 +109,7 @@ export class KvClient implements AsyncClosable {
 
   /** Closes the client. Unsent calls fail with `KV_CLOSED`, and writes in flight with `KV_UNKNOWN`. */
   async close(): Promise<void> {
-    this.#isClosed = true
-    const connection = await this.#connection?.catch(() => undefined)
-    connection?.close()
+    await this.#connections.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -125,68 +126,43 @@ export class KvClient implements AsyncClosable {
     const limitMs = resolveTimeout(timeoutMs, this.#options.timeoutMs)
     const deadlineMs = nodeClock.monotonicMs() + limitMs
     let last: FenbuError | undefined
-    let refusals = 0
     for (let leftMs = limitMs; leftMs > 0; leftMs = deadlineMs - nodeClock.monotonicMs()) {
-      this.#checkOpen()
       try {
-        return await this.#attempt(request, leftMs)
+        const connection = this.#connections.current() ?? (await this.#connections.connect(leftMs))
+        if (connection === undefined) break
+        this.#connections.checkOpen()
+        return await this.#ask(connection, request, Math.max(1, deadlineMs - nodeClock.monotonicMs()))
       } catch (error) {
         // The last attempt of a read may have almost no time left, so the previous error is more informative.
         if (request.type === 'get' && last !== undefined && isFenbuError(error, 'KV_TIMEOUT')) break
-        const hasOtherServers = isFenbuError(error, 'KV_REFUSED') && ++refusals < this.#hosts.length
-        if (!isFenbuError(error) || !(hasOtherServers || isRetryable(request, error))) throw error
+        if (!isFenbuError(error) || !isRetryable(request, error)) throw error
         last = error
       }
       await sleep(nodeTimers, RETRY_MS)
     }
+    last ??= this.#connections.lastFailure
     throw kvError(
       'KV_UNAVAILABLE',
-      `no server handled the request within ${limitMs} ms: ${last?.message ?? 'no server was tried'}`,
+      `no server handled the request within ${limitMs} ms: ${last?.message ?? 'no connection was established'}`,
       {
         cause: last,
       },
     )
   }
 
-  async #attempt(request: MapRequest, leftMs: number): Promise<MapFrame> {
-    const connection = await this.#connected()
-    this.#checkOpen()
-    const answer = await connection.ask(request, leftMs)
+  async #ask(
+    connection: RequestConnection<MapFrame>,
+    request: MapRequest,
+    leftMs: number,
+  ): Promise<MapFrame> {
+    const answer = await connection.ask(request, leftMs, request.type !== 'get')
     if (answer.type === 'failed') {
       // Switch servers: another one may be able to reach the leader.
-      if (this.#hosts.length > 1 || answer.code === 'KV_REFUSED') connection.drain()
+      connection.drain()
       throw failureOf(answer)
     }
     if ('applied' in answer) this.#seen = Math.max(this.#seen, answer.applied)
     return answer
-  }
-
-  /** Concurrent calls share one connection attempt. */
-  async #connected(): Promise<RequestConnection<MapFrame>> {
-    const before = this.#connection
-    const present = await before?.catch(() => undefined)
-    if (present?.isOpen) return present
-    this.#checkOpen()
-    if (this.#connection === before) this.#connection = this.#dial()
-    return await this.#connection!
-  }
-
-  #checkOpen(): void {
-    if (this.#isClosed) throw kvError('KV_CLOSED', 'the client was closed by this process')
-  }
-
-  async #dial(): Promise<RequestConnection<MapFrame>> {
-    const host = this.#hosts[this.#nextHost++ % this.#hosts.length]!
-    const { tls } = this.#options
-    try {
-      const connection = await dial(host, mapProtocol, {
-        connectTimeoutMs: CONNECT_TIMEOUT_MS,
-        ...(tls && { tls }),
-      })
-      return new RequestConnection(MAP_REQUESTS, connection, this.#hosts.length > 1)
-    } catch (cause) {
-      throw kvError('KV_UNAVAILABLE', cause instanceof Error ? cause.message : String(cause), { cause })
-    }
   }
 }
 

@@ -1,6 +1,13 @@
 import type { FenbuError, Outcome, Timer } from '../../base/index.ts'
 import type { ByteWriter } from '../../bytes/index.ts'
-import { type Connection, type ConnectionHandler, nodeTimers, nodeUnrefTimers } from '../../host/index.ts'
+import {
+  type Connection,
+  type ConnectionHandler,
+  nodeClock,
+  nodeTimers,
+  nodeUnrefTimers,
+  type PrefacedProtocol,
+} from '../../host/index.ts'
 import { KV_ERRORS, type KvErrorCode, kvError } from '../core/index.ts'
 
 /** A request without its id. */
@@ -8,7 +15,7 @@ export type Unnumbered<Frame> = Frame extends unknown ? Omit<Frame, 'id'> : neve
 
 /** The framing of the map's protocol or of the data sets' protocol. */
 export interface RequestProtocol<Frame> {
-  readonly preface: Uint8Array
+  readonly framing: PrefacedProtocol
   /** A request with id 0, which any live server answers at once, with or without a leader. */
   readonly heartbeat: Frame
   write(writer: ByteWriter, frame: Frame): void
@@ -16,38 +23,48 @@ export interface RequestProtocol<Frame> {
   read(bytes: Uint8Array, start: number, end: number): Frame
   /** Receives the frames with id 0, which no request waits for. */
   unasked?(frame: Frame): void
+  /** The error that an answer carries, if any. */
+  failureOf(answer: Frame): FenbuError | undefined
 }
 
 interface Waiting<Frame> {
   readonly resolve: (answer: Frame) => void
   readonly reject: (error: FenbuError) => void
   readonly timer: Timer
+  readonly isWrite: boolean
 }
 
-/** Heartbeat interval while requests are pending. */
-const HEARTBEAT_MS = 250
-/**
- * Time without a response after which the server is abandoned. A smaller value makes a busy server lose its clients.
- */
-const IDLE_TIMEOUT_MS = 1_500
+/** Interval of the checks while requests are pending, in ms. A check that finds no new input sends a heartbeat. */
+const CHECK_MS = 250
+/** Shortest time without input after which a server is left, in ms. A smaller value makes a busy server lose its clients. */
+const SILENCE_MS_MIN = 1_500
+/** On a slow link that time is this many round trips. */
+const SILENCE_ROUND_TRIPS = 3
 
-/** One connection to a server. Responses are matched to requests by id and may arrive in any order. */
+/**
+ * One connection to a server. Responses are matched to requests by id and may arrive in any order. It stops accepting
+ * requests when the server is silent or a request times out, because a new connection may reach another server.
+ */
 export class RequestConnection<Frame extends { readonly id: number }> implements ConnectionHandler {
   readonly #protocol: RequestProtocol<Frame>
   readonly #connection: Connection
-  readonly #isReplaceable: boolean
+  readonly #abandonsWrites: boolean
   readonly #waiting = new Map<number, Waiting<Frame>>()
   #next = 1
-  #framesReceived = 0
   #isDraining = false
   #isWatched = false
+  /** Unlimited until the greeting is answered. */
+  #silenceMsMax = Number.POSITIVE_INFINITY
 
-  /** `isReplaceable` means that other servers exist, so an unresponsive one is abandoned. */
-  constructor(protocol: RequestProtocol<Frame>, connection: Connection, isReplaceable: boolean) {
+  /**
+   * With `abandonsWrites`, the writes that a silent server has not answered fail at once. Otherwise they wait until their
+   * timeout, because it may be the only server and merely slow, and a write cannot be retried.
+   */
+  constructor(protocol: RequestProtocol<Frame>, connection: Connection, abandonsWrites: boolean) {
     this.#protocol = protocol
     this.#connection = connection
-    this.#isReplaceable = isReplaceable
-    connection.writer.bytes(protocol.preface)
+    this.#abandonsWrites = abandonsWrites
+    connection.writer.bytes(protocol.framing.preface)
     connection.start(this)
     connection.established(0)
   }
@@ -61,20 +78,27 @@ export class RequestConnection<Frame extends { readonly id: number }> implements
     return this.#connection.closed
   }
 
-  /** Rejects with `KV_TIMEOUT`, or with `KV_UNKNOWN` if the connection breaks before the response. */
-  ask(request: Unnumbered<Frame>, limitMs: number): Promise<Frame> {
+  /** Sends the first request, which also measures the round trip. */
+  async greet(request: Unnumbered<Frame>, limitMs: number): Promise<Frame> {
+    const sentMs = nodeClock.monotonicMs()
+    const answer = await this.ask(request, limitMs, false)
+    this.#silenceMsMax = Math.max(SILENCE_MS_MIN, SILENCE_ROUND_TRIPS * (nodeClock.monotonicMs() - sentMs))
+    return answer
+  }
+
+  /** Rejects with `KV_TIMEOUT`, or with `KV_UNKNOWN` if the connection breaks or the server is silent. */
+  ask(request: Unnumbered<Frame>, limitMs: number, isWrite: boolean): Promise<Frame> {
     return new Promise((resolve, reject) => {
       const id = this.#next++
-      const receivedBefore = this.#framesReceived
       const timer = nodeTimers.after(limitMs, () => {
         this.#waiting.delete(id)
         reject(kvError('KV_TIMEOUT', `no answer within ${Math.round(limitMs)} ms`))
-        // If nothing arrived during the whole call, the connection may be dead, and nothing else would detect it.
-        if (this.#isDraining || this.#framesReceived === receivedBefore) this.drain()
+        // A member that is cut off from the others still answers heartbeats.
+        this.drain()
       })
-      this.#waiting.set(id, { resolve, reject, timer })
+      this.#waiting.set(id, { resolve, reject, timer, isWrite })
       this.#protocol.write(this.#connection.writer, { ...request, id } as unknown as Frame)
-      if (this.#isReplaceable && !this.#isWatched) this.#watch()
+      if (!this.#isWatched && this.#silenceMsMax !== Number.POSITIVE_INFINITY) this.#watch(0)
     })
   }
 
@@ -93,7 +117,6 @@ export class RequestConnection<Frame extends { readonly id: number }> implements
     if (frame.id === 0) this.#protocol.unasked?.(frame)
     const waiting = this.#waiting.get(frame.id)
     this.#waiting.delete(frame.id)
-    this.#framesReceived++
     waiting?.timer.cancel()
     waiting?.resolve(frame)
     if (this.#isDraining) this.drain()
@@ -109,24 +132,38 @@ export class RequestConnection<Frame extends { readonly id: number }> implements
     }
   }
 
-  /** Starts heartbeats. They distinguish a dead server from one that is waiting for a leader. */
-  #watch(): void {
+  /**
+   * Heartbeats distinguish a dead server from one that is waiting for a leader. Silence is counted in checks, so that a
+   * pause of this process does not count against the server.
+   */
+  #watch(silentMs: number): void {
+    const { statistics } = this.#connection
+    const receivedBefore = statistics.bytesReceived
     this.#isWatched = true
-    this.#connection.established(IDLE_TIMEOUT_MS)
-    this.#scheduleHeartbeat()
+    nodeUnrefTimers.after(CHECK_MS, () => {
+      if (this.#waiting.size === 0) this.#isWatched = false
+      // A choked connection does not read.
+      else if (statistics.bytesReceived !== receivedBefore || this.#connection.choked) this.#watch(0)
+      else if (silentMs >= this.#silenceMsMax) this.#leave()
+      else {
+        this.#protocol.write(this.#connection.writer, this.#protocol.heartbeat)
+        this.#watch(silentMs + CHECK_MS)
+      }
+    })
   }
 
-  #scheduleHeartbeat(): void {
-    nodeUnrefTimers.after(HEARTBEAT_MS, () => {
-      if (this.#connection.closed) return
-      if (this.#waiting.size === 0) {
-        this.#isWatched = false
-        this.#connection.established(0)
-        return
-      }
-      this.#protocol.write(this.#connection.writer, this.#protocol.heartbeat)
-      this.#scheduleHeartbeat()
-    })
+  /** Fails the pending reads, which the caller retries on a new connection. */
+  #leave(): void {
+    const problem = `${this.#connection.remoteAddress} sent nothing for ${Math.round(this.#silenceMsMax)} ms`
+    for (const [id, { reject, timer, isWrite }] of this.#waiting) {
+      if (isWrite && !this.#abandonsWrites) continue
+      this.#waiting.delete(id)
+      timer.cancel()
+      reject(kvError('KV_UNKNOWN', problem))
+    }
+    // Unsent requests must not reach the server later.
+    if (this.#waiting.size === 0) this.#connection.destroy()
+    else this.drain()
   }
 }
 

@@ -91,9 +91,9 @@ export class BrokerLink implements ConnectionHandler {
     })
   }
 
+  /** Continues the handshake. The protocol header has been sent. */
   start(): void {
     this.#connection.start(this)
-    this.writer.bytes(PROTOCOL_HEADER)
   }
 
   get writer(): ByteWriter {
@@ -194,7 +194,7 @@ export class BrokerLink implements ConnectionHandler {
     if (name === 'connection.start') {
       this.product = productOf(fields.serverProperties)
       this.replicas = replicasOf(fields.serverProperties)
-      this.#failsOverEarly = failsOverEarly(fields.serverProperties, handshake)
+      this.#failsOverEarly = failsOverEarly(fields.serverProperties)
       this.#send('connection.start-ok', startOk(fields, handshake))
       this.#expected = 'connection.tune'
     } else if (name === 'connection.tune') {

@@ -382,7 +382,6 @@ function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): Connecti
       hasCertificate: tls?.cert !== undefined,
       mechanisms,
       heartbeatSeconds,
-      hasOtherHosts: url.hosts.length > 1,
       channelMax,
       frameMax,
     },

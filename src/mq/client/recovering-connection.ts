@@ -1,7 +1,15 @@
 import { boundedWait, type FenbuError, type Timer } from '../../base/index.ts'
-import { type Address, dial, HostRotation, type Protocol, type TlsOptions } from '../../host/index.ts'
+import {
+  type Address,
+  type Connection,
+  dial,
+  type Protocol,
+  reconnectDelayMs,
+  ServerSelector,
+  type TlsOptions,
+} from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
-import { brokerFrameBytes } from '../core/index.ts'
+import { brokerFrameBytes, PROTOCOL_HEADER } from '../core/index.ts'
 import { BrokerLink, isRefusal } from './broker-link.ts'
 import type { HandshakeSettings } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
@@ -43,13 +51,13 @@ const protocol: Protocol = {
 }
 
 /**
- * A connection that reconnects by itself, trying each host in turn with backoff. Its listeners are notified of each new
+ * A connection that reconnects by itself, to the first broker that answers, with backoff. Its listeners are notified of each new
  * `BrokerLink`, so that they reopen their channels.
  */
 export class RecoveringConnection {
   readonly #setup: ConnectionSetup
   readonly #world: MqClientWorld
-  readonly #hosts: HostRotation
+  readonly #servers: ServerSelector<Address>
   readonly #log: ConnectionLog
   readonly #listeners = new Set<ConnectionListener>()
   readonly #waiters = new Set<Waiter>()
@@ -72,7 +80,7 @@ export class RecoveringConnection {
     this.#setup = setup
     this.#world = world
     this.#log = new ConnectionLog('amqp', setup.url.shown)
-    this.#hosts = new HostRotation(setup.url.hosts, world.random, setup.reconnectDelayMsMax)
+    this.#servers = new ServerSelector(setup.url.hosts, world.unrefTimers, world.random)
   }
 
   get state(): ConnectionState {
@@ -158,7 +166,8 @@ export class RecoveringConnection {
     const { tls, maxUnsentBytes } = this.#setup
     const { connectTimeoutMs, tls: urlTls } = this.#setup.url.parameters
     const options = {
-      signal: attempt.signal,
+      // The credentials follow the broker's answer, so only the selected broker gets them.
+      greeting: PROTOCOL_HEADER,
       ...(tls && { tls }),
       ...(urlTls && { verification: urlTls.verification }),
       ...(connectTimeoutMs !== undefined && { connectTimeoutMs }),
@@ -170,33 +179,44 @@ export class RecoveringConnection {
         ...(connectTimeoutMs !== undefined && { handshakeTimeoutMs: connectTimeoutMs }),
       },
     }
-    const host = this.#hosts.next()
-    if (this.#brokerClose?.host === host) this.#brokerClose = undefined
-    dial(host, protocol, options, this.#world).then(
-      (connection) => {
-        this.#attempt = undefined
-        if (this.#isClosed) {
-          connection.destroy()
-          return
-        }
-        const { handshake, url } = this.#setup
-        const link: BrokerLink = new BrokerLink(
-          connection,
-          { handshake, virtualHost: url.virtualHost, world: this.#world },
-          {
-            opened: () => this.#opened(link),
-            blocked: (reason) => this.#blocked(reason),
-            closed: (reason) => this.#lost(host, reason),
-          },
-        )
-        this.#link = link
-        link.start()
-      },
-      (error: FenbuError) => {
-        this.#attempt = undefined
-        this.#failed(error)
+
+    this.#servers
+      .select({
+        signal: attempt.signal,
+        attempt: async (host, attemptOptions) => {
+          if (this.#brokerClose?.host === host) this.#brokerClose = undefined
+          const connection = await dial(host, protocol, { ...options, ...attemptOptions }, this.#world)
+          return { host, connection }
+        },
+        close: ({ connection }) => connection.destroy(),
+        failed: (error) => this.#failed(error as FenbuError),
+      })
+      .then(
+        ({ host, connection }) => {
+          this.#attempt = undefined
+          if (this.#isClosed) connection.destroy()
+          else this.#startLink(host, connection)
+        },
+        () => {
+          this.#attempt = undefined
+          this.#retry()
+        },
+      )
+  }
+
+  #startLink(host: Address, connection: Connection): void {
+    const { handshake, url } = this.#setup
+    const link: BrokerLink = new BrokerLink(
+      connection,
+      { handshake, virtualHost: url.virtualHost, world: this.#world },
+      {
+        opened: () => this.#opened(link),
+        blocked: (reason) => this.#blocked(reason),
+        closed: (reason) => this.#lost(host, reason),
       },
     )
+    this.#link = link
+    link.start()
   }
 
   #opened(link: BrokerLink): void {
@@ -224,10 +244,12 @@ export class RecoveringConnection {
     const lastedMs = this.#world.clock.monotonicMs() - this.#openedMs
     if (wasOpen && lastedMs > this.#setup.reconnectDelayMsMax) this.#failures = 0
     this.#failed(reason)
+    this.#retry()
   }
 
   #failed(error: FenbuError): void {
     if (this.#isClosed) return
+    this.#failures++
     // Without a quorum most hosts are down, and only the reply of the remaining one names the cause.
     this.#problem = this.#brokerClose?.reason ?? error
     this.#log.lost(error)
@@ -235,7 +257,14 @@ export class RecoveringConnection {
       for (const listener of [...this.#listeners]) listener.refused(error)
       for (const { failed } of [...this.#waiters]) failed(error)
     }
-    this.#backoff = this.#world.timers.after(this.#hosts.delayMs(this.#failures++), () => this.#dial())
+  }
+
+  #retry(): void {
+    if (this.#isClosed) return
+    const { url, reconnectDelayMsMax } = this.#setup
+    const { timers, random } = this.#world
+    const delayMs = reconnectDelayMs(this.#failures - 1, url.hosts.length, reconnectDelayMsMax, random)
+    this.#backoff = timers.after(delayMs, () => this.#dial())
   }
 }
 

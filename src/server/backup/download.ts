@@ -14,7 +14,8 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../base/index.ts'
-import { type AdminOptions, openAdminSession } from '../../cluster/peers/index.ts'
+import { type AdminOptions, type AdminSession, openAdminSession } from '../../cluster/peers/index.ts'
+import { nodeUnrefTimers, SELECTIONS_MAX, type Selection, ServerSelector } from '../../host/index.ts'
 import { syncNames } from '../data-folder.ts'
 import { serverError } from '../errors.ts'
 import { isSystemError, readBackupFile } from './backup-file.ts'
@@ -36,6 +37,12 @@ const WINDOW = 4
 /** The file is synced at this interval, so that its final fsync does not stall a server on the same disk. */
 const SYNC_BYTES = 16 * 2 ** 20
 
+/** The server that supplies the backup. Only its session is sure to reach it: the address may lead to others too. */
+interface Source {
+  readonly address: string
+  readonly session: AdminSession
+}
+
 /** Implementation of `createBackup`. */
 export async function download(path: string, options: BackupOptions): Promise<BackupSummary> {
   checkKnownOptions(WHERE, options, NAMES)
@@ -52,11 +59,11 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
       `${file} exists; choose another name, or add --force to replace it`,
     )
   const temporary = `${file}.${randomBytes(4).toString('hex')}.partial`
+  let source: Source | undefined
   try {
     const handle = await open(temporary, 'wx', 0o600)
-    let address: string
     try {
-      address = await receiveFromAny(handle, { credentials, timeoutMs }, options)
+      source = await receiveFromAny(handle, { credentials, timeoutMs }, options)
       await handle.sync()
     } finally {
       await handle.close()
@@ -64,43 +71,75 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
     const summary = await readBackupFile(temporary, 'verifying', options)
     await rename(temporary, file)
     await syncNames(dirname(file))
-    await reportStored(address, summary.createdAt, { credentials, timeoutMs })
+    await reportStored(source, summary.createdAt)
     return { ...summary, file }
   } catch (cause) {
     await rm(temporary, { force: true }).catch(() => undefined)
     if (!isSystemError(cause)) throw cause
     throw serverError('SERVER_BACKUP_FAILED', `${file} cannot be written: ${shownError(cause)}`, { cause })
+  } finally {
+    source?.session.close()
   }
 }
 
 /** Sets the server's metric of the last good backup. */
-async function reportStored(address: string, createdAt: string, admin: AdminOptions): Promise<void> {
+async function reportStored({ address, session }: Source, createdAt: string): Promise<void> {
   try {
-    const session = await openAdminSession(address, backupProtocol, admin)
-    await ask(session, address, REQUEST.STORED, createdAt).finally(session.close)
+    await ask(session, address, REQUEST.STORED, createdAt)
   } catch (error) {
     // The backup is good. A server of release cb9c403 has no such metric; on any other it stays old, and alerts.
     if (!isFenbuError(error)) throw error
   }
 }
 
-/** Tries the servers in order, and starts again from the beginning with each. Returns the one that succeeded. */
+/** Starts again from the beginning with another server if one fails. Returns the one that succeeded, still connected. */
 async function receiveFromAny(
   handle: FileHandle,
   admin: AdminOptions,
   options: BackupOptions,
-): Promise<string> {
-  const failures: Error[] = []
-  for (const address of options.servers)
-    try {
-      await handle.truncate(0)
-      await receive(handle, address, admin, options)
-      return address
-    } catch (error) {
-      options.signal?.throwIfAborted()
+): Promise<Source> {
+  const { servers: addresses, signal } = options
+  const servers = new ServerSelector(addresses, nodeUnrefTimers)
+  const errors = new Map<string, FenbuError>()
+  const exhausted = new Set<string>()
+  const record = (error: unknown, address: string): void => {
+    signal?.throwIfAborted()
+    if (!isFenbuError(error)) throw error
+    errors.set(address, error)
+  }
+  const selection: Selection<string, Source> = {
+    signal,
+    attempt: async (address, attempt) => {
+      if (exhausted.has(address)) throw errors.get(address)
+      return { address, session: await openAdminSession(address, backupProtocol, { ...admin, attempt }) }
+    },
+    close: ({ session }) => session.close(),
+    failed: (error, address) => {
+      record(error, address)
+      exhausted.add(address)
+    },
+  }
+
+  for (let left = addresses.length - 1 + SELECTIONS_MAX; left > 0; left--) {
+    const selected = await servers.select(selection).catch((error: unknown) => {
+      signal?.throwIfAborted()
       if (!isFenbuError(error)) throw error
-      failures.push(explained(error, address))
+    })
+    if (selected === undefined) break
+    const { address, session } = selected
+    try {
+      await receive(handle, selected, admin, options)
+      return selected
+    } catch (error) {
+      session.close()
+      record(error, address)
+      // After a refusal, a new connection to the same address may reach a member that can serve.
+      const isRefusal = isFenbuError(error, 'SERVER_BACKUP_FAILED') && (await handle.stat()).size === 0
+      if (!isRefusal) exhausted.add(address)
     }
+  }
+
+  const failures = [...errors].map(([address, error]) => explained(error, address))
   if (failures.length === 1) throw failures[0]
   const reasons = failures.map(({ message }) => message).join('; ')
   throw serverError('SERVER_BACKUP_FAILED', `no server completed the backup: ${reasons}`, {
@@ -127,11 +166,10 @@ function explained(cause: FenbuError, address: string): Error {
 
 async function receive(
   handle: FileHandle,
-  address: string,
+  { address, session }: Source,
   admin: AdminOptions,
   { onProgress, signal }: BackupOptions,
 ): Promise<void> {
-  const session = await openAdminSession(address, backupProtocol, admin)
   const forget = signal && onAbort(signal, session.close)
   const request = (argument = ''): Promise<Uint8Array> => {
     const part = ask(session, address, REQUEST.READ, argument)
@@ -140,6 +178,7 @@ async function receive(
     return part
   }
   try {
+    await handle.truncate(0)
     signal?.throwIfAborted()
     const parts = Array.from({ length: WINDOW }, (_, i) => request(i === 0 ? `${admin.timeoutMs}` : ''))
     for (let [doneBytes, syncedBytes] = [0, 0]; ; parts.push(request())) {
@@ -156,6 +195,5 @@ async function receive(
     }
   } finally {
     forget?.()
-    session.close()
   }
 }

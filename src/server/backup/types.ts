@@ -18,7 +18,7 @@ export interface ProgressOptions {
 
 /** Options of `createBackup`. */
 export interface BackupOptions extends ProgressOptions {
-  /** `host:port` of a standalone server, or of members of one cluster, which are tried in order. */
+  /** `host:port` of a standalone server, or of members of one cluster, of which the first that answers is used. */
   readonly servers: readonly string[]
   /** The credentials of the cluster's members. For a standalone server, `secret` is its `adminSecret`. */
   readonly credentials?: {

@@ -1,6 +1,7 @@
 // The connection of an admin client: the peer handshake without membership, then requests and answers.
 import type { FenbuError, Random, Timer } from '../../../base/index.ts'
 import {
+  type AttemptOptions,
   type Connection,
   type ConnectionHandler,
   type DialWorld,
@@ -19,9 +20,11 @@ import { ADMIN_GROUP } from './peers.ts'
 
 export interface AdminOptions {
   readonly credentials?: PeerCredentials
-  /** Time limit for connecting and for each response, in ms. Default 5 000. Adding a server may take much longer. */
+  /** Time limit for each response, and up to 10 s for connecting, in ms. Default 5 000. Adding a server may take much longer. */
   readonly timeoutMs?: number
   readonly world?: DialWorld & { readonly random: Random }
+  /** Set if the session is opened by an attempt of a `ServerSelector`. */
+  readonly attempt?: AttemptOptions
 }
 
 /** An authenticated connection to a server. */
@@ -41,6 +44,7 @@ export interface AdminHandler {
 /** Heartbeat interval. The server closes an idle connection, and a request can take minutes. */
 const PING_MS = 500
 const IDLE_TIMEOUT_MS = 30_000
+const CONNECT_TIMEOUT_MS_MAX = 10_000
 
 /**
  * Connects and authenticates. A `protocol` other than the peer protocol only adds its preface in front. Rejects with
@@ -53,8 +57,13 @@ export async function openAdminSession(
 ): Promise<AdminSession> {
   const { credentials = {}, timeoutMs = 5_000, world = { ...nodeDialWorld, random: nodeRandom } } = options
   const { tls } = checkCredentials(credentials)
-  const dialling = { connectTimeoutMs: timeoutMs, ...(tls && { tls }) }
+  const dialling = {
+    connectTimeoutMs: Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX),
+    ...options.attempt,
+    ...(tls && { tls }),
+  }
   const connection = await dial(parseAddress(address), protocol, dialling, world)
+  options.attempt?.signal.addEventListener('abort', () => connection.destroy())
   const waiting = new Set<(reason: FenbuError) => void>()
   let closedBy: FenbuError | undefined
   let heartbeat: Timer | undefined

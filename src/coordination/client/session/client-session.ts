@@ -5,6 +5,7 @@ import {
   ANY_WATCH,
   type CallOptions,
   type ClientWatch,
+  type ConnectRequest,
   coordinationError,
   EVENT_TYPE,
   PASSWORD_BYTES,
@@ -25,7 +26,7 @@ import type { CoordinationUrl } from '../url.ts'
 import { Watches } from '../watch/watches.ts'
 import { Authentication } from './authentication.ts'
 import { ATTEMPT_TIMEOUT_MS_MAX, Connector } from './connector.ts'
-import { type LinkOutput, ServerLink } from './server-link.ts'
+import { connectFrame, type LinkOutput, ServerLink } from './server-link.ts'
 import {
   type ClientState,
   type SessionIdentity,
@@ -226,8 +227,9 @@ export class ClientSession {
 
   #makeOutput(): SessionOutput {
     return {
-      dial: () => this.#dial(),
-      handshake: (session) => this.#sendHandshake(session),
+      dial: (isNew) => this.#dial(isNew),
+      // The request for a new session was sent as the greeting.
+      handshake: (session) => session && this.#link!.handshake(this.#connectRequest(session)),
       authenticate: () => {
         this.#authentication.begin(this.#link!)
         this.#authenticated()
@@ -250,24 +252,26 @@ export class ClientSession {
     for (const state of states) this.#listeners.notify(state)
   }
 
-  #dial(): void {
-    this.#connector.dial(
-      (connection) => this.#opened(connection),
-      (error) => {
+  /** A new session may be requested from several servers. A session that is not selected stays empty, and expires. */
+  #dial(isNew: boolean): void {
+    this.#connector.dial(isNew ? connectFrame(this.#connectRequest(undefined)) : undefined, {
+      opened: (connection, startedMs) => this.#opened(connection, isNew ? startedMs : undefined),
+      attemptFailed: (error) => {
         this.#lastFailure = error
-        this.#step((nowMs, out) => this.#machine.disconnected(nowMs, out))
       },
-    )
+      failed: () => this.#step((nowMs, out) => this.#machine.disconnected(nowMs, out)),
+    })
   }
 
-  #opened(connection: Connection): void {
-    this.#link = new ServerLink(connection, this.#linkOutput)
-    this.#link.start()
-    this.#step((nowMs, out) => this.#machine.opened(nowMs, out))
+  #opened(connection: Connection, greetedMs: number | undefined): void {
+    const link = new ServerLink(connection, this.#linkOutput)
+    this.#link = link
+    this.#step((nowMs, out) => this.#machine.opened(greetedMs ?? nowMs, out))
+    link.start()
   }
 
-  #sendHandshake(session: SessionIdentity | undefined): void {
-    this.#link!.handshake({
+  #connectRequest(session: SessionIdentity | undefined): ConnectRequest {
+    return {
       protocolVersion: 0,
       // A lost session is presented only to close it, and a new session need not see what an earlier one saw.
       lastZxidSeen: this.#machine.session === undefined ? 0n : this.#lastZxid,
@@ -275,7 +279,7 @@ export class ClientSession {
       sessionId: session?.id ?? 0n,
       password: session?.password ?? new Uint8Array(PASSWORD_BYTES),
       readOnly: false,
-    })
+    }
   }
 
   #authenticated(): void {
@@ -387,7 +391,8 @@ export class ClientSession {
   }
 
   #disconnect(reason: string): void {
-    this.#connector.cancel(reason)
+    if (this.#connector.cancel())
+      this.#lastFailure = coordinationError('COORDINATION_CONNECTION_LOSS', reason)
     if (this.#link) this.#linkEnded(this.#link.drop(reason))
   }
 

@@ -1,4 +1,4 @@
-import { ByteReader, type ByteWriter } from '../../../bytes/index.ts'
+import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
 import type { Connection, ConnectionHandler } from '../../../host/index.ts'
 import {
   type ConnectRequest,
@@ -73,7 +73,7 @@ export class ServerLink {
   }
 
   handshake(request: ConnectRequest): void {
-    this.#writeFrame((writer) => writeConnectRequest(writer, request))
+    this.writer.bytes(connectFrame(request))
   }
 
   authenticate({ scheme, secret }: Credential): void {
@@ -168,18 +168,24 @@ export class ServerLink {
   }
 
   #writePacket(xid: number, code: number, body?: (writer: ByteWriter) => void): void {
-    this.#writeFrame((writer) => {
+    writeFrame(this.writer, (writer) => {
       writer.int32(xid)
       writer.int32(code)
       body?.(writer)
     })
   }
+}
 
-  #writeFrame(body: (writer: ByteWriter) => void): void {
-    const { writer } = this.#connection
-    const at = writer.length
-    writer.int32(0)
-    body(writer)
-    writer.setInt32At(at, writer.length - at - 4)
-  }
+/** The first frame of a connection. */
+export function connectFrame(request: ConnectRequest): Uint8Array {
+  const frame = new ByteWriter(64)
+  writeFrame(frame, (writer) => writeConnectRequest(writer, request))
+  return frame.take()
+}
+
+function writeFrame(writer: ByteWriter, body: (writer: ByteWriter) => void): void {
+  const at = writer.length
+  writer.int32(0)
+  body(writer)
+  writer.setInt32At(at, writer.length - at - 4)
 }

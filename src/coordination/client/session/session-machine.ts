@@ -10,8 +10,11 @@ export interface SessionIdentity {
 
 /** The effects of the session machine. Each is called at the moment when it must take effect. */
 export interface SessionOutput {
-  /** Opens a connection to the next host. The driver responds with `opened` or `disconnected`. */
-  dial(): void
+  /**
+   * Opens a connection. The driver responds with `opened` or `disconnected`. If `isNew`, there is no session to present,
+   * so the driver may send the ConnectRequest early, and to several servers.
+   */
+  dial(isNew: boolean): void
   /**
    * Sends the ConnectRequest; `undefined` requests a new session. The driver responds with `accepted`, `refused` or
    * `disconnected`.
@@ -30,7 +33,7 @@ export interface SessionOutput {
 }
 
 export interface SessionConfig {
-  /** Time for one host to accept a connection and answer the handshake, ms. */
+  /** Time to select a server and complete the handshake, ms. */
   readonly attemptTimeoutMs: number
   /** Time for the last requests and the closeSession to be answered, ms. */
   readonly closeTimeoutMs: number
@@ -56,6 +59,8 @@ const JOINED: readonly Phase[] = ['authenticating', 'connected']
 
 /** Checks of a live connection per session timeout. Their interval bounds how late a failure is detected. */
 const CHECKS_PER_TIMEOUT = 12
+/** Shortest time that a server gets to resume a session, in ms. */
+const RESUME_TIMEOUT_MS_MIN = 500
 
 /**
  * A client's session as a pure state machine. Every method takes the current monotonic time.
@@ -79,6 +84,9 @@ export class SessionMachine {
   #failures = 0
   #leaseEndsMs = 0
   #handshakeSentMs = 0
+  /** Shortest round trip of the last established connection. */
+  #roundTripMs = 0
+  #attemptEndsMs = 0
   #lastSentMs = 0
   #lastReceivedMs = 0
   #phaseEndsMs = 0
@@ -114,9 +122,12 @@ export class SessionMachine {
     if (this.#phase === 'idle') this.#dial(nowMs, out)
   }
 
+  /** `nowMs` must not be later than the sending of the ConnectRequest, because the lease counts from it. */
   opened(nowMs: number, out: SessionOutput): void {
     this.#phase = 'handshaking'
     this.#handshakeSentMs = nowMs
+    if (this.session !== undefined)
+      this.#phaseEndsMs = Math.min(this.#attemptEndsMs, nowMs + this.#resumeTimeoutMs(nowMs))
     out.handshake(this.#session)
   }
 
@@ -136,6 +147,7 @@ export class SessionMachine {
     this.#session = session
     this.#lost = false
     this.#leaseEndsMs = this.#handshakeSentMs + session.timeoutMs
+    this.#phaseEndsMs = this.#attemptEndsMs
     this.#phase = 'authenticating'
     out.authenticate()
   }
@@ -146,6 +158,7 @@ export class SessionMachine {
     const fresh = this.#fresh
     this.#fresh = false
     this.#failures = 0
+    this.#roundTripMs = nowMs - this.#handshakeSentMs
     this.#lastSentMs = nowMs
     this.#lastReceivedMs = nowMs
     this.#phase = 'connected'
@@ -179,6 +192,7 @@ export class SessionMachine {
   acknowledged(sentMs: number): void {
     const timeoutMs = this.#session?.timeoutMs ?? 0
     this.#leaseEndsMs = Math.max(this.#leaseEndsMs, sentMs + timeoutMs)
+    this.#roundTripMs = Math.min(this.#roundTripMs, this.#lastReceivedMs - sentMs)
   }
 
   /** Called when closeSession is answered. */
@@ -234,8 +248,14 @@ export class SessionMachine {
   wakeAtMs(nowMs: number): number | undefined {
     if (this.#phase === 'closed' || this.#phase === 'idle') return undefined
     const timeoutMs = this.session?.timeoutMs
-    const next = this.#phase === 'connected' ? nowMs + timeoutMs! / CHECKS_PER_TIMEOUT : this.#phaseEndsMs
+    const next = this.#phase === 'connected' ? this.#nextCheckMs(nowMs, timeoutMs!) : this.#phaseEndsMs
     return timeoutMs === undefined || this.#phase === 'closing' ? next : Math.min(next, this.#leaseEndsMs)
+  }
+
+  /** Includes the times of the next ping and of the end of a silence: a later check would shorten the time to resume. */
+  #nextCheckMs(nowMs: number, timeoutMs: number): number {
+    const dueMs = [this.#lastSentMs + timeoutMs / 3, this.#lastReceivedMs + (2 * timeoutMs) / 3]
+    return Math.min(nowMs + timeoutMs / CHECKS_PER_TIMEOUT, ...dueMs.filter((atMs) => atMs > nowMs))
   }
 
   #checkLease(nowMs: number, out: SessionOutput): void {
@@ -253,6 +273,14 @@ export class SessionMachine {
       out.disconnect('the server is unresponsive')
       this.#suspend(nowMs, out)
     } else if (nowMs - this.#lastSentMs >= thirdMs) out.ping()
+  }
+
+  /**
+   * A session is presented to one server at a time, because a second server would take it from the first. So a silent
+   * server may use only half of the remaining lease, unless the link is too slow for that.
+   */
+  #resumeTimeoutMs(nowMs: number): number {
+    return Math.max((this.#leaseEndsMs - nowMs) / 2, 1.5 * this.#roundTripMs, RESUME_TIMEOUT_MS_MIN)
   }
 
   #phaseTimedOut(nowMs: number, out: SessionOutput): void {
@@ -276,8 +304,9 @@ export class SessionMachine {
 
   #dial(nowMs: number, out: SessionOutput): void {
     this.#phase = 'dialing'
-    this.#phaseEndsMs = nowMs + this.#config.attemptTimeoutMs
-    out.dial()
+    this.#attemptEndsMs = nowMs + this.#config.attemptTimeoutMs
+    this.#phaseEndsMs = this.#attemptEndsMs
+    out.dial(this.#session === undefined)
   }
 
   #lose(out: SessionOutput): void {
