@@ -185,12 +185,23 @@ test('a change may take longer than the idle timeout of its connection', async (
   await expect(remove(server, DEAD.id)).resolves.toMatchObject({ nodeId: 'a' })
 })
 
-test('the status says what a log has ignored', async () => {
+test('the status shows internal counters only with --verbose, and always in JSON', async () => {
   const group = groupWith([])
   group.ignored.set('a second leader', 3)
-  expect((await status(await started('a', group))).stderr).toContain(
-    'group0 has ignored: a second leader (3)',
+  const { address } = await started('a', group)
+  const statusWith = (...flags) =>
+    fenbu('cluster', 'status', '--url', address, '--timeout-ms', '60000', ...flags)
+
+  const plain = await statusWith()
+  expect(plain.stdout).toContain('this server')
+  expect(plain.stdout + plain.stderr).not.toMatch(/epoch|index|ignored/)
+  expect((await statusWith('--verbose')).stderr).toMatch(
+    /group0: epoch \d+, commit index \d+, applied index \d+\ngroup0 has ignored: a second leader \(3\)/,
   )
+  const counter = expect.any(Number)
+  expect(JSON.parse((await statusWith('--json')).stdout).groups).toMatchObject([
+    { epoch: counter, commitIndex: counter, appliedIndex: counter, ignored: { 'a second leader': 3 } },
+  ])
 })
 
 test('a member that is added under another name keeps its address', async () => {

@@ -2,7 +2,6 @@ import { Command } from 'commander'
 import { sleep } from '../../base/index.ts'
 import type {
   AdminRequest,
-  GroupReport,
   MemberHealth,
   MemberReports,
   NodeName,
@@ -22,6 +21,8 @@ interface ClusterFlags extends CredentialFlags {
   readonly url: string
   readonly timeoutMs: number
   readonly json?: true
+  /** Only `status` has this flag. */
+  readonly verbose?: true
 }
 
 const COLUMNS = ['MEMBER', 'ADDRESS', 'VOTE', 'STATE', 'CONNECTION'] as const
@@ -51,7 +52,12 @@ export function clusterCommand(): Command {
         'status',
         'Show the members, with their vote and lag in each replica group.',
         REPORT_TIMEOUT_MS,
-      ).action((flags: ClusterFlags) => ask(flags, { ask: 'report' })),
+      )
+        .option(
+          '--verbose',
+          'also show internal counters: epochs, log indexes, ignored messages and refused connections',
+        )
+        .action((flags: ClusterFlags) => ask(flags, { ask: 'report' })),
     )
     .addCommand(
       requestCommand(
@@ -126,7 +132,9 @@ function restoreCommand(): Command {
       const start = startCommand({ data: folder, host, port, cluster: address })
       printMessage(`${folder} is restored as cluster ${clusterId}; start it with: ${start}`)
       if (!isLoopback(host))
-        printMessage('add the cluster secret and TLS flags that the original servers used')
+        printMessage(
+          'add the flags that the original servers had for users and TLS, such as --users and --tls-cert',
+        )
     })
 }
 
@@ -151,7 +159,10 @@ async function ask(flags: ClusterFlags, asked: AdminRequest): Promise<void> {
   const [report, reports] = await survey(flags, asked)
   const members = membersHealth(reports)
   if (flags.json) printJson({ ...report, members })
-  else show(report, members)
+  else {
+    show(report, members)
+    if (flags.verbose) showCounters(report)
+  }
 }
 
 async function checkStop(name: string, flags: ClusterFlags): Promise<void> {
@@ -184,27 +195,30 @@ function quorumRow({ group, remaining, needed, problems }: RemainingQuorum): str
 }
 
 function show(report: NodeReport, members: readonly MemberHealth[]): void {
-  const [group] = report.groups
-  if (group === undefined) {
+  if (report.groups.length === 0) {
     printMessage(`${report.address} (node ${report.nodeId}) is not a member of a cluster yet`)
     return
   }
-  const { epoch, commitIndex } = group
-  printMessage(
-    `cluster ${report.clusterId}, epoch ${epoch}, commit index ${commitIndex}, consensus ${report.consensus ?? 'raft'}`,
-  )
+  printMessage(`cluster ${report.clusterId}, consensus ${report.consensus ?? 'raft'}`)
   const rows = members.map((member) => [
     member.id,
     member.address,
     member.vote,
     stateOf(member, report),
-    connectionOf(member, report, group),
+    connectionOf(member, report),
     ...Object.values(member.groups).map(groupStateOf),
   ])
   const groupColumns = Object.keys(members[0]?.groups ?? {}).map((name) => name.toUpperCase())
   printTable([...COLUMNS, ...groupColumns], rows)
-  for (const { name, ignored } of report.groups) showCounts(`${name} has ignored`, ignored)
-  showCounts('connections refused', report.refused)
+}
+
+/** Shows the counters of the queried server. */
+function showCounters({ groups, refused }: NodeReport): void {
+  for (const { name, epoch, commitIndex, appliedIndex, ignored } of groups) {
+    printMessage(`${name}: epoch ${epoch}, commit index ${commitIndex}, applied index ${appliedIndex}`)
+    showCounts(`${name} has ignored`, ignored)
+  }
+  showCounts('connections refused', refused)
 }
 
 function showCounts(what: string, byReason: Readonly<Record<string, number>> = {}): void {
@@ -226,12 +240,8 @@ function stateOf({ id, diskHungMs }: MemberHealth, { groups, nodeId, peers }: No
 }
 
 /** The state of the connection from the queried server to a member. */
-function connectionOf(
-  { id }: NodeName,
-  { nodeId, peers }: NodeReport,
-  { appliedIndex }: GroupReport,
-): string {
-  if (id === nodeId) return `this server, applied index ${appliedIndex}`
+function connectionOf({ id }: NodeName, { nodeId, peers }: NodeReport): string {
+  if (id === nodeId) return 'this server'
   const peer = peers.find((other) => other.id === id)
   return peer?.connected ? 'connected' : (peer?.problem ?? 'none')
 }
