@@ -1,5 +1,5 @@
 import { isFenbuError, type Timers } from '../base/index.ts'
-import type { Entry, ReplicatedStateMachine } from '../consensus/index.ts'
+import type { Entry, ReplicatedStateMachine, SnapshotCursor } from '../consensus/index.ts'
 import type { LogStream, SnapshotStore } from '../storage/index.ts'
 import { isCapacityError } from './entry-writer.ts'
 import type { ReplicaOptions } from './replica-options.ts'
@@ -10,6 +10,8 @@ import { SnapshotThrottle } from './snapshot-throttle.ts'
  * as long as writing it, so a peer would never catch up if the following entries were truncated each time.
  */
 const SNAPSHOTS_BEHIND_MAX = 3
+/** While the disk is low, a snapshot is due after this share of `snapshotAfterBytes`. */
+const LOW_DISK_SHARE = 1 / 8
 
 type AppliedEntry = Pick<Entry, 'index' | 'epoch' | 'leaseMs'>
 
@@ -36,6 +38,8 @@ export class Snapshotter {
   #sent: (number | undefined)[] = []
   #bytes = 0
   #entries = 0
+  /** Size of the last snapshot that this process wrote. */
+  #snapshotBytes = 0
   #lastApplied: AppliedEntry | undefined
   #writing: Promise<void> | undefined
   /** Throttle of the snapshot that is being written. */
@@ -146,15 +150,28 @@ export class Snapshotter {
       await this.#durable(index)
       await this.#owner.besideDurable?.()
     }
-    await this.#snapshots.write(info, cursor, mayPublish, (bytes) => throttle.nextSlice(bytes))
-    const earlier = this.#keepsTail ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
+    this.#snapshotBytes = 0
+    const counted: SnapshotCursor = {
+      next: (bytesMax) => {
+        const chunk = cursor.next(bytesMax)
+        this.#snapshotBytes += chunk?.length ?? 0
+        return chunk
+      },
+      close: () => cursor.close(),
+    }
+    await this.#snapshots.write(info, counted, mayPublish, (bytes) => throttle.nextSlice(bytes))
+    const earlier =
+      this.#keepsTail && !this.#stream.isLowOnDisk ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
     // If none was sent, findIndex returns -1 and only the last one is kept.
     this.#covered = [...earlier.slice(earlier.findIndex((one) => this.#sent.includes(one))), index]
     if (this.#covered[0]! >= this.#stream.firstIndex) this.#truncateLog(this.#covered[0]!)
   }
 
-  /** Retries a truncation that was rejected for lack of capacity. */
+  /** Retries a truncation that was rejected for lack of capacity, and frees the log early while the disk is low. */
   retry(): void {
+    // An early snapshot must free more than it takes.
+    const dueBytes = Math.max(this.#options.snapshotAfterBytes * LOW_DISK_SHARE, this.#snapshotBytes)
+    if (this.#stream.isLowOnDisk && this.#bytes >= dueBytes) this.snapshotNow()
     // A full log does not grow, so it earns no credit, yet it waits for the snapshot.
     if (this.#throttle && this.#stream.refusal(this.#stream.maxRecordBytes)) this.#throttle.lift()
     if (this.#stopped === undefined && this.#refusedUpTo > 0) this.#truncateLog(this.#refusedUpTo)

@@ -98,9 +98,15 @@ export class ServerWatch {
     for (const [resource, isRaised] of Object.entries(alarmsOf(state)))
       if (this.#changed(`alarm ${resource}`, isRaised, false))
         log(isRaised ? 'alarm.raised' : 'alarm.cleared', { resource, ...(resource === 'disk' && state.disk) })
+    if (state.log) this.#logRefusal(state.log)
     if (state.log) this.#logSlowDisk(state.log.status().syncs)
     if (state.log && state.cluster) this.#probeIfIdle(state.log)
     if (state.cluster) this.#logCluster(state.cluster)
+  }
+
+  /** ZooKeeper's protocol has no room for a reason, so only the server can say why it refuses a write. */
+  #logRefusal({ spaceRefusal: error }: WriteAheadLog): void {
+    if (this.#changed('full disk', error !== undefined, false) && error) log('disk.full', { error })
   }
 
   #probeIfIdle(wal: WriteAheadLog): void {

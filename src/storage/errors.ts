@@ -41,7 +41,8 @@ export const STORAGE_ERRORS: ErrorTable<StorageErrorCode> = {
   STORAGE_DISK_FULL: {
     outcome: 'not-executed',
     meaning: 'Too little space is free for a new segment of the log.',
-    remedy: 'Free space on the disk; the log resumes by itself. minFreeBytes sets how much must stay free.',
+    remedy:
+      'Free space on the disk; the log resumes by itself. minFreeBytes (`--min-free-bytes` of `fenbu server`) sets how much must stay free.',
   },
   STORAGE_LOG_FULL: {
     outcome: 'not-executed',

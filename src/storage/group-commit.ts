@@ -122,6 +122,10 @@ export class GroupCommit {
     return addsRecords ? this.#segments.refusal(priority, this.#queue.bytes) : undefined
   }
 
+  get isLowOnDisk(): boolean {
+    return this.#segments.isLowOnDisk
+  }
+
   push(unit: CommitUnit, priority: StreamPriority): void {
     this.#queue.push(unit, priority)
     this.#start()

@@ -58,6 +58,11 @@ export class LogStream {
     return this.#commit.maxUnitBytes - bytesAtMost(this.#state.nameBytes, { records: [EMPTY] })
   }
 
+  /** True while the log is using the disk's reserve, so that records should be truncated early. @internal */
+  get isLowOnDisk(): boolean {
+    return this.#commit.isLowOnDisk
+  }
+
   /** Returns the error with which a write of this size would be rejected now, or undefined. */
   refusal(bytes: number): FenbuError<StorageErrorCode> | undefined {
     return this.#commit.refusal(bytes, this.#priority, true)

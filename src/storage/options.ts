@@ -21,8 +21,8 @@ export interface WriteAheadLogOptions {
    */
   readonly maxLogBytes?: number
   /**
-   * Disk space to keep free, in bytes. Below it, bulk streams get `STORAGE_DISK_FULL`; consensus streams may use half
-   * of it. Default 128 MiB. If it is too small, other programs run out of space first.
+   * Disk space to keep free, in bytes. Below it, bulk streams get `STORAGE_DISK_FULL`; consensus streams may use all
+   * but two segments of it, and at least half. Default 128 MiB. If it is too small, other programs run out of space first.
    */
   readonly minFreeBytes?: number
   /**

@@ -11,6 +11,8 @@ const SPACE_CHECK_MS = 1000
 const RESERVED_BATCHES = 2
 /** Segments that only consensus and copies may still use. */
 const RESERVED_SEGMENTS = 3
+/** Disk space that not even consensus may use, in segments. The snapshots that free the log need it, and so does a restart. */
+const UNTOUCHED_SEGMENTS = 2
 /** At most one part in four of a log may be live. Compaction needs the rest to keep up. */
 const LIVE_SHARE = 4
 
@@ -93,6 +95,11 @@ export class SegmentSet {
 
   get liveBytes(): number {
     return sum(this.#segments, (segment) => segment.liveBytes)
+  }
+
+  /** True while the log is using the disk's reserve. */
+  get isLowOnDisk(): boolean {
+    return this.#shortage?.code === 'STORAGE_DISK_FULL'
   }
 
   /** Returns the error with which a write would be rejected now for lack of space. */
@@ -208,7 +215,7 @@ export class SegmentSet {
     const { maxLogBytes } = this.#options
     const left = Math.floor((maxLogBytes - this.bytes) / this.segmentBytes)
     if (left >= RESERVED_SEGMENTS && this.liveBytes * LIVE_SHARE <= maxLogBytes) return undefined
-    const message = `${this.#shownFolder}: the log has ${this.bytes} bytes, ${Math.ceil(this.liveBytes)} of them live; maxLogBytes is ${maxLogBytes}; raise it, or truncate records`
+    const message = `${this.#shownFolder}: the log has ${this.bytes} bytes, ${Math.ceil(this.liveBytes)} of them live; maxLogBytes is ${maxLogBytes}; raise it (--max-log-bytes), or truncate records`
     return { code: 'STORAGE_LOG_FULL', message, hard: left < 1 }
   }
 
@@ -216,8 +223,9 @@ export class SegmentSet {
     const { minFreeBytes } = this.#options
     const left = (await this.#world.files.freeBytes(this.#folder)) - this.segmentBytes
     if (left >= minFreeBytes) return undefined
-    const message = `${this.#shownFolder}: a new segment would leave ${left} bytes free; minFreeBytes is ${minFreeBytes}; free space on its disk`
-    return { code: 'STORAGE_DISK_FULL', message, hard: left < minFreeBytes / 2 }
+    const message = `${this.#shownFolder}: a new segment would leave ${left} bytes free; minFreeBytes is ${minFreeBytes} (--min-free-bytes); free space on its disk`
+    const untouchedBytes = Math.min(UNTOUCHED_SEGMENTS * this.segmentBytes, minFreeBytes / 2)
+    return { code: 'STORAGE_DISK_FULL', message, hard: left < untouchedBytes }
   }
 
   get #shownFolder(): string {

@@ -147,6 +147,11 @@ export class WriteAheadLog implements AsyncClosable {
     return this.#commit.failure
   }
 
+  /** The error with which even consensus streams are refused for lack of space, if they are. @internal */
+  get spaceRefusal(): FenbuError<StorageErrorCode> | undefined {
+    return this.#segments.refusal('consensus', 0)
+  }
+
   /** Age of the sync that has not returned yet, or 0. */
   get pendingSyncMs(): number {
     return this.#commit.syncTimes.pendingMs

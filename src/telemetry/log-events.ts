@@ -48,6 +48,7 @@ export const LOG_EVENTS = {
   'amqp.connection.closed': { level: 'warn', message: 'the broker closed a connection' },
   'amqp.message.dropped': { level: 'warn', message: 'the broker dropped a message from a dead-letter cycle' },
   'management.changed': { level: 'info', message: 'a user made a change through the management API' },
+  'disk.full': { level: 'error', message: 'the log has no disk space left; all writes are refused' },
   'disk.slow': { level: 'warn', message: 'syncs of the log are slow, which delays writes and elections' },
   'alarm.raised': { level: 'error', message: 'a resource is exhausted; writes are refused or blocked' },
   'alarm.cleared': { level: 'info', message: 'a resource alarm has ended' },

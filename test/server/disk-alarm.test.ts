@@ -1,8 +1,11 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { connect } from '../../src/coordination/index.ts'
 import { examine } from '../../src/engines/index.ts'
 import { DiskThread } from '../../src/host/disk/disk-thread.ts'
+import { connectDataSets } from '../../src/kv/index.ts'
 import { WriteAheadLog } from '../../src/storage/index.ts'
 import { channelAt, startManaged } from '../admin/api.ts'
+import { logged } from './logged.ts'
 
 const PATIENT = { timeout: 60_000 }
 const MIB = 2 ** 20
@@ -41,6 +44,28 @@ it('is not ready while a backlog blocks publishers above the reserve', async () 
   setFreeBytes(2 * RESERVE_BYTES)
   expect((await api('GET health/checks/alarms')).status).toBe(200)
   await expect.poll(readiness, PATIENT).toBe('ok\n')
+})
+
+it('writes coordination and data sets to the end of the reserve, and then names the disk', async () => {
+  const setFreeBytes = fakeFreeSpace(RESERVE_BYTES / 4)
+  const full = logged('disk.full')
+  const { server } = await startManaged({ only: ['mq', 'coordination', 'kv'] })
+  await using tree = connect(server.url)
+  await using sets = connectDataSets(server.url)
+  const value = new Uint8Array(900_000)
+  await tree.ensure('/settings')
+  const writeSegments = async (count) => {
+    for (let bytes = 0; bytes < count * 8 * MIB; bytes += value.length) await tree.set('/settings', value)
+  }
+  await writeSegments(2)
+  await sets.open('any').put('key', 'written')
+  expect(full).toEqual([])
+
+  setFreeBytes(20 * MIB)
+  await expect(writeSegments(3)).rejects.toThrow(/SYSTEM_ERROR.*disk/)
+  await expect(sets.open('any').put('key', 'refused', { timeoutMs: 2_000 })).rejects.toThrow('disk')
+  await expect.poll(() => full, PATIENT).toMatchObject([{ error: { code: 'STORAGE_DISK_FULL' } }])
+  expect((await tree.get('/settings')).data).toHaveLength(value.length)
 })
 
 it('opens its log with a raised maxLogBytes, and refuses a lowered one', async () => {

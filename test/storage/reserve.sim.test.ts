@@ -4,7 +4,7 @@ import { SMALL_LOG, StorageRun } from './simulation.ts'
 test('when space runs short bulk streams are refused, and consensus goes on in what is kept for it', async () => {
   const run = new StorageRun(1, { ...SMALL_LOG, minFreeBytes: 64 * 1024 }, 2 ** 20)
   await run.open()
-  // One more segment would leave less than minFreeBytes, and more than the half that consensus may use.
+  // One more segment would leave less than minFreeBytes, and more than consensus must leave.
   run.fillDisk(64 * 1024 + 8 * 1024)
   for (let i = 0; i < 100 && run.refusals.bulk === 0; i++) {
     run.write('queue-1', { type: 'append', records: ['x'.repeat(1000)] })

@@ -19,8 +19,9 @@ export type CoordinationErrorCode =
 export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   COORDINATION_SYSTEM_ERROR: {
     outcome: 'unknown',
-    meaning: 'The server had an internal error (-1).',
-    remedy: "Read the server's log, and check whether the operation took effect.",
+    meaning:
+      'The server had an internal error (-1). A fenbu server sends it if it cannot store a write, as on a full disk.',
+    remedy: "Read the server's log, check its free disk space, and check whether the operation took effect.",
   },
   COORDINATION_RUNTIME_INCONSISTENCY: {
     outcome: 'not-executed',
@@ -195,7 +196,7 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_TOO_MANY_SESSIONS: {
     outcome: 'not-executed',
-    meaning: 'A client requested a new session, but the server has reached `maxSessions`.',
+    meaning: 'A client requested a new session, but the server has reached its limit of sessions.',
     remedy:
       'Find the clients that open sessions without closing them, or raise `maxSessions` (`--max-sessions`).',
   },
@@ -229,9 +230,15 @@ export function errorCodeName(code: ErrorCode | number): CoordinationErrorCode {
   return nameOfCode.get(code) ?? 'COORDINATION_ERROR_CODE_UNKNOWN'
 }
 
+/** A reply has only a number, so the client adds what the name does not say. */
+const ADVICE: Readonly<Partial<Record<CoordinationErrorCode, string>>> = {
+  COORDINATION_SASL_REQUIRED: ': the server requires a user and a password',
+  COORDINATION_SYSTEM_ERROR: ": the server's disk may be full or too slow; its log has the reason",
+}
+
 /** The error for a reply's code: `replyError(-101, 'getData /a')` has the message `getData /a: NO_NODE (-101)`. */
 export function replyError(code: number, what: string): FenbuError<CoordinationErrorCode> {
   const name = errorCodeName(code)
-  const advice = name === 'COORDINATION_SASL_REQUIRED' ? ': the server requires a user and a password' : ''
+  const advice = ADVICE[name] ?? ''
   return coordinationError(name, `${what}: ${name.slice('COORDINATION_'.length)} (${code})${advice}`)
 }
