@@ -88,7 +88,7 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
     outcome: 'not-executed',
     meaning: 'A node failed to authenticate as a member of the cluster.',
     remedy:
-      'Give all members the same secret, or certificates from one CA that carry the configured certificateName.',
+      'Give all members the same secret (`--users` or `--cluster-secret-file`), or certificates from one CA that carry the configured certificateName (`--cluster-certificate-name`).',
   },
   CLUSTER_FOREIGN: {
     outcome: 'not-executed',

@@ -44,7 +44,8 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   HOST_EXPOSED: {
     outcome: 'not-executed',
     meaning: 'A server was asked to listen beyond this machine without authentication.',
-    remedy: 'Listen on 127.0.0.1, require client certificates or authentication, or set insecure explicitly.',
+    remedy:
+      'Listen on 127.0.0.1, require client certificates or authentication, or set insecure explicitly (`--tls-ca`, `--users` and `--insecure` of `fenbu server`).',
   },
   HOST_CONNECT_FAILED: {
     outcome: 'not-executed',

@@ -97,7 +97,7 @@ export function resolveClusterOptions(
       WHERE,
       'cluster.secret',
       secret,
-      'a secret (--cluster-secret-file) when requireAuth or mq.users is set; without one, any local process could join and read all data',
+      'a secret (--users or --cluster-secret-file) when requireAuth or mq.users is set (--require-auth, --amqp-users); without one, any local process could join and read all data',
     )
   const { consensus = 'raft' } = options
   if (!CONSENSUS_NAMES.includes(consensus))
@@ -112,7 +112,7 @@ export function resolveClusterOptions(
       WHERE,
       'cluster.members',
       members.join(', '),
-      `a list that contains this server's address, ${address}; set cluster.address if that address is wrong`,
+      `a list that contains this server's address, ${address}; set cluster.address (--address) if that address is wrong`,
     )
   const waitForMajority = booleanOption(WHERE, 'cluster.waitForMajority', options.waitForMajority, true)
   const timing = resolveTiming(options)

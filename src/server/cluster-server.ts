@@ -261,7 +261,7 @@ export class ClusterServer extends BaseServer {
     if (coordination.requireAuth === undefined || tls?.requireClientCertificate)
       return mapService(() => this.#map)
     return refusingMapService(
-      'a server with requireAuth serves the map only if it requires client certificates; use connectDataSets',
+      'a server with requireAuth (--users) serves the map only if it requires client certificates (--tls-ca); use connectDataSets',
     )
   }
 

@@ -57,7 +57,7 @@ export class MemberBroker {
         JSON.stringify(await answerManagementRequest(broker, JSON.parse(request))),
       ...(isLocked && {
         lockedBecause:
-          'a cluster with --require-auth has no user guest; define users with --amqp-users or --users',
+          'a cluster with --require-auth has no user guest; define users with --users or --amqp-users',
       }),
     })
   }

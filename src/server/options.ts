@@ -231,7 +231,9 @@ function adminSecretOption({ adminSecret, cluster }: ServerOptions): string | un
   const invalid = (expected: string): Error =>
     invalidOption('startServer', 'adminSecret', '(not shown)', expected)
   if (cluster)
-    throw invalid('none for a cluster member, whose backups need cluster.secret (--cluster-secret-file)')
+    throw invalid(
+      'none for a cluster member, whose backups need cluster.secret (--users or --cluster-secret-file)',
+    )
   checkServerSecret('startServer: adminSecret', adminSecret)
   return adminSecret
 }

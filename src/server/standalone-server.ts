@@ -147,7 +147,7 @@ export class StandaloneServer extends BaseServer {
         if (hasPasswords && secret === undefined)
           throw serverError(
             'SERVER_BACKUP_FAILED',
-            'a server with passwords reports its status only with a secret; start it with --admin-secret-file',
+            'a server with passwords reports its status only with a secret; start it with --users or --admin-secret-file',
           )
         return this.status()
       },
@@ -156,7 +156,7 @@ export class StandaloneServer extends BaseServer {
         if (hasPasswords && secret === undefined)
           throw serverError(
             'SERVER_BACKUP_FAILED',
-            'a server with passwords allows backups only with a secret; start it with --admin-secret-file',
+            'a server with passwords allows backups only with a secret; start it with --users or --admin-secret-file',
           )
         return {
           coordination: this.#coordination?.replica,

@@ -129,6 +129,6 @@ export function checkExposure(
   if (isLoopback(host) || insecure || authenticated || options.tls?.requireClientCertificate) return
   throw hostError(
     'HOST_EXPOSED',
-    `refusing to listen on ${host}: nothing authenticates the peers. Listen on 127.0.0.1, require client certificates or authentication, or allow it with insecure: true (--insecure)`,
+    `refusing to listen on ${host}: nothing authenticates the peers. Listen on 127.0.0.1, require client certificates (--tls-ca) or authentication (--users), or allow it with insecure: true (--insecure)`,
   )
 }

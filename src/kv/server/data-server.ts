@@ -189,7 +189,7 @@ export class DataServer {
   #full(): Error {
     return kvError(
       'KV_FULL',
-      `the data sets have reached their limit of ${this.#setup.maxBytes} bytes; delete keys, or raise the server's kv.maxBytes`,
+      `the data sets have reached their limit of ${this.#setup.maxBytes} bytes; delete keys, or raise the server's kv.maxBytes (--max-data-bytes)`,
     )
   }
 

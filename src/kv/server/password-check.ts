@@ -38,7 +38,10 @@ export class PasswordCheck {
     const { remoteHost: address, remoteAddress } = connection
     if (this.#users === undefined) return
     if (credentials === '')
-      throw kvError('KV_AUTH_FAILED', 'the server has requireAuth; write fenbu://user:password@host')
+      throw kvError(
+        'KV_AUTH_FAILED',
+        'the server requires a login (--users or requireAuth); write fenbu://user:password@host',
+      )
     const nowMs = this.#clock.monotonicMs()
     if (nowMs >= this.#forgetAtMs) {
       this.#failures.clear()

@@ -64,14 +64,16 @@ export function checkPeer(
 ): void {
   const { secret, certificateName } = credentials
   if (given.length !== expected.length || !timingSafeEqual(given, expected))
-    throw unauthenticated('the peer has a different cluster secret, or only one side has one')
+    throw unauthenticated(
+      'the peer has a different cluster secret, or only one side has one; give both the same --users or --cluster-secret-file',
+    )
   if (certificateName !== undefined && !namesOf(connection).includes(certificateName))
     throw unauthenticated(
       `the certificate of the peer does not carry the name ${JSON.stringify(certificateName)}`,
     )
   if (secret === undefined && certificateName === undefined && !isLoopback(connection.remoteHost))
     throw unauthenticated(
-      `the peer is at ${connection.remoteHost}, but a cluster without a secret accepts loopback peers only; give all members the same secret`,
+      `the peer is at ${connection.remoteHost}, but a cluster without a secret accepts loopback peers only; give all members the same --users or --cluster-secret-file`,
     )
 }
 

@@ -521,7 +521,8 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   #countWatches(): void {
     const { maxWatchBytes } = this.#coordinator.options
-    if (this.#watches!.bytes > maxWatchBytes) this.exceededWatchLimit(`maxWatchBytes is ${maxWatchBytes}`)
+    if (this.#watches!.bytes > maxWatchBytes)
+      this.exceededWatchLimit(`maxWatchBytes is ${maxWatchBytes} (--max-watch-bytes)`)
     this.#coordinator.boundWatches()
   }
 

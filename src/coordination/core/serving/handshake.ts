@@ -105,7 +105,7 @@ export class Handshake {
   /** Closes without a response, as ZooKeeper does with too many connections. The client retries elsewhere or later. */
   #tooManySessions(): void {
     const { maxSessions } = this.#coordinator.options
-    const what = `${this.#connection.remoteAddress} requested a session, but the limit is ${maxSessions} (maxSessions)`
+    const what = `${this.#connection.remoteAddress} requested a session, but the limit is ${maxSessions} (maxSessions or --max-sessions)`
     this.#connection.destroy(coordinationError('COORDINATION_TOO_MANY_SESSIONS', what))
   }
 
