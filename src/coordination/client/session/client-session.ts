@@ -293,7 +293,9 @@ export class ClientSession {
       this.#authenticated()
       return
     }
-    if (isWanted && this.state === 'connecting') {
+    if (isWanted) this.#machine.credentialsRefused()
+    // A suspended session may still be resumed on a member that accepts the credentials.
+    if (isWanted && this.state !== 'suspended') {
       for (const call of this.#calls.takeWaiting()) call.fail(refusal)
       this.#refusals.notify(refusal)
     }

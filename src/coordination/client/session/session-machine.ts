@@ -83,6 +83,8 @@ export class SessionMachine {
   #count = 0
   #failures = 0
   #leaseEndsMs = 0
+  /** The end of the lease before the present connection resumed the session. */
+  #formerLeaseEndsMs = 0
   #handshakeSentMs = 0
   /** Shortest round trip of the last established connection. */
   #roundTripMs = 0
@@ -146,6 +148,7 @@ export class SessionMachine {
     }
     this.#session = session
     this.#lost = false
+    this.#formerLeaseEndsMs = this.#leaseEndsMs
     this.#leaseEndsMs = this.#handshakeSentMs + session.timeoutMs
     this.#phaseEndsMs = this.#attemptEndsMs
     this.#phase = 'authenticating'
@@ -164,6 +167,15 @@ export class SessionMachine {
     this.#phase = 'connected'
     out.established(fresh)
     this.#enter('connected', out)
+  }
+
+  /**
+   * Called when the server rejects the credentials. Each attempt renews the session on the server, so a client whose user
+   * was removed would hold its locks for ever. Instead the attempt does not count, and the client closes the session once
+   * its lease has ended.
+   */
+  credentialsRefused(): void {
+    if (this.#phase === 'authenticating' && !this.#fresh) this.#leaseEndsMs = this.#formerLeaseEndsMs
   }
 
   /** Called when the server does not know the session or rejects its password. */
