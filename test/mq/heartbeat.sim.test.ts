@@ -39,11 +39,11 @@ it.each([
     30,
   ],
   [
-    'a fenbu cluster of which it knows one host',
+    'a fenbu cluster behind one address',
     { fenbu_replicas: 3, [FREQUENT_HEARTBEATS]: true },
     '',
     10,
-    20,
+    5,
   ],
   ['a cluster without frequent heartbeats', { fenbu_replicas: 3 }, TWO_HOSTS, 10, 20],
 ])('the client leaves a frozen member of %s', async (_, properties, hosts, heartbeatSeconds, seconds) => {
