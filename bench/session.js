@@ -1,41 +1,53 @@
 // Requests to an express application whose session store is fenbu's or connect-redis, on the same Redis, in alternating
 // rounds; and the memory that a fenbu server needs for a million sessions.
 import { fileURLToPath } from 'node:url'
+import { buildRelease, LATEST_RELEASE } from '../test/release/released-build.js'
 import { Child } from './harness/child.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { startRedis } from './harness/redis.js'
 import { median, rounded } from './harness/statistics.js'
 import { measureMemory } from './session/memory.js'
+import { compareCalls } from './session/release.js'
 import { User } from './session/user.js'
 
 export const title = 'Sessions'
-export const help = '--only PARTS   requests, memory; default both'
+export const help =
+  '--only PARTS   requests, memory, release (this build against the latest release); default the first two'
 
 const FULL = { rounds: 9, roundMs: 500, warmUpRequests: 200, sessions: 1_000_000 }
 const QUICK = { rounds: 1, roundMs: 100, warmUpRequests: 2, sessions: 5_000 }
 const USERS = 64
-const STORES = ['fenbu', 'connectRedis']
+const PARTS = ['requests', 'memory', 'release']
 const KINDS = ['read', 'write']
 
 export async function run({ log, quick, only = ['requests', 'memory'] }) {
   const size = quick ? QUICK : FULL
-  const unknown = only.find((part) => part !== 'requests' && part !== 'memory')
-  if (unknown !== undefined) throw new Error(`no part ${unknown}; there are requests, memory`)
+  const unknown = only.find((part) => !PARTS.includes(part))
+  if (unknown !== undefined) throw new Error(`no part ${unknown}; there are ${PARTS.join(', ')}`)
   return {
     bench: 'session',
-    ...(only.includes('requests') && (await measureRequests(size, log))),
+    ...(only.includes('requests') && (await measureRequests('connectRedis', size, log))),
+    ...(only.includes('release') && { againstRelease: await compareWithRelease(size, log) }),
     ...(only.includes('memory') && (await measureMemory(size.sessions, log))),
   }
 }
 
-async function measureRequests({ rounds, roundMs, warmUpRequests }, log) {
+/** The ratio of this build's rate to that of the latest release, for each kind of call and request. */
+async function compareWithRelease(size, log) {
+  const release = await buildRelease(LATEST_RELEASE)
+  const calls = await compareCalls(release, size, log)
+  const { ratios } = await measureRequests('release', size, log, release)
+  return { ...calls, 'express, a read': ratios.read, 'express, a write': ratios.write }
+}
+
+async function measureRequests(other, { rounds, roundMs, warmUpRequests }, log, release = '') {
   const versions = await peers(['express', 'express-session', 'connect-redis', 'redis'], log)
   const redis = await startRedis()
   const program = fileURLToPath(new URL('./session/application.js', import.meta.url))
-  const sides = STORES.map((store) => ({
+  const sides = ['fenbu', other].map((store) => ({
     store,
-    application: new Child(program, [store, `redis://127.0.0.1:${redis.port}`]),
+    application: new Child(program, [store, `redis://127.0.0.1:${redis.port}`, release]),
     users: [],
     samples: { read: [], write: [] },
   }))
@@ -94,8 +106,12 @@ async function sample({ application, users }, kind, forMs) {
   return { perSecond, cpuMicros: ((await application.ask('cpu')) - cpuBefore) / requests }
 }
 
-export function report({ versions, perSecond, ratios, bytesPerSession, memory }) {
+export function report({ versions, perSecond, ratios, bytesPerSession, memory, againstRelease }) {
   const parts = []
+  if (againstRelease)
+    parts.push(
+      table(['on Redis', `rate as a share of that of ${LATEST_RELEASE}`], Object.entries(againstRelease)),
+    )
   if (ratios) {
     const row = (what, kind) => [what, perSecond[kind].fenbu, perSecond[kind].connectRedis, ratios[kind]]
     parts.push(

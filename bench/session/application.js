@@ -1,16 +1,19 @@
-// An express application with one of the two stores. It sends its port, and answers each message with its CPU time in µs.
+// An express application with one of the stores. It sends its port, and answers each message with its CPU time in µs.
 import { RedisStore } from 'connect-redis'
 import express from 'express'
 import session from 'express-session'
-import { connect } from 'fenbu/session'
 import { createClient } from 'redis'
+import { importFrom } from '../../test/release/released-build.js'
 import { sessionData } from './data.js'
 
-const [name, url] = process.argv.slice(2)
+const [name, url, release] = process.argv.slice(2)
+const { connect } = await (name === 'release'
+  ? importFrom(release, 'fenbu/session')
+  : import('fenbu/session'))
 const store =
-  name === 'fenbu'
-    ? (await connect(url)).store()
-    : new RedisStore({ client: await createClient({ url }).connect() })
+  name === 'connectRedis'
+    ? new RedisStore({ client: await createClient({ url }).connect() })
+    : (await connect(url)).store()
 
 const web = express().set('etag', false)
 web.use(

@@ -1,19 +1,23 @@
 import { EventEmitter } from 'node:events'
 import { checkRecord, invalidOption } from '../base/index.ts'
+import { assignedIn, watchAssignments } from './assignments.ts'
 import {
   GENERATION_PROPERTY,
   generationIn,
   generationOf,
   isLibraryRecord,
+  type Login,
   type OnLoss,
   parseBody,
   type Snapshot,
   serializeFields,
 } from './core/index.ts'
 import { restoreCookie, withCookie } from './framework-cookie.ts'
+import { opensSocket, requestOf } from './framework-request.ts'
 import type { Problems } from './problems.ts'
-import { type Checkout, type Repository, seenBy } from './repository.ts'
+import type { Repository } from './repository.ts'
 import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
+import { loginsOf, NO_LOGINS, seenBy, type View } from './view.ts'
 
 /** The reserved property. It is enumerable, because @fastify/session copies only such keys into its session object. */
 const LOADED = '__fenbu'
@@ -34,16 +38,15 @@ const Emitter: new () => Emitter = EventEmitter
 
 /** The version that a request loaded. JSON omits it, so it reaches neither the store nor a response. */
 class Loaded {
-  readonly #checkout: Checkout
+  readonly #view: View
 
-  constructor(checkout: Checkout) {
-    this.#checkout = checkout
+  constructor(view: View) {
+    this.#view = view
   }
 
-  /** Returns a new checkout, if `value` belongs to this id. Passport copies all properties into a regenerated session. */
-  static checkoutOf(value: unknown, id: string): Checkout | undefined {
-    const isLoaded = typeof value === 'object' && value !== null && #checkout in value
-    return isLoaded && value.#checkout.id === id ? { ...value.#checkout } : undefined
+  /** Returns a new view, so that each object that was made from the loaded data advances on its own. */
+  static viewOf(value: unknown): View | undefined {
+    return typeof value === 'object' && value !== null && #view in value ? { ...value.#view } : undefined
   }
 
   toJSON(): undefined {
@@ -69,6 +72,8 @@ export class SessionStore extends Emitter {
    * changed since the first. A `WeakMap` would make every garbage collection slower.
    */
   readonly #saved = Symbol('fenbu.saved')
+  /** Key of the version that a request of express-session has loaded. Its `destroy` deletes the session from the request. */
+  readonly #loaded = Symbol('fenbu.loaded')
   /** The classes of the express-session that uses this store. */
   #express:
     | { readonly Session: new (request: object, data: object) => Foreign; readonly cookie: object }
@@ -87,14 +92,14 @@ export class SessionStore extends Emitter {
   get(id: string, callback?: Callback): Promise<Foreign> | undefined {
     checkCallback('get', callback)
     const loading = this.#run(async (repository) => {
-      const checkout = isSessionId(id) ? await repository.load(id) : undefined
-      if (checkout === undefined) return null
-      const data = parseBody(checkout.stored.record.body)
-      restoreCookie(data, checkout.stored.record.cookieExpiresAtMs)
-      if (isLibraryRecord(checkout.stored.record))
+      const view = isSessionId(id) ? await repository.load(id) : undefined
+      if (view === undefined) return null
+      const data = parseBody(view.stored.record.body)
+      restoreCookie(data, view.stored.record.cookieExpiresAtMs)
+      if (isLibraryRecord(view.stored.record))
         for (const value of Object.values(data))
           if (typeof value === 'object' && value !== null) this.#loadedValues.set(value, id)
-      data[LOADED] = new Loaded(checkout)
+      data[LOADED] = new Loaded(view)
       return data
     })
     return settle(loading, callback)
@@ -110,7 +115,12 @@ export class SessionStore extends Emitter {
     checkCallback('set', callback)
     const saving = this.#run(async (repository) => {
       checkArguments('set', id, session)
-      await this.#save(repository, this.#checkoutToSave(repository, id, session), session)
+      const view = this.#viewToSave(repository, id, session)
+      const isNew = view.stored === undefined
+      const isSaved = await this.#save(repository, view, session)
+      // @fastify/session 11.1 regenerates by destroying the old id and setting a new one.
+      if (isSaved && isNew && view.logins.length > 0 && view.stored?.record.owner === undefined)
+        await repository.addHandle(view, view.key)
     })
     return this.#settleWrite('save', saving, callback)
   }
@@ -131,13 +141,14 @@ export class SessionStore extends Emitter {
     const saving = this.#run(async (repository) => {
       checkArguments('compareAndSet', id, session)
       if (generationOf(session, id) === expected) {
-        const known = this.#checkoutOf(id, session)
-        const checkout = known?.stored ? known : await repository.load(id)
-        const isExpected = checkout && (generationIn(checkout.stored!.record.body) ?? id) === expected
-        if (isExpected && (await this.#save(repository, checkout, session))) return
+        const known = this.#viewOf(id, session)
+        const view = known?.stored ? known : await repository.load(id)
+        const isExpected = view && (generationIn(view.stored!.record.body) ?? id) === expected
+        if (isExpected && (await this.#save(repository, view, session))) return
       } else {
-        const checkout = await repository.replaceGeneration(id, expected, this.#snapshotOf(id, session))
-        if (checkout) return this.#remember(session, checkout)
+        const view = repository.newView(id, this.#earlierLogins(session))
+        if (await repository.replaceGeneration(view, expected, this.#snapshotOf(id, session)))
+          return this.#remember(session, view)
       }
       throw Object.assign(new Error('the session has ended, or another request has regenerated it'), {
         code: ENDED,
@@ -153,9 +164,9 @@ export class SessionStore extends Emitter {
     checkCallback('touch', callback)
     const touching = this.#run(async (repository) => {
       checkArguments('touch', id, session)
-      const checkout = this.#checkoutOf(id, session) ?? (await repository.load(id))
-      const seen = checkout && seenBy(checkout)
-      if (seen) await repository.save(checkout, withCookie(new Map(seen.fields), session.cookie, seen))
+      const view = this.#viewOf(id, session) ?? (await repository.load(id))
+      const seen = view && seenBy(view)
+      if (seen) await repository.save(view, withCookie(new Map(seen.fields), session.cookie, seen))
     })
     return this.#settleWrite('touch', touching, callback)
   }
@@ -165,7 +176,7 @@ export class SessionStore extends Emitter {
   destroy(id: string, callback?: Callback): Promise<void> | undefined {
     checkCallback('destroy', callback)
     const destroying = this.#run(async (repository) => {
-      if (isSessionId(id)) await repository.destroyEntry(id)
+      if (isSessionId(id)) await repository.destroy(id, true)
     })
     return this.#settleWrite('destroy', destroying, callback)
   }
@@ -173,16 +184,26 @@ export class SessionStore extends Emitter {
   /** For express-session: destroys the request's session and starts a new one. */
   regenerate(request: Foreign, callback?: Callback): void {
     checkCallback('regenerate', callback)
-    let successor: ((id: string) => Checkout) | undefined
-    const destroying = this.#run(async (repository) => {
-      const device =
-        isSessionId(request.sessionID) && (await repository.destroyPredecessor(request.sessionID))
-      if (device) successor = (id) => ({ ...repository.checkout(id), device })
+    const oldId = request.sessionID
+    const old = this.#viewOfRequest(request) ?? Loaded.viewOf(request[this.#loaded])
+    let isGenerated = false
+
+    const regenerating = this.#run(async (repository) => {
+      let logins = old ? loginsOf(old) : NO_LOGINS
+      let view: View
+      try {
+        if (isSessionId(oldId)) logins = await repository.destroyToRegenerate(oldId, old)
+      } finally {
+        // Also after a failure: a login that ignores the error must not go on under the old id.
+        isGenerated = true
+        view = repository.newView(this.#generate(request).sessionID, logins)
+        if (logins.length > 0) this.#remember(request.session, view)
+      }
+      await repository.addHandle(view, view.key)
     })
-    this.#settleWrite('destroy', destroying, (error) => {
-      // Also after a failure: a login that ignores the error must not go on under the old id.
-      this.#generate(request)
-      if (successor) this.#remember(request.session, successor(request.sessionID))
+    this.#settleWrite('destroy', regenerating, (error) => {
+      // A closed client runs nothing.
+      if (!isGenerated) this.#generate(request)
       callback?.(error)
     })
   }
@@ -215,6 +236,8 @@ export class SessionStore extends Emitter {
     cookie.originalMaxAge = stored.originalMaxAge ?? null
     data.cookie = cookie
     request.session = new this.#express.Session(request, data)
+    request[this.#loaded] = data[LOADED]
+    if (opensSocket(request)) watchAssignments(request.session, NOT_FIELDS)
     return request.session
   }
 
@@ -249,13 +272,18 @@ export class SessionStore extends Emitter {
     return callback ? undefined : writing
   }
 
-  #save(repository: Repository, checkout: Checkout, session: Foreign): Promise<boolean> {
-    this.#remember(session, checkout)
-    return repository.save(checkout, this.#snapshotOf(checkout.id, session, seenBy(checkout)))
+  async #save(repository: Repository, view: View, session: Foreign): Promise<boolean> {
+    this.#remember(session, view)
+    const snapshot = this.#snapshotOf(view.id, session, seenBy(view))
+    if (!opensSocket(requestOf(session))) return await repository.save(view, snapshot)
+
+    const isSaved = await repository.save(view, { ...snapshot, assigned: assignedIn(session, NOT_FIELDS) })
+    if (isSaved) watchAssignments(session, NOT_FIELDS)
+    return isSaved
   }
 
-  #remember(session: Foreign, checkout: Checkout): void {
-    Reflect.defineProperty(session, this.#saved, { value: checkout, configurable: true })
+  #remember(session: Foreign, view: View): void {
+    Reflect.defineProperty(session, this.#saved, { value: view, configurable: true })
   }
 
   #snapshotOf(id: string, session: Foreign, seen?: Snapshot): Snapshot {
@@ -265,8 +293,8 @@ export class SessionStore extends Emitter {
     return withCookie(fields, session.cookie, seen)
   }
 
-  #checkoutToSave(repository: Repository, id: string, session: Foreign): Checkout {
-    const known = this.#checkoutOf(id, session)
+  #viewToSave(repository: Repository, id: string, session: Foreign): View {
+    const known = this.#viewOf(id, session)
     // A library may set the same object again after it has destroyed the record.
     if (
       known &&
@@ -274,12 +302,26 @@ export class SessionStore extends Emitter {
     )
       return known
     const isDerived = Object.values(session).some((value) => this.#loadedValues.get(value as object) === id)
-    return { ...repository.checkout(id), isDerived }
+    return { ...repository.newView(id, this.#earlierLogins(session)), isDerived }
   }
 
-  #checkoutOf(id: string, session: Foreign): Checkout | undefined {
-    const saved: Checkout | undefined = session[this.#saved]
-    return saved?.id === id ? saved : Loaded.checkoutOf(session[LOADED], id)
+  /** The logins of the request that saves a new session. While @fastify/session regenerates, that still has the old object. */
+  #earlierLogins(session: Foreign): readonly Login[] {
+    const request = requestOf(session)
+    const view = request?.session === session ? undefined : this.#viewOfRequest(request)
+    return view ? loginsOf(view) : NO_LOGINS
+  }
+
+  #viewOfRequest(request: Foreign): View | undefined {
+    return request?.session?.[this.#saved] ?? Loaded.viewOf(request?.session?.[LOADED])
+  }
+
+  #viewOf(id: string, session: Foreign): View | undefined {
+    const saved: View | undefined = session[this.#saved]
+    if (saved?.id === id) return saved
+    // Passport copies all properties into a regenerated session.
+    const loaded = Loaded.viewOf(session[LOADED])
+    return loaded?.id === id ? loaded : undefined
   }
 }
 

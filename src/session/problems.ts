@@ -13,6 +13,8 @@ const MESSAGES = {
   except:
     'the id in `except` could not be looked up in connect-redis; a session that was not taken over ends with the others',
   userOf: 'userOf failed on a stored session, which is served without a new entry in the index of its user',
+  revoked:
+    'a login was discarded, because its request had loaded a session of the same user that has since been revoked or has expired; to keep the current device logged in, pass its id to destroyAllOf as `except`',
   value: 'a session was saved without the content of a value',
 } as const
 
@@ -20,12 +22,13 @@ const MESSAGES = {
 export class Problems {
   readonly #reportedAtMs = new Map<string, number>()
 
-  report(problem: keyof typeof MESSAGES, error: unknown): void {
+  report(problem: keyof typeof MESSAGES, error?: unknown): void {
     const kind = `${problem} ${(error as { readonly code?: unknown } | undefined)?.code}`
     const nowMs = performance.now()
     if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return
     this.#reportedAtMs.set(kind, nowMs)
-    warn(`${MESSAGES[problem]}: ${shownError(error)}`, { type: 'FenbuSessionWarning' })
+    const cause = error === undefined ? '' : `: ${shownError(error)}`
+    warn(MESSAGES[problem] + cause, { type: 'FenbuSessionWarning' })
   }
 
   /** Returns `loaded` after a failed touch: a store that refuses writes still serves the requests that change nothing. */

@@ -1,20 +1,18 @@
-import { backoffMs, isFenbuError, type Outcome, shownError, sleep } from '../base/index.ts'
-import { nodeTimers } from '../engines/index.ts'
+import { isFenbuError, type Outcome, shownError } from '../base/index.ts'
 import type { Backend, Version, Write } from './backends/backend.ts'
 import {
   decodeRecord,
   type Ending,
   encodeRecord,
-  endingOf,
+  endRecord,
   isTombstone,
   type SessionRecord,
   sessionError,
+  TOMBSTONE_MS,
   tombstone,
 } from './core/index.ts'
+import type { Environment } from './environment.ts'
 
-const CONFLICT_BACKOFF_MS_MAX = 32
-/** Lifetime of a tombstone. Only a save that does not know the loaded version depends on it. */
-export const TOMBSTONE_MS = 3_600_000
 /** Stands in for a record that cannot be decoded. */
 export const UNREADABLE: SessionRecord = tombstone(0)
 
@@ -24,33 +22,24 @@ export interface Versioned {
   readonly record: SessionRecord
 }
 
-/** Computes the next record from the current one. Returns `current` itself to write nothing. */
+/** Computes the next record from the current one. Returns `current` itself to write nothing, and undefined to refuse. */
 export type Transition = (
   current: SessionRecord | undefined,
   nowMs: number,
 ) => SessionRecord | undefined | Promise<SessionRecord | undefined>
 
-export interface EndOptions {
-  /** Keeps the tombstone for this long, and stores it even in a full store. Default: `TOMBSTONE_MS`. */
-  readonly retainMs?: number | undefined
-  /** The record as just read. */
-  readonly expected?: Versioned
-  /** Runs before each attempt. By default, a tombstone keeps its successor and origin. */
-  readonly ending?:
-    | ((current: SessionRecord | undefined, nowMs: number) => Ending | Promise<Ending>)
-    | undefined
-}
-
 /** Typed access to a back end: decodes its rows, runs the compare-and-set loop, and gives its failures one error code. */
 export class Records {
   readonly backend: Backend
+  readonly environment: Environment
   readonly #timeoutMs: number
   /** The last queued write of each key. Writes of one process run in order instead of defeating each other's attempts. */
   readonly #queues = new Map<string, Promise<unknown>>()
   conflicts = 0
   writes = 0
 
-  constructor(backend: Backend, timeoutMs: number) {
+  constructor(backend: Backend, timeoutMs: number, environment: Environment) {
+    this.environment = environment
     this.backend = backend
     this.#timeoutMs = timeoutMs
   }
@@ -68,8 +57,8 @@ export class Records {
   }
 
   /**
-   * Applies `transition` atomically and returns the result. The first attempt assumes that the key is still as `expected`,
-   * so a write without a conflict takes one round trip.
+   * Applies `transition` atomically and returns the result, or undefined if it refuses. The first attempt assumes that the key is
+   * still as `expected`, so a write without a conflict takes one round trip.
    */
   async update(
     key: string,
@@ -77,34 +66,50 @@ export class Records {
     transition: Transition,
     whenFull?: Write['whenFull'],
   ): Promise<Versioned | undefined> {
-    const deadlineMs = performance.now() + this.#timeoutMs
+    const deadlineMs = this.environment.monotonicMs() + this.#timeoutMs
     for (let current = expected, attempt = 0; ; attempt++) {
-      const nowMs = Date.now()
+      const nowMs = this.environment.nowMs()
       const record = await transition(current?.record, nowMs)
-      if (record === undefined || record === current?.record) return current
+      if (record === undefined) return undefined
+      if (record === current?.record) return current
+
       const version = await this.#write(key, current, record, nowMs, whenFull)
       if (version !== undefined) return { version, record }
+
       this.conflicts++
-      if (attempt > 0 && performance.now() >= deadlineMs)
+      if (attempt > 0 && this.environment.monotonicMs() >= deadlineMs)
         this.fail(`other writes to the same session kept winning for ${this.#timeoutMs} ms`, 'not-executed')
-      if (attempt > 0) await sleep(nodeTimers, backoffMs(1, CONFLICT_BACKOFF_MS_MAX, attempt, Math.random()))
+      if (attempt > 0) await this.environment.backOff(attempt)
       current = await this.read(key)
     }
   }
 
-  /** Replaces the record of a key by a tombstone, and returns the record that it replaced. */
-  end(key: string, { retainMs, expected, ending }: EndOptions = {}): Promise<SessionRecord | undefined> {
+  /** Reads a key and applies `transition` to it, after the earlier writes of this process. */
+  change(key: string, transition: Transition, whenFull?: Write['whenFull']): Promise<Versioned | undefined> {
+    return this.inOrder(key, async () =>
+      this.update(key, await this.read(key, UNREADABLE), transition, whenFull),
+    )
+  }
+
+  /** Replaces any record by a tombstone. With `retainMs`, that is kept for so long, and stored even in a full store. */
+  async end(key: string, retainMs?: number, ending?: Ending): Promise<void> {
+    const end: Transition = (current, nowMs) => endRecord(current, nowMs + (retainMs ?? TOMBSTONE_MS), ending)
+    await this.change(key, end, retainMs === undefined ? undefined : 'force')
+  }
+
+  /**
+   * Replaces a record of the user by a tombstone, and returns the record that it has found. That includes one that has
+   * expired, which may be live where a clock is behind, and an unreadable one, which may be live for a later version.
+   */
+  endIfOwned(key: string, expected: Versioned, userKey: string): Promise<SessionRecord | undefined> {
     return this.inOrder(key, async () => {
-      let last: SessionRecord | undefined
-      const transition: Transition = async (current, nowMs) => {
-        last = current
-        const { isReusable: _, ...kept } = endingOf(current)
-        const retainUntilMs = Math.max(current?.retainUntilMs ?? 0, nowMs + (retainMs ?? TOMBSTONE_MS))
-        return tombstone(retainUntilMs, { ...kept, ...(await ending?.(current, nowMs)) })
-      }
-      const stored = expected ?? (await this.read(key, UNREADABLE))
-      await this.update(key, stored, transition, retainMs === undefined ? undefined : 'force')
-      return last
+      let replaced: SessionRecord | undefined
+      await this.update(key, expected, (current, nowMs) => {
+        replaced = current
+        const isOwned = current === UNREADABLE || current?.owner?.key === userKey
+        return isOwned ? endRecord(current, nowMs + TOMBSTONE_MS) : current
+      })
+      return replaced
     })
   }
 

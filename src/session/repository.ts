@@ -1,64 +1,52 @@
-import { Adoption } from './adoption.ts'
 import {
-  applyPatch,
-  diffFields,
-  EMPTY_BODY,
+  type Change,
+  changeOf,
+  deviceOf,
   type Ending,
   endingOf,
   generationIn,
   isLibraryRecord,
   isLive,
-  joinFields,
-  newRecord,
-  originOf,
-  ownerOf,
-  type Patch,
+  isSameSession,
+  type Login,
+  loginOf,
+  mayChangeUser,
+  moveSession,
+  patchSession,
+  putSession,
+  type Rules,
+  replaceGeneration,
   type SessionRecord,
   type Snapshot,
-  sessionError,
-  snapshotOf,
-  splitFields,
-  tombstone,
+  touchSession,
   updateRecord,
+  userRemovedBy,
 } from './core/index.ts'
+import { Devices } from './devices.ts'
 import { storeKey } from './keys.ts'
-import { affectsUser, mayLackOwner, type ResolvedSessionsOptions, type UserId } from './options.ts'
+import { mayLackOwner, type ResolvedSessionsOptions, type UserId } from './options.ts'
 import type { Problems } from './problems.ts'
-import { type EndOptions, type Records, TOMBSTONE_MS, type Versioned } from './records.ts'
+import type { Records, Versioned } from './records.ts'
+import { rulesOf } from './rules.ts'
 import { LEGACY_LIFETIME_MS_MAX, type LegacyStore } from './take-over.ts'
 import { Touches } from './touches.ts'
+import { UnindexedSessions } from './unindexed.ts'
 import { Users } from './users.ts'
+import { loginsOf, NO_LOGINS, seenBy, type View, withLogin } from './view.ts'
+import { type Ended, type EndingOf, hasSameLogin, type Purpose, Writer } from './writer.ts'
 
-/** The state of one request's copy of a session. Each save advances it. */
-export interface Checkout {
-  readonly id: string
-  readonly key: string
-  /** The record as last read or written. Undefined if this copy was neither loaded nor saved. */
-  stored: Versioned | undefined
-  /** The fields that the request loaded or last saved. They lack what other requests have merged into `stored` since. */
-  seen: Snapshot | undefined
-  /** True for a copy without a version that is known to be based on a stored record. */
-  readonly isDerived?: boolean
-  /** Set if a framework has regenerated this copy from a session of that device. */
-  readonly device?: Device
-}
-
-interface Device {
-  readonly userKey: string
-  readonly origin: string
-  /** Key of the session that the framework has destroyed. */
-  readonly predecessor: string
-}
-
-/** The life cycle of sessions, the same on every back end: load, save as a patch, regenerate and destroy. */
+/** Loads, saves, regenerates and destroys sessions on any back end. It only orders the calls; `core` computes the records. */
 export class Repository {
+  readonly rules: Rules
   readonly users: Users
-  readonly adoption: Adoption
+  readonly unindexed: UnindexedSessions
   readonly #records: Records
+  readonly #devices: Devices
+  readonly #writer: Writer
+  readonly #touches: Touches
   readonly #legacy: LegacyStore | undefined
   readonly #options: ResolvedSessionsOptions
   readonly #problems: Problems
-  readonly #touches: Touches
   discardedSaves = 0
 
   constructor(
@@ -67,188 +55,163 @@ export class Repository {
     options: ResolvedSessionsOptions,
     problems: Problems,
   ) {
-    this.users = new Users(records, options, problems)
-    this.adoption = new Adoption(records, this.users, options, problems)
+    this.rules = rulesOf(options, problems)
+    this.#devices = new Devices(records, options.namespace)
+    this.users = new Users(records, this.#devices, options)
+    this.unindexed = new UnindexedSessions(records, this.users, this.rules, problems)
     this.#records = records
+    this.#writer = new Writer(records, this.users, this.#devices, problems)
+    this.#touches = new Touches(options.timeoutMs, problems)
     this.#legacy = legacy
     this.#options = options
     this.#problems = problems
-    this.#touches = new Touches(options.timeoutMs, problems)
+  }
+
+  nowMs(): number {
+    return this.#records.environment.nowMs()
   }
 
   keyOf(id: string): string {
     return storeKey(this.#options.namespace, 'session', id)
   }
 
-  /** Starts a copy that is not based on a stored session. */
-  checkout(id: string): Checkout {
-    return { id, key: this.keyOf(id), stored: undefined, seen: undefined }
+  /** The view of a session that is not stored yet, for a request that has had `logins`. */
+  newView(id: string, logins: readonly Login[] = NO_LOGINS): View {
+    return { id, key: this.keyOf(id), stored: undefined, seen: undefined, logins }
   }
 
   /** Reads a live session and counts that as activity, because @fastify/session never calls `touch`. */
   async load(
     id: string,
     legacy: Pick<LegacyStore, 'read'> | undefined = this.#legacy,
-  ): Promise<(Checkout & { stored: Versioned }) | undefined> {
+  ): Promise<(View & { stored: Versioned }) | undefined> {
     const key = this.keyOf(id)
     let stored = await this.#records.read(key)
-    if (stored === undefined && legacy) stored = await this.adoption.takeOver(legacy, id, key)
-    const nowMs = Date.now()
-    if (stored === undefined || !isLive(stored.record, nowMs)) return undefined
-    if (mayLackOwner(stored.record, this.#options)) stored = await this.adoption.adopt(key, stored)
-    if (stored && updateRecord(stored.record, undefined, nowMs, this.#options) !== stored.record) {
+    if (stored === undefined && legacy) stored = await this.unindexed.takeOver(legacy, id, key)
+    if (this.#isLive(stored) && mayLackOwner(stored.record, this.#options))
+      stored = await this.unindexed.index(key, stored)
+    if (!this.#isLive(stored)) return undefined
+
+    if (updateRecord(stored.record, undefined, this.nowMs(), this.rules) !== stored.record) {
       const loaded = stored
       stored = await this.#touches.run(key, loaded, () =>
-        this.#records.update(key, loaded, (current, atMs) =>
-          current && isLive(current, atMs)
-            ? this.#finish(current, updateRecord(current, undefined, atMs, this.#options), atMs)
-            : current,
-        ),
+        this.#records.update(key, loaded, (current, nowMs) => touchSession(current, nowMs, this.rules)),
+      )
+      if (!this.#isLive(stored)) return undefined
+    }
+    return { id, key, stored, seen: undefined, logins: NO_LOGINS }
+  }
+
+  /** Saves the request's fields. Returns false if the session has ended or its login was revoked, which no save can undo. */
+  async save(view: View, after: Snapshot): Promise<boolean> {
+    const stored = await this.#records.inOrder(view.key, async () => {
+      const written = await (view.stored ? this.#patch(view, view.stored, after) : this.#put(view, after))
+      if (written) advance(view, written, after)
+      return written
+    })
+    if (stored && (!view.isUnconfirmed || (await this.#writer.confirm(view, stored.record)))) return true
+
+    this.discardedSaves++
+    await this.completeLogout(view, after)
+    return false
+  }
+
+  /**
+   * Moves the latest fields of a session, with the request's changes, to the id of `next`. The old session ends only after the new
+   * one is stored, and after a failure the call can be repeated with the same `next`. Returns `superseded` if another request has
+   * done what this one was to do.
+   */
+  async regenerate(old: View, next: View, after: Snapshot): Promise<'moved' | 'superseded' | 'ended'> {
+    const change = changeOf(seenBy(old)!, after)
+    const storeUnderNewId = async (source: SessionRecord): Promise<void> => {
+      next.stored = await this.#writer.write(next, next.stored, (current, nowMs) =>
+        moveSession(current, source, change, nowMs, this.rules),
       )
     }
-    return stored && isLive(stored.record, Date.now()) ? { id, key, stored, seen: undefined } : undefined
-  }
 
-  /** Saves a copy. Returns false if the session has ended, which no save can undo. */
-  async save(checkout: Checkout, after: Snapshot): Promise<boolean> {
-    let isLogin = false
-    const isSaved = await this.#records.inOrder(checkout.key, async () => {
-      const before = checkout.stored?.record.owner?.key
-      const stored = await (checkout.stored ? this.#patch(checkout, after) : this.#put(checkout, after))
-      if (stored === undefined) return false
-      isLogin = stored.record.owner !== undefined && stored.record.owner.key !== before
-      checkout.stored = stored
-      checkout.seen = after
-      return true
+    const last = await this.#end(old.id, 'regeneration', async (current, left, nowMs) => {
+      if (!isSameSession(current, old.stored!.record, nowMs)) return {}
+      if (left) next.logins = withLogin(next.logins, left)
+      await storeUnderNewId(current)
+      return this.#isLive(next.stored) ? { movedTo: next.key } : {}
     })
-    if (!isSaved) {
-      this.discardedSaves++
-      await this.completeLogout(checkout, after)
-    } else if (isLogin) {
-      await this.users.enforceLimit(checkout.stored!.record)
-      await this.#linkPredecessor(checkout)
-    }
-    return isSaved
+
+    // An earlier call has written the tombstone and lost the reply.
+    const isRepeated = endingOf(last.replaced).movedTo === next.key
+    if (isRepeated && next.stored) await storeUnderNewId(next.stored.record)
+
+    const { movedTo } = endingOf(last.tombstone)
+    if (movedTo === next.key && this.#isLive(next.stored))
+      return (await this.#writer.confirm(next, next.stored.record)) ? 'moved' : 'ended'
+
+    if (next.stored || next.isUnconfirmed) await this.#records.end(next.key)
+    if (movedTo === undefined || movedTo === next.key) return 'ended'
+    if (!mayChangeUser(change, this.rules)) return 'superseded'
+    await this.completeLogout(old, after)
+    return 'ended'
+  }
+
+  /** For @fastify/session 11.2: replaces the generation `expected` by the new session `view`, under the same id. */
+  async replaceGeneration(view: View, expected: string, after: Snapshot): Promise<boolean> {
+    const { id, key } = view
+    const stored = await this.#records.inOrder(key, async () => {
+      const loaded = await this.#records.read(key)
+      // A generation has no record of its own. This tombstone lets its handle still name the device.
+      if (loaded?.record.owner && generationIn(loaded.record.body) === expected)
+        await this.#records.end(this.keyOf(expected), undefined, { device: deviceOf(key, loaded.record) })
+      return this.#writer.write(view, loaded, (current, nowMs) =>
+        replaceGeneration(current, { id, expected }, after, nowMs, this.rules),
+      )
+    })
+    if (stored === undefined) return false
+
+    advance(view, stored, after)
+    if (stored.record.retainUntilMs > 0) await this.#deleteLegacy(id)
+    if (stored.record.owner === undefined) await this.addHandle(view, this.users.handleOf(key, stored.record))
+    return this.#writer.confirm(view, stored.record)
+  }
+
+  /** Lets the handle of a regenerated session name the request's device before that session has a user. */
+  async addHandle({ logins }: View, handle: string): Promise<void> {
+    const login = logins.at(-1)
+    if (login) await this.#devices.addHandle(login, handle)
   }
 
   /**
-   * Moves the latest fields of a session, with the copy's changes, to the new id, in the steps that `Users` describes. Returns
-   * undefined if the session has ended, and `superseded` if another request has done what this one was to do. After a failure it
-   * can be called again with the same id.
+   * Ends the session with this id, but not one that was regenerated from it: applications destroy the old id after their own
+   * `regenerate`. Returns the record that it has replaced. With `isReusable`, a library can use the id of its own record again.
    */
-  async regenerate(old: Checkout, id: string, after: Snapshot): Promise<Checkout | 'superseded' | undefined> {
-    const [key, before] = [this.keyOf(id), seenBy(old)!]
-    const patch = diffFields(before.fields, after.fields)
-    let stored: Versioned | undefined
-    let hasMoved = false
-    const storeSuccessor = async (current: SessionRecord | undefined, nowMs: number): Promise<Ending> => {
-      // An earlier attempt may have written the tombstone and lost the reply.
-      const isRepeated = endingOf(current).successor === key
-      if (isRepeated) stored = await this.#records.read(key)
-      hasMoved = false
-      if (!isRepeated && !isSameSession(current, old.stored!.record, nowMs)) return {}
-      stored = await this.#records.update(key, stored, async (existing, atMs) => {
-        const source = isRepeated ? existing : current
-        if (source === undefined || (existing && !isLive(existing, atMs))) return existing
-        const isRenewal = this.#renewsLogin(before, patch, source.body)
-        const fields = splitFields(isRenewal ? source.body : applyPatch(source.body, patch))
-        const snapshot = { fields, cookieExpiresAtMs: after.cookieExpiresAtMs }
-        const next = await this.#finish(undefined, newRecord(snapshot, atMs, this.#options), atMs)
-        if (next.owner === undefined || next.owner.key !== source.owner?.key) return next
-        const origin = isRepeated ? source.owner.origin : originOf(old.key, source)
-        return { ...next, owner: { ...next.owner, origin } }
-      })
-      hasMoved = stored !== undefined && isLive(stored.record, nowMs)
-      const origin = stored?.record.owner?.origin
-      return hasMoved ? { successor: key, ...(origin && { origin }) } : {}
-    }
-    const { successor = key } = endingOf(await this.#end(old.id, storeSuccessor))
-    if (successor !== key) {
-      if (stored) await this.#records.end(key)
-      const userKey = this.#userIn(before)
-      // Without a known user, any change may be a login or a logout.
-      if (userKey === undefined ? patch.size === 0 : this.users.keyIn(joinFields(after.fields)) === userKey)
-        return 'superseded'
-      await this.completeLogout(old, after)
-      return undefined
-    }
-    if (stored === undefined) return undefined
-    const { owner } = stored.record
-    if (!hasMoved || (owner?.origin !== undefined && (await this.users.isFenced(owner.key, owner.origin))))
-      return void (await this.#records.end(key))
-    await this.users.enforceLimit(stored.record)
-    return { id, key, stored, seen: undefined }
+  async destroy(id: string, isReusable = false): Promise<SessionRecord | undefined> {
+    const ending = (current: SessionRecord | undefined): Ending =>
+      isReusable && (!current || isLibraryRecord(current)) ? { isReusable: true } : {}
+    return (await this.#end(id, 'logout', ending)).replaced
   }
 
-  /**
-   * Replaces a session of the generation `expected` by a new one under the same id. Returns undefined if there is no such session.
-   * The new one has a later creation time, so that no earlier copy can patch it.
-   */
-  async replaceGeneration(id: string, expected: string, after: Snapshot): Promise<Checkout | undefined> {
-    const key = this.keyOf(id)
-    let isReplaced = false
-    const replace = async (current: SessionRecord | undefined, nowMs: number) => {
-      isReplaced = false
-      if (!current || !isLive(current, nowMs) || (generationIn(current.body) ?? id) !== expected)
-        return current
-      const createdAtMs = Math.max(nowMs, current.createdAtMs + 1)
-      const record = {
-        ...newRecord(after, nowMs, this.#options),
-        createdAtMs,
-        retainUntilMs: current.retainUntilMs,
-      }
-      const next = await this.#finish(undefined, record, nowMs)
-      // The tombstone lets the handle of the old generation name the device.
-      if (current.owner && expected !== id)
-        await this.#records.end(this.keyOf(expected), { ending: () => ({ origin: key }) })
-      isReplaced = true
-      return next
-    }
-    const stored = await this.#records.inOrder(key, async () =>
-      this.#records.update(key, await this.#records.read(key), replace),
-    )
-    if (!isReplaced) return undefined
-    if (stored!.record.retainUntilMs > 0) await this.#deleteLegacy(id)
-    await this.users.enforceLimit(stored!.record)
-    return { id, key, stored, seen: after }
+  /** For the `regenerate` of express-session: ends the request's session, and returns the logins that its new one may continue. */
+  async destroyToRegenerate(id: string, view: View | undefined): Promise<readonly Login[]> {
+    const replaced = await this.destroy(id, true)
+    const logins = view ? loginsOf(view) : NO_LOGINS
+    const left = loginOf(this.keyOf(id), replaced)
+    const loaded = view && loginOf(view.key, view.stored?.record)
+
+    // Passport logs out by removing the user, which leaves no device in the tombstone. This request must not undo that.
+    const isLoggedOut = loaded && left?.userKey !== loaded.userKey && endingOf(replaced).device === undefined
+    if (isLoggedOut) await this.#devices.markRevoked(loaded)
+    return left ? withLogin(logins, left) : logins
   }
 
-  /**
-   * Returns the fields for the successor of a session that has ended: those that the copy changed. None if they name the same
-   * user, because a change inside `user` must not renew a revoked login.
-   */
-  changesOf(old: Checkout, after: Snapshot): Snapshot {
-    const body = applyPatch(EMPTY_BODY, diffFields(seenBy(old)!.fields, after.fields))
-    const userKey = this.#userIn(seenBy(old)!)
-    const isRenewal = userKey !== undefined && this.users.keyIn(body) === userKey
-    return { fields: splitFields(isRenewal ? EMPTY_BODY : body), cookieExpiresAtMs: after.cookieExpiresAtMs }
-  }
-
-  /** Returns true if the session was live. It spares a successor: applications destroy the old id after their own `regenerate`. */
-  async destroy(id: string): Promise<boolean> {
-    const last = await this.#end(id)
-    return last !== undefined && isLive(last, Date.now())
-  }
-
-  /** Destroys the session of a copy, also if another request of the same user has regenerated it since the load. */
-  async destroyCopy({ id, key, stored }: Checkout): Promise<void> {
-    const last = await this.#end(id)
+  /** Ends a request's session, also if another request of the same user has regenerated it since the load. */
+  async logOut({ id, key, stored }: View): Promise<void> {
+    const replaced = await this.destroy(id)
     const owner = stored?.record.owner
-    if (owner && endingOf(last).origin !== undefined) await this.users.revokeDevice(owner.key, key)
+    if (owner && endingOf(replaced).device !== undefined) await this.users.revokeDevice(owner.key, key)
   }
 
-  /** Like `destroy`, but a library can use the id of its own record again. */
-  async destroyEntry(id: string): Promise<void> {
-    await this.#end(id, reusableEnding)
-  }
-
-  /** Ends a session that a framework regenerates. Returns its device, if it has a user. */
-  async destroyPredecessor(id: string): Promise<Device | undefined> {
-    const last = await this.#end(id, (current) =>
-      current?.owner?.origin ? { origin: current.owner.origin } : reusableEnding(current),
-    )
-    const predecessor = this.keyOf(id)
-    return last?.owner && { userKey: last.owner.key, origin: originOf(predecessor, last), predecessor }
+  /** If a request that could not save has removed or replaced its user, that user must not stay logged in under a new id. */
+  async completeLogout(view: View, after: Snapshot): Promise<void> {
+    const before = seenBy(view)
+    const userKey = before && userRemovedBy(changeOf(before, after), this.rules)
+    if (userKey !== undefined) await this.users.revokeDevice(userKey, view.key)
   }
 
   async destroyAllOf(user: UserId, exceptId: string | undefined): Promise<number> {
@@ -260,133 +223,49 @@ export class Repository {
     return this.users.revokeAll(this.users.keyOf(user), exceptId && this.keyOf(exceptId))
   }
 
-  /** If a copy that could not be saved has removed or replaced its user, that user must not stay logged in under a successor. */
-  async completeLogout(checkout: Checkout, after: Snapshot): Promise<void> {
-    const before = seenBy(checkout)
-    const userKey = before && this.#userIn(before)
-    if (userKey !== undefined && this.users.keyIn(joinFields(after.fields)) !== userKey)
-      await this.users.revokeDevice(userKey, checkout.key)
+  #put(view: View, after: Snapshot): Promise<Versioned | undefined> {
+    return this.#writer.write(view, undefined, (current, nowMs) =>
+      putSession(current, after, view.isDerived === true, nowMs, this.rules),
+    )
   }
 
-  /** Names a session that a framework has regenerated for the same user in the tombstone of its predecessor. */
-  async #linkPredecessor({ key, device, stored }: Checkout): Promise<void> {
-    if (device === undefined || stored?.record.owner?.origin !== device.origin) return
-    await this.#records.end(device.predecessor, { ending: () => ({ successor: key, origin: device.origin }) })
-  }
-
-  /** Applies the copy's changes to the session that it was loaded from, if that is still live. */
-  async #patch(checkout: Checkout, after: Snapshot): Promise<Versioned | undefined> {
-    const [loaded, before] = [checkout.stored!, seenBy(checkout)!]
-    const change = { before, after, patch: diffFields(before.fields, after.fields) }
+  async #patch(view: View, loaded: Versioned, after: Snapshot): Promise<Versioned | undefined> {
+    const change = changeOf(seenBy(view)!, after)
     // Another request may have extended a session that looks expired from here.
-    const expected = isLive(loaded.record, Date.now()) ? loaded : await this.#records.read(checkout.key)
-    let hasEnded = false
+    const expected = isLive(loaded.record, this.nowMs()) ? loaded : await this.#records.read(view.key)
     const write = () =>
-      this.#records.update(checkout.key, expected, (current, nowMs) => {
-        hasEnded =
-          !isSameSession(current, loaded.record, nowMs) ||
-          this.#renewsLogin(before, change.patch, current!.body)
-        if (hasEnded) return current
-        const next = updateRecord(current!, change, nowMs, this.#options)
-        return next === current ? current : this.#finish(current, next, nowMs, change.patch)
-      })
-    const unchanged = change.patch.size === 0 ? expected?.record : undefined
-    const touched =
-      unchanged && isLive(unchanged, Date.now()) && updateRecord(unchanged, change, Date.now(), this.#options)
-    const isTouch = touched && touched !== unchanged && touched.expiresAtMs >= unchanged.expiresAtMs
-    const stored = await (isTouch ? this.#touches.run(checkout.key, loaded, write) : write())
-    return hasEnded ? undefined : stored
-  }
-
-  /** Creates a session, or replaces all fields of a live one. */
-  async #put({ key, isDerived, device }: Checkout, after: Snapshot): Promise<Versioned | undefined> {
-    let hasEnded = false
-    const stored = await this.#records.update(key, undefined, async (current, nowMs) => {
-      hasEnded = false
-      if (current && isLive(current, nowMs)) {
-        const before = snapshotOf(current)
-        const change = { before, after, patch: diffFields(before.fields, after.fields) }
-        return this.#finish(current, updateRecord(current, change, nowMs, this.#options), nowMs)
-      }
-      const retainUntilMs = current && current.retainUntilMs > nowMs ? current.retainUntilMs : 0
-      hasEnded = retainUntilMs > 0 && (isDerived === true || !isLibraryRecord(current!))
-      if (hasEnded) return current
-      const record = { ...newRecord(after, nowMs, this.#options), retainUntilMs }
-      const next = await this.#finish(undefined, record, nowMs)
-      hasEnded = retainUntilMs > 0 && !isLibraryRecord(next)
-      if (hasEnded) return current
-      const { owner } = next
-      return owner && owner.key === device?.userKey
-        ? { ...next, owner: { ...owner, origin: device.origin } }
-        : next
-    })
-    return hasEnded ? undefined : stored
-  }
-
-  /**
-   * True if a copy's changes would bring back the user that it loaded, whom another request has removed or replaced since. A
-   * change inside `user`, such as a refreshed token, is no login.
-   */
-  #renewsLogin(before: Snapshot, patch: Patch, body: string): boolean {
-    if (body === before.body || patch.size === 0 || !affectsUser(patch, this.#options)) return false
-    const userKey = this.#userIn(before)
-    return (
-      userKey !== undefined &&
-      this.users.storedKeyIn(body) !== userKey &&
-      this.users.keyIn(applyPatch(body, patch)) === userKey
-    )
-  }
-
-  #userIn({ fields }: Snapshot): string | undefined {
-    return this.users.storedKeyIn(joinFields(fields))
-  }
-
-  /** Checks the size of the next record and sets its owner. A record that has expired becomes a tombstone. */
-  #finish(
-    current: SessionRecord | undefined,
-    next: SessionRecord,
-    nowMs: number,
-    patch?: Patch,
-  ): SessionRecord | Promise<SessionRecord> {
-    if (next === current) return next
-    if (!isLive(next, nowMs)) {
-      const retainUntilMs = Math.max(next.retainUntilMs, nowMs + TOMBSTONE_MS)
-      // A cookie date of 0 would make the record itself look like a tombstone.
-      return tombstone(
-        retainUntilMs,
-        isLibraryRecord({ ...next, expiresAtMs: 1 }) ? { isReusable: true } : {},
+      this.#writer.write(view, expected, (current, nowMs) =>
+        patchSession(current, loaded.record, change, nowMs, this.rules),
       )
-    }
-    const isChanged = next.body !== current?.body
-    if (isChanged) this.#checkSize(next.body, current?.body ?? EMPTY_BODY)
-    const mayChangeUser = isChanged && (patch === undefined || affectsUser(patch, this.#options))
-    const owner = ownerOf(next, mayChangeUser ? this.users.keyIn(next.body) : next.owner?.key, nowMs)
-    if (owner === next.owner) return next
-    if (
-      owner === undefined ||
-      owner.key === next.owner?.key ||
-      this.#options.maxSessionsPerUser === undefined
-    )
-      return { ...next, owner }
-    // A new login must count as the latest, even if the clock of another machine is ahead.
-    return this.users.list(owner.key).then(([latest]) => {
-      const sinceMs = Math.max(nowMs, (latest?.record.owner?.sinceMs ?? 0) + 1)
-      return { ...next, owner: { ...owner, sinceMs } }
-    })
+    return await (this.#onlyExtends(expected, change) ? this.#touches.run(view.key, loaded, write) : write())
   }
 
-  /** Returns the record that the tombstone replaced. */
-  async #end(id: string, ending?: EndOptions['ending']): Promise<SessionRecord | undefined> {
-    // The tombstone outlasts the key of connect-redis, which a slow request of an old instance may write again.
-    let isUnreachable = false
-    const legacy = await this.#legacy?.read(id).catch((error) => {
+  /** True if a save needs a write, but only to extend the session. A store that fails or is slow does not fail such a save. */
+  #onlyExtends(stored: Versioned | undefined, change: Change): boolean {
+    if (change.patch.size > 0 || !this.#isLive(stored)) return false
+    const next = updateRecord(stored.record, change, this.nowMs(), this.rules)
+    return next !== stored.record && next.expiresAtMs >= stored.record.expiresAtMs
+  }
+
+  /** Ends a session here and in connect-redis. */
+  async #end(id: string, purpose: Purpose, ending: EndingOf): Promise<Ended> {
+    const legacy = await this.#findLegacy(id)
+    const ended = await this.#writer.end(this.keyOf(id), purpose, legacy?.retainMs, ending)
+    if (legacy?.isReachable) await this.#deleteLegacy(id)
+    return ended
+  }
+
+  /** A tombstone must outlast the key of connect-redis, which a slow request of an old instance may write again. */
+  async #findLegacy(
+    id: string,
+  ): Promise<{ readonly retainMs: number; readonly isReachable: boolean } | undefined> {
+    try {
+      const legacy = await this.#legacy?.read(id)
+      return legacy && { retainMs: legacy.retainMs, isReachable: true }
+    } catch (error) {
       this.#problems.report('takeOver', error)
-      isUnreachable = true
-      return { retainMs: LEGACY_LIFETIME_MS_MAX }
-    })
-    const last = await this.#records.end(this.keyOf(id), { retainMs: legacy?.retainMs, ending })
-    if (legacy && !isUnreachable) await this.#deleteLegacy(id)
-    return last
+      return { retainMs: LEGACY_LIFETIME_MS_MAX, isReachable: false }
+    }
   }
 
   /** The session has ended in the store, so an outage of the old Redis is only a warning. */
@@ -394,31 +273,15 @@ export class Repository {
     await this.#legacy?.delete(id).catch((error) => this.#problems.report('takeOver', error))
   }
 
-  /** A session that is over the limit already may still shrink. */
-  #checkSize(body: string, previous: string): void {
-    const { maxBytes } = this.#options
-    // A UTF-16 code unit takes at most three bytes.
-    if (body.length * 3 <= maxBytes) return
-    const bytes = Buffer.byteLength(body)
-    if (bytes > maxBytes && bytes > Buffer.byteLength(previous))
-      throw sessionError(
-        'SESSION_TOO_LARGE',
-        `the session would have ${bytes} bytes, and maxBytes is ${maxBytes}; keep large data outside the session`,
-      )
+  #isLive(stored: Versioned | undefined): stored is Versioned {
+    return stored !== undefined && isLive(stored.record, this.nowMs())
   }
 }
 
-/** The fields on which a copy's next patch is based. They are split on first use. */
-export function seenBy(checkout: Checkout): Snapshot | undefined {
-  checkout.seen ??= checkout.stored && snapshotOf(checkout.stored.record)
-  return checkout.seen
-}
-
-function reusableEnding(current: SessionRecord | undefined): Ending {
-  return !current || isLibraryRecord(current) ? { isReusable: true } : {}
-}
-
-/** True if `current` is live, and not another session that was created under the same id since `loaded` was read. */
-function isSameSession(current: SessionRecord | undefined, loaded: SessionRecord, nowMs: number): boolean {
-  return current !== undefined && isLive(current, nowMs) && current.createdAtMs === loaded.createdAtMs
+/** Records a write in the view. A login that the record no longer has stays among the request's logins. */
+function advance(view: View, stored: Versioned, seen: Snapshot): void {
+  const before = view.stored?.record
+  if (before && !hasSameLogin(before, stored.record)) view.logins = loginsOf(view)
+  view.stored = stored
+  view.seen = seen
 }

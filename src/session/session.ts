@@ -1,8 +1,17 @@
 import { randomBytes } from 'node:crypto'
 import { checkRecord, isFenbuError } from '../base/index.ts'
-import { joinFields, parseBody, type Snapshot, serializeFields } from './core/index.ts'
+import { assignedIn, watchAssignments } from './assignments.ts'
+import {
+  changedFields,
+  changeOf,
+  joinFields,
+  parseBody,
+  type Snapshot,
+  serializeFields,
+} from './core/index.ts'
 import type { SessionData } from './options.ts'
-import type { Checkout, Repository } from './repository.ts'
+import type { Repository } from './repository.ts'
+import { loginsOf, seenBy, type View } from './view.ts'
 
 const ID_BYTES = 32
 
@@ -15,59 +24,71 @@ export interface OwnCookie {
   readonly maxAgeMs: number | undefined
 }
 
-/** One request's copy of a session. */
+/** A session, as one request or socket has loaded it. */
 export class Session<Data extends object = SessionData> {
   /** The fields. Change them in place, or assign a new object, and then call `save`. */
   data: Partial<Data>
   readonly #run: WithRepository
   readonly #cookie: OwnCookie | undefined
-  #checkout: Checkout
+  #view: View
   #hasEnded = false
-  /** The new id of a regeneration that the store failed. */
-  #pendingId: string | undefined
+  /** The new session of a regeneration that the store failed. */
+  #pending: View | undefined
 
   /** @internal */
-  constructor(run: WithRepository, checkout: Checkout, cookie?: OwnCookie) {
+  constructor(run: WithRepository, view: View, cookie?: OwnCookie) {
     this.#run = run
     this.#cookie = cookie
-    this.#checkout = checkout
-    this.data = (checkout.stored ? parseBody(checkout.stored.record.body) : {}) as Partial<Data>
+    this.#view = view
+    this.data = (view.stored ? parseBody(view.stored.record.body) : {}) as Partial<Data>
   }
 
   /** The secret that the client presents, in a cookie or a header. `regenerate` changes it. */
   get id(): string {
-    return this.#checkout.id
+    return this.#view.id
   }
 
-  /** True if the session is in the store, as far as this copy knows: it was loaded or saved, and has not ended since. */
+  /** True if the session is in the store, as far as this object knows: it was loaded or saved, and has not ended since. */
   get isStored(): boolean {
-    return this.#checkout.stored !== undefined && !this.#hasEnded
+    return this.#view.stored !== undefined && !this.#hasEnded
   }
 
   /**
-   * True if this copy's own `destroy` ended the session.
+   * True if this object's own `destroy` ended the session.
    * @internal
    */
   get isDestroyed(): boolean {
-    return this.#hasEnded && this.#checkout.stored === undefined
+    return this.#hasEnded && this.#view.stored === undefined
   }
 
   /**
-   * Writes the fields that changed since the load or the last save, and keeps what other requests changed. Resolves with
-   * false, and saves nothing, if it finds that the session was destroyed, regenerated or has expired; if this copy has removed
+   * Writes the fields that changed since the load, or were changed or assigned since the last save, and keeps what other requests
+   * changed. Resolves with false, and saves nothing, if it finds that the session was destroyed, regenerated or has expired; if this object has removed
    * or replaced the user, the regenerated session ends too. After a `regenerate` that failed with
    * `SESSION_STORE_UNAVAILABLE` it repeats that call, so that a login is never stored under the old id.
    */
   async save(): Promise<boolean> {
+    const isSaved = await this.saveLast()
+    if (isSaved) watchAssignments(this.data)
+    return isSaved
+  }
+
+  /**
+   * Like `save`, for an object that is not used afterwards.
+   * @internal
+   */
+  async saveLast(): Promise<boolean> {
     if (this.isDestroyed) return false
     if (this.#hasEnded) {
-      await this.#run((repository) => repository.completeLogout(this.#checkout, this.#snapshot()))
+      await this.#run((repository) => repository.completeLogout(this.#view, this.#snapshot()))
       return false
     }
-    if (this.#pendingId !== undefined) return this.regenerate()
-    const [checkout, snapshot] = [this.#checkout, this.#snapshot()]
-    const isSaved = await this.#run((repository) => repository.save(checkout, snapshot))
-    if (!isSaved && checkout === this.#checkout) this.#hasEnded = true
+    if (this.#pending !== undefined) return this.regenerate()
+
+    const view = this.#view
+    const snapshot = { ...this.#snapshot(), assigned: assignedIn(this.data) }
+    const isSaved = await this.#run((repository) => repository.save(view, snapshot))
+    if (!isSaved && view === this.#view) this.#hasEnded = true
     return isSaved
   }
 
@@ -80,44 +101,53 @@ export class Session<Data extends object = SessionData> {
    * Nothing is saved then, and the client must keep the id that the other request gave it.
    */
   async regenerate(): Promise<boolean> {
-    const [old, snapshot] = [this.#checkout, this.#snapshot(true)]
-    const id = this.#pendingId ?? newSessionId()
-    this.#pendingId = undefined
+    const old = this.#view
+    const snapshot = this.#snapshot(true)
     return this.#run(async (repository) => {
-      let moved: Checkout | 'superseded' | undefined
-      try {
-        moved = old.stored && (await repository.regenerate(old, id, snapshot))
-      } catch (error) {
-        if (isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) this.#pendingId = id
+      if (old.stored === undefined) return this.#startAnew(repository, snapshot)
+
+      const next = this.#pending ?? repository.newView(newSessionId(), loginsOf(old))
+      this.#pending = undefined
+      const result = await repository.regenerate(old, next, snapshot).catch((error) => {
+        if (isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) this.#pending = next
         throw error
+      })
+
+      switch (result) {
+        case 'moved':
+          this.#switchTo(next, next.stored!.record.body)
+          return true
+        case 'superseded':
+          if (old === this.#view) this.#hasEnded = true
+          return false
+        case 'ended':
+          return this.#startAnew(
+            repository,
+            changedFields(changeOf(seenBy(old)!, snapshot), repository.rules),
+          )
       }
-      if (moved === 'superseded') {
-        if (old === this.#checkout) this.#hasEnded = true
-        return false
-      }
-      if (moved) {
-        this.#switchTo(moved, moved.stored!.record.body)
-        return true
-      }
-      const first = old.stored ? repository.changesOf(old, snapshot) : snapshot
-      // If the save below fails, `save` can repeat it.
-      this.#switchTo(repository.checkout(newSessionId()), joinFields(first.fields))
-      await repository.save(this.#checkout, first)
-      return true
     })
   }
 
   /** Ends the session for every request, and empties `data`. To store new fields afterwards, call `regenerate`. */
   async destroy(): Promise<void> {
-    await this.#run((repository) => repository.destroyCopy(this.#checkout))
-    this.#checkout = { ...this.#checkout, stored: undefined, seen: undefined }
+    await this.#run((repository) => repository.logOut(this.#view))
+    this.#view = { ...this.#view, stored: undefined, seen: undefined, logins: loginsOf(this.#view) }
     this.#hasEnded = true
-    this.#pendingId = undefined
+    this.#pending = undefined
     this.data = {}
   }
 
-  #switchTo(checkout: Checkout, body: string): void {
-    this.#checkout = checkout
+  /** Stores `first` under a new id, or an empty session if its login was revoked. If the store fails, `save` can repeat that. */
+  async #startAnew(repository: Repository, first: Snapshot): Promise<true> {
+    this.#switchTo(repository.newView(newSessionId(), loginsOf(this.#view)), joinFields(first.fields))
+    const isSaved = await repository.save(this.#view, first)
+    if (isSaved || first.fields.size === 0) return true
+    return this.#startAnew(repository, { ...first, fields: new Map() })
+  }
+
+  #switchTo(view: View, body: string): void {
+    this.#view = view
     this.#hasEnded = false
     this.data = parseBody(body) as Partial<Data>
   }
@@ -128,7 +158,7 @@ export class Session<Data extends object = SessionData> {
   }
 
   #cookieExpiry(isRegenerated: boolean): number | undefined {
-    const { seen, stored } = this.#checkout
+    const { seen, stored } = this.#view
     const storedMs = (seen ?? stored?.record)?.cookieExpiresAtMs
     if (this.#cookie === undefined || (storedMs !== undefined && !isRegenerated)) return storedMs
     const { maxAgeMs } = this.#cookie

@@ -9,7 +9,8 @@ import {
 import { nodeTaskWorld } from '../engines/index.ts'
 import { TaskLog } from '../telemetry/index.ts'
 import type { Backend } from './backends/backend.ts'
-import { GENERATION_PROPERTY, parseBody, sessionError } from './core/index.ts'
+import { GENERATION_PROPERTY, isLive, parseBody, sessionError } from './core/index.ts'
+import { type Environment, nodeEnvironment } from './environment.ts'
 import { SessionStore } from './framework-store.ts'
 import { type HonoMiddleware, honoMiddleware, type SessionCookieOptions } from './hono.ts'
 import { isUserId, type ResolvedSessionsOptions, type SessionData, type UserId } from './options.ts'
@@ -68,8 +69,13 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   #closing: Promise<void> | undefined
 
   /** @internal */
-  constructor(backend: Backend, legacy: LegacyStore | undefined, options: ResolvedSessionsOptions) {
-    this.#records = new Records(backend, options.timeoutMs)
+  constructor(
+    backend: Backend,
+    legacy: LegacyStore | undefined,
+    options: ResolvedSessionsOptions,
+    environment: Environment = nodeEnvironment,
+  ) {
+    this.#records = new Records(backend, options.timeoutMs, environment)
     this.#repository = new Repository(this.#records, legacy, options, this.#problems)
     this.#legacy = legacy
     const intervalMs = options.sweepIntervalMs
@@ -105,19 +111,22 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   /** Loads a session, and restarts its idle timeout. Undefined if the id is unknown, or the session has ended. */
   load(id: string | null | undefined): Promise<Session<Data> | undefined> {
     return this.#run(async (repository) => {
-      const checkout = isSessionId(id) ? await repository.load(id) : undefined
-      return checkout && new Session<Data>(this.#run, checkout)
+      const view = isSessionId(id) ? await repository.load(id) : undefined
+      return view && new Session<Data>(this.#run, view)
     })
   }
 
   /** Loads a session, or else returns an empty one with a new id, which its first `save` stores. */
   async open(id: string | null | undefined): Promise<Session<Data>> {
-    return (await this.load(id)) ?? new Session<Data>(this.#run, this.#repository.checkout(newSessionId()))
+    return (await this.load(id)) ?? new Session<Data>(this.#run, this.#repository.newView(newSessionId()))
   }
 
   /** Ends the session with this id, but not one that was regenerated from it. Resolves with true if it was live. */
   destroy(id: string | null | undefined): Promise<boolean> {
-    return this.#run(async (repository) => isSessionId(id) && repository.destroy(id))
+    return this.#run(async (repository) => {
+      const replaced = isSessionId(id) ? await repository.destroy(id) : undefined
+      return replaced !== undefined && isLive(replaced, repository.nowMs())
+    })
   }
 
   /** Lists the live sessions of a user, the latest login first. */
@@ -182,7 +191,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   get status(): SessionsStatus {
     const { writes, conflicts } = this.#records
     const { discardedSaves } = this.#repository
-    const { takenOver } = this.#repository.adoption
+    const { takenOver } = this.#repository.unindexed
     const { problem } = this.#sweeper
     const sweepProblem = problem === undefined ? undefined : shownError(problem)
     return { writes, conflicts, discardedSaves, takenOver, sweepProblem }
@@ -214,13 +223,13 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
 
   #openWith(cookie: OwnCookie, id: string | undefined): Promise<Session<Data>> {
     return this.#run(async (repository) => {
-      let checkout = isSessionId(id) ? await repository.load(id) : undefined
-      const record = checkout?.stored.record
+      let view = isSessionId(id) ? await repository.load(id) : undefined
+      const record = view?.stored.record
       // A record of release cb9c403 lacks the cookie's date.
       const isUndated = record !== undefined && record.cookieExpiresAtMs === undefined
-      if (isUndated && record.createdAtMs + (cookie.maxAgeMs ?? Infinity) <= Date.now())
-        checkout = void (await repository.destroy(id!))
-      return new Session<Data>(this.#run, checkout ?? repository.checkout(newSessionId()), cookie)
+      if (isUndated && record.createdAtMs + (cookie.maxAgeMs ?? Infinity) <= repository.nowMs())
+        view = void (await repository.destroy(id!))
+      return new Session<Data>(this.#run, view ?? repository.newView(newSessionId()), cookie)
     })
   }
 

@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const ON_SQLITE = ['test/session/sqlite.test.ts']
+const RACES = ['test/session/races.test.ts']
 
 export const SESSION_MUTANTS: readonly Mutant[] = [
   {
@@ -24,8 +25,9 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   {
     id: 'session: the save of an ended session creates it again',
     file: 'src/session/repository.ts',
-    find: 'return hasEnded ? undefined : stored\n  }\n\n  /** Creates a session',
-    replace: 'return hasEnded ? this.#put(checkout, after) : stored\n  }\n\n  /** Creates a session',
+    find: 'view.stored ? this.#patch(view, view.stored, after) :',
+    replace:
+      'view.stored ? this.#patch(view, view.stored, after).then((is) => is ?? this.#put(view, after)) :',
     why: 'A slow request would undo a logout.',
     tests: ON_SQLITE,
     title: 'a slow request does not bring a session back',
@@ -41,7 +43,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session: a slow save brings back a deleted user',
-    file: 'src/session/repository.ts',
+    file: 'src/session/core/transitions.ts',
     find: 'if (body === before.body || patch.size === 0',
     replace: 'if (true || patch.size === 0',
     why: 'A token refresh would undo a logout that deletes the user field.',
@@ -51,34 +53,43 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   {
     id: 'session: destroy does not follow a regeneration',
     file: 'src/session/repository.ts',
-    find: 'if (owner && endingOf(last).origin !== undefined) await this.users.revokeDevice(owner.key, key)',
+    find: 'if (owner && endingOf(replaced).device !== undefined) await this.users.revokeDevice(owner.key, key)',
     replace: '',
     why: 'A logout would be lost if a parallel request regenerates first.',
     tests: ['test/session/regeneration.test.ts'],
     title: 'ends the session that a parallel request has regenerated',
   },
   {
-    id: 'session: a handle does not follow the tombstones',
-    file: 'src/session/users.ts',
-    find: 'if (successorOf(record) === undefined) return found',
-    replace: 'if (true) return found',
-    why: 'After a save by release cb9c403, destroyByHandle would miss the device.',
-    tests: ['test/session/regeneration.test.ts'],
-    title: 'after a write that drops the origin',
+    id: 'session: a login is not checked after its write',
+    file: 'src/session/writer.ts',
+    find: 'if (isContinued && ',
+    replace: 'if (false && ',
+    why: 'A revocation between the check and the write would miss the new session.',
+    tests: RACES,
+    title: "Passport's login races with destroyByHandle",
   },
   {
-    id: 'session: regenerate ignores the fence',
-    file: 'src/session/users.ts',
-    find: 'return (await this.#records.read(this.#fenceKey(userKey, origin))) !== undefined',
-    replace: 'return false',
-    why: 'A device that regenerates fast enough would outlive a revocation.',
-    tests: ON_SQLITE,
-    title: 'a device that regenerates before every call',
+    id: 'session: a request ignores the revocation mark',
+    file: 'src/session/devices.ts',
+    find: 'mark === undefined && ',
+    replace: '',
+    why: 'A device record that is written just after a revocation would let the device log in again.',
+    tests: RACES,
+    title: '11.1 races with destroyByHandle',
+  },
+  {
+    id: 'session: a revocation looks for devices only once',
+    file: 'src/session/revocation.ts',
+    find: 'const SEARCHING_PASSES = 2',
+    replace: 'const SEARCHING_PASSES = 1',
+    why: 'It would miss a device whose user is taken out of a session that lives on.',
+    tests: RACES,
+    title: 'races with',
   },
   {
     id: 'session: a change inside the user renews an ended session',
-    file: 'src/session/repository.ts',
-    find: 'isRenewal ? EMPTY_BODY : body',
+    file: 'src/session/core/transitions.ts',
+    find: 'isSameUser ? EMPTY_BODY : body',
     replace: 'body',
     why: 'A token refresh would undo a revocation.',
     tests: ON_SQLITE,

@@ -1,8 +1,10 @@
+import { inspect } from 'node:util'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { clientsOf, DAY, HOUR, MINUTE, stopClock, warnings } from './clients.ts'
 import { behindProxy } from './outage.ts'
+import { REVOCATIONS } from './revocation.ts'
 import { browser, startExpress, startFastify, startFastify112 } from './web-apps.ts'
 
 let url = ''
@@ -160,19 +162,115 @@ describe.each([
   })
 })
 
-test.each([
+describe.each([
   ['express-session', startExpress],
+  ['@fastify/session 11.1', startFastify],
   ['@fastify/session 11.2', startFastify112],
-])('a handle and an id name their device after %s has regenerated', async (_, start) => {
+])('a login that %s regenerates', (_, start) => {
+  async function loggedIn(between = () => {}) {
+    warnings()
+    const sessions = await clientsOf(url)()
+    const web = await start(sessions.store(), { between: (id) => between(sessions, id) })
+    const user = browser()
+    const { id } = await user.get(web, '/login')
+    return { sessions, web, user, id }
+  }
+
+  test('keeps its device: an earlier id spares it, and an earlier handle ends it', async () => {
+    const { sessions, web, user, id } = await loggedIn()
+    for (const path of ['/login', '/refresh', '/again', '/rotate']) await user.get(web, path)
+    expect(await sessions.destroyAllOf('ada', { except: id })).toBe(0)
+    expect((await user.get(web)).user).toBe('ada')
+    expect(await sessions.destroyByHandle('ada', sessions.handleOf(id))).toBe(true)
+    expect((await user.get(web)).user).toBeUndefined()
+  })
+
+  describe.each(REVOCATIONS)('and %s', (_, revoke) => {
+    test.each(['/login', '/refresh', '/again', '/rotate'])(
+      'stays revoked after a slow %s, and a fresh login works',
+      async (path) => {
+        const { sessions, web, user, id } = await loggedIn()
+        const finish = await web.hold(() => user.get(web, `${path}?hold`))
+        await revoke(sessions, 'ada', id)
+        await finish()
+        expect([(await user.get(web)).user, await sessions.listOf('ada')]).toEqual([undefined, []])
+        await user.get(web, '/login')
+        await user.get(web, '/refresh')
+        expect((await user.get(web)).user).toBe('ada')
+      },
+    )
+
+    test('is revoked while it has a new id and no user', async () => {
+      const { sessions, web, user, id } = await loggedIn(() => revoke(sessions, 'ada', id))
+      await user.get(web, '/rotate')
+      expect([(await user.get(web)).user, await sessions.listOf('ada')]).toEqual([undefined, []])
+    })
+  })
+
+  test('is spared by its new id before that has a user', async () => {
+    const { web, user } = await loggedIn((sessions, except) => sessions.destroyAllOf('ada', { except }))
+    const other = browser()
+    await other.get(web, '/login')
+    await user.get(web, '/rotate')
+    expect([(await user.get(web)).user, (await other.get(web)).user]).toEqual(['ada', undefined])
+  })
+})
+
+test.each([
+  ['/refresh', 'ada'],
+  ['/logout', undefined],
+])(
+  'after a parallel %s, a slow req.login(req.user) of Passport leaves the user %s',
+  async (path, expected) => {
+    warnings()
+    const [web, user] = [await startExpress((await clientsOf(url)()).store()), browser()]
+    await user.get(web, '/login')
+    const finish = await web.hold(() => user.get(web, '/refresh?hold'))
+    await user.get(web, path)
+    await finish()
+    expect((await user.get(web)).user).toBe(expected)
+  },
+)
+
+test('express-session can destroy a session and start another of its user, unless that was revoked', async () => {
+  warnings()
   const sessions = await clientsOf(url)()
-  const [web, user] = [await start(sessions.store()), browser()]
+  const [web, user] = [await startExpress(sessions.store()), browser()]
   await user.get(web, '/login')
-  const { id } = await user.get(web, '/login')
-  await user.get(web, '/login')
-  await user.get(web, '/login')
-  expect(await sessions.destroyAllOf('ada', { except: id })).toBe(0)
-  expect(await sessions.destroyByHandle('ada', sessions.handleOf(id))).toBe(true)
+  await user.get(web, '/restart')
+  expect((await user.get(web)).user).toBe('ada')
+  const finish = await web.hold(() => user.get(web, '/restart?hold'))
+  await sessions.destroyAllOf('ada')
+  await finish()
   expect((await user.get(web)).user).toBeUndefined()
+})
+
+test("an application can store the request's session under a second id", async () => {
+  const sessions = await clientsOf(url)()
+  const [web, user] = [await startExpress(sessions.store()), browser()]
+  await user.get(web, '/login')
+  await user.get(web, '/share')
+  expect((await sessions.load('shared')).data.passport).toEqual({ user: 'ada' })
+})
+
+test.each([
+  ['a WebSocket', { url: '/', headers: { upgrade: 'websocket' } }],
+  ['Socket.IO with polling', { url: '/socket.io/?EIO=4&transport=polling', headers: {} }],
+])('the session of %s saves each assignment, and no other field', async (_, request) => {
+  const sessions = await clientsOf(url)()
+  const store = sessions.store()
+  await startExpress(store)
+  const { id } = await sessions.create({ room: 'lobby', theme: 'light' })
+  const socket = store.createSession({ ...request, sessionID: id, sessionStore: store }, await store.get(id))
+  for (const theme of ['dark', 'blue']) {
+    const other = await sessions.load(id)
+    Object.assign(other.data, { room: 'game', theme })
+    await other.save()
+    socket.room = 'lobby'
+    await new Promise((resolve) => socket.save(resolve))
+    expect((await sessions.load(id)).data).toMatchObject({ room: 'lobby', theme })
+  }
+  expect(inspect(socket)).toMatch(/^Session \{\s+room: 'lobby'/)
 })
 
 describe('@fastify/session 11.2', () => {

@@ -8,7 +8,7 @@ import { plain } from './clients.ts'
 /** Schedules that run at once, each on a session of its own. */
 const AT_ONCE = 16
 
-/** Runs two requests, with and without a logout, in every order of their individual reads and writes of the store. */
+/** Runs two requests, with and without a logout, in every order of their individual reads and writes of the session. */
 export function describeInterleavings(target) {
   const request = (change) => async (sessions, id) => {
     const store = sessions.store()
@@ -35,20 +35,17 @@ export function describeInterleavings(target) {
       expect([await sessions.load(id), await sessions.listOf(id)]).toEqual([undefined, []])
       // Up to the tombstone, which is last, every write keeps the changes of those before it.
       const bodies = written.map((text) => JSON.parse(text.slice(text.indexOf('\n'))))
-      expect(bodies.pop()).toEqual({})
+      expect(bodies.pop()).not.toHaveProperty('userId')
       if (bodies.length === 2) expect(bodies[1]).toEqual({ userId: id, a: 1, b: 2 })
     })
     expect(schedules).toBeGreaterThan(90)
   })
 }
 
-/**
- * Visits the tree of schedules and counts its leaves. A schedule lists which actor makes each call. `target` may be a function
- * that returns a back end.
- */
-export async function explore(target, actors, check) {
+/** Visits the tree of schedules and counts its leaves. A schedule lists which actor makes each call for the session's record. */
+async function explore(target, actors, check) {
   const options = resolveSessionsOptions({ sweepIntervalMs: 0, timeoutMs: 60_000 })
-  const backend = typeof target === 'function' ? target() : await openBackend(target, options)
+  const backend = await openBackend(target, options)
   onTestFinished(() => backend.close())
   const observer = new Sessions(backend, undefined, options)
   const unvisited = [[]]
@@ -70,20 +67,14 @@ export async function explore(target, actors, check) {
           process.resume = () => resolve(start())
           process.stop()
         })
-      // Concurrent calls of one actor run one after the other.
-      let previous = Promise.resolve()
-      const inTurn = (call) => {
-        previous = previous.then(turn).then(call)
-        return previous
-      }
+      const inTurn = (key, call) => (key === observer.handleOf(id) ? turn().then(call) : call())
       const gated = {
         ...backend,
-        read: (key) => inTurn(() => backend.read(key)),
-        keysOf: (user) => inTurn(() => backend.keysOf(user)),
+        read: (key) => inTurn(key, () => backend.read(key)),
         write: (key, ifVersion, write) =>
-          inTurn(async () => {
+          inTurn(key, async () => {
             const version = await backend.write(key, ifVersion, write)
-            if (version !== undefined) written.push(write.text)
+            if (version !== undefined && key === observer.handleOf(id)) written.push(write.text)
             return version
           }),
       }

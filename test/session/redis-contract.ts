@@ -13,14 +13,16 @@ function clientOf(url) {
 
 /** The behaviour that is particular to Redis and Valkey. */
 export function describeRedis(build = undefined) {
-  test("a logout through Passport leaves nothing in the user's index", async () => {
+  test("a logout through Passport takes the session out of the user's index", async () => {
     const { url } = await sharedRedis(build)
     const web = await startExpress((await clientsOf(url)()).store())
     const [user, redis] = [browser(), clientOf(url)]
     await user.get(web, '/login')
-    expect(await redis.keys('*:user:*')).toHaveLength(1)
+    const [index] = await redis.keys('*:user:*')
+    const [session] = await redis.zrange(index, 0, -1)
     await user.get(web, '/logout')
-    expect(await redis.keys('*:user:*')).toEqual([])
+    // The one entry that remains is the device record.
+    expect(await redis.zrange(index, 0, -1)).toEqual([expect.not.stringContaining(session)])
   })
 
   test('a login to the same session stays in the index, however late the logout before it cleans up', async () => {
@@ -75,6 +77,7 @@ export function describeRedis(build = undefined) {
     await Object.assign(made[3], { data: { message: 'You have been logged out.' } }).save()
     for (const { id } of made) expect((await sessions.load(id))?.data.userId).toBeUndefined()
     expect(await sessions.destroyAllOf('ada')).toBe(1)
+    for (const user of [1, 4]) expect(await sessions.destroyAllOf(user)).toBe(0)
     expect(await redis.keys('*:user:*')).toEqual([])
   })
 }

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { openBackend } from '../../src/session/backends/open-backend.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
-import { clientsOf } from './clients.ts'
+import { clientsOf, warnings } from './clients.ts'
 
 export const REVOCATIONS = [
   ['destroyAllOf', (sessions, user) => sessions.destroyAllOf(user)],
@@ -31,6 +31,7 @@ async function interceptedClients(target, given = {}) {
 export function describeRevocation(target) {
   describe.each(REVOCATIONS)('%s', (_, revoke) => {
     test('ends a device that regenerates before every call of the revocation', async () => {
+      warnings()
       const client = await interceptedClients(target())
       const device = await client().create({ userId: 7 })
       const revoker = client(async (call) => {
@@ -43,6 +44,7 @@ export function describeRevocation(target) {
     })
 
     test('ends a device at every step of its regeneration', async () => {
+      warnings()
       const client = await interceptedClients(target())
       for (let step = 1, isRevoked = true; isRevoked; step++) {
         const { id } = await client().create({ userId: 7 })

@@ -50,15 +50,18 @@ describe('on SQLite', () => {
     expect(await sessions.load('destroyed')).toBeUndefined()
   })
 
-  test('format 1 opens with the origin of a regenerated session', async () => {
-    const to = `sqlite:${folder}/format-1-regenerated.db`
-    ;(await connection(to)).exec(
-      readFileSync(`${import.meta.dirname}/fixtures/format-1-regenerated.sql`, 'utf8'),
-    )
-    await using sessions = await connect(to)
-    expect(await sessions.destroyByHandle(7, sessions.handleOf('destroyed'))).toBe(true)
-    expect(await sessions.load('live')).toBeUndefined()
-  })
+  test.each(['regenerated', 'device'])(
+    'format 1 opens, and an earlier handle names its device: %s',
+    async (name) => {
+      const to = `sqlite:${folder}/format-1-${name}.db`
+      ;(await connection(to)).exec(
+        readFileSync(`${import.meta.dirname}/fixtures/format-1-${name}.sql`, 'utf8'),
+      )
+      await using sessions = await connect(to)
+      expect(await sessions.destroyByHandle(7, sessions.handleOf('destroyed'))).toBe(true)
+      expect(await sessions.load('live')).toBeUndefined()
+    },
+  )
 
   test('a session of @fastify/passport that was stored without a user is indexed when it is used, unless revoked', async () => {
     const connectClient = clientsOf(url)

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { serializeFields } from '../../src/session/core/index.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
@@ -28,6 +28,30 @@ test.each([
     expect(await sessions.listOf(7)).toEqual([])
   },
 )
+
+test('an object that was saved before saves an assignment of the value that it had, and no other field', async () => {
+  const sessions = clientOn(inMemory())
+  const socket = await sessions.create({ room: 'lobby', theme: 'light' })
+  const request = await sessions.load(socket.id)
+  request.data = { room: 'game', theme: 'dark' }
+  await request.save()
+  socket.data.room = 'lobby'
+  await socket.save()
+  expect((await sessions.load(socket.id)).data).toEqual({ room: 'lobby', theme: 'dark' })
+  expect(structuredClone(socket.data)).toStrictEqual({ room: 'lobby', theme: 'light' })
+})
+
+test('an ordinary load reads once, and its save writes once', async () => {
+  const backend = inMemory()
+  const sessions = clientOn(backend)
+  const { id } = await sessions.create({ userId: 7 })
+  const calls = ['read', 'write', 'keysOf'].map((name) => vi.spyOn(backend, name))
+  const session = await sessions.load(id)
+  session.data.views = 1
+  await session.save()
+  await session.save()
+  expect(calls.map(({ mock }) => mock.calls.length)).toEqual([1, 1, 0])
+})
 
 const byAccount = { userOf: (data) => data.account }
 const byEmail = { userOf: (data) => data.email }

@@ -28,8 +28,8 @@ function applyQuery(session, { hold: _, ...query }) {
     else session[name] = value
 }
 
-/** An express application with express-session and passport. */
-export async function startExpress(store, options = {}) {
+/** An express application with express-session and passport. `/rotate` calls `between` when it has a new id and no user yet. */
+export async function startExpress(store, { between = () => {}, ...options } = {}) {
   const express = await thirdPartyPackage('express')
   const session = await thirdPartyPackage('express-session')
   const passport = new (await thirdPartyPackage('passport')).Passport()
@@ -50,6 +50,24 @@ export async function startExpress(store, options = {}) {
   route('/', ({ session, query }, done) => done(applyQuery(session, query)))
   route('/login', (request, done) => request.login({ id: 'ada' }, { keepSessionInfo: true }, done))
   route('/logout', (request, done) => request.logout(done))
+  route('/refresh', (request, done) => request.login(request.user, done))
+  route('/restart', (request, done) =>
+    request.session.destroy(() =>
+      request.sessionStore.regenerate(request, () => {
+        request.session.passport = { user: 'ada' }
+        done()
+      }),
+    ),
+  )
+  route('/share', ({ session, sessionStore }, done) => sessionStore.set('shared', session, done))
+  route('/again', (request, done) => request.logout(() => request.login({ id: 'ada' }, done)))
+  route('/rotate', (request, done) =>
+    request.session.regenerate(async () => {
+      await between(request.sessionID)
+      request.session.passport = { user: 'ada' }
+      done()
+    }),
+  )
   route('/flash', ({ session }, done) => {
     Object.assign(session, { passport: { user: 'ada' }, flash: { error: [new Error('wrong code')] } })
     done()
@@ -81,7 +99,11 @@ export function startFastify112(store, options = {}) {
 }
 
 /** A Fastify application with @fastify/session 11.1 and the same routes. */
-export async function startFastify(store, { cookie, ...options } = {}, version = '@fastify/session') {
+export async function startFastify(
+  store,
+  { cookie, between = () => {}, ...options } = {},
+  version = '@fastify/session',
+) {
   const { pass, hold } = gate()
   const web = (await thirdPartyPackage('fastify'))({ forceCloseConnections: true })
   web.register(await thirdPartyPackage('@fastify/cookie'))
@@ -100,6 +122,18 @@ export async function startFastify(store, { cookie, ...options } = {}, version =
     request.session.userId = 'ada'
   })
   route('/logout', ({ session }) => session.destroy())
+  route('/refresh', ({ session }) => session.regenerate(['userId']))
+  route('/again', async (request) => {
+    delete request.session.userId
+    await request.session.save()
+    await request.session.regenerate()
+    request.session.userId = 'ada'
+  })
+  route('/rotate', async (request) => {
+    await request.session.regenerate()
+    await between(request.session.sessionId)
+    request.session.userId = 'ada'
+  })
   route('/reset', ({ session }) => session.regenerate())
   route('/remember', ({ session, query }) => {
     session.options({ maxAge: Number(query.ms) })

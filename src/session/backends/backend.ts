@@ -1,8 +1,5 @@
 import type { TlsOptions } from '../../engines/index.ts'
 
-/** `keysOf` reads up to this many keys at one instant. */
-export const SNAPSHOT_KEYS_MAX = 1_000
-
 export interface BackendOptions {
   readonly timeoutMs: number
   readonly createTables: boolean
@@ -27,7 +24,7 @@ export interface Write {
   readonly indexTtlMs: number | undefined
   /** The user that the session belonged to before this write, if that is another one. */
   readonly formerUser: string | undefined
-  /** True for a tombstone: no write will follow. */
+  /** True for a tombstone: no write that changes the user will follow. */
   readonly isFinal: boolean
   /**
    * For a store at its memory limit that can still be made to write. `force` is for logouts, take-overs and writes that need no

@@ -1,8 +1,9 @@
 import { withoutCredentials } from '../../base/index.ts'
 import { connectDataSets } from '../../kv/internal.ts'
-import { type Backend, type BackendOptions, SNAPSHOT_KEYS_MAX } from './backend.ts'
+import type { Backend, BackendOptions } from './backend.ts'
 
 const DATA_SET = 'fenbu.sessions'
+const PAGE_KEYS = 1_000
 /** Ten years, the longest TTL of a data set. */
 const TTL_MS_MAX = 3_650 * 86_400_000
 
@@ -47,7 +48,7 @@ export function openFenbuBackend(url: string, { timeoutMs, tls }: BackendOptions
       do {
         const page = await entries.list({
           prefix,
-          limit: SNAPSHOT_KEYS_MAX,
+          limit: PAGE_KEYS,
           ...(after !== undefined && { after }),
         })
         keys.push(...page.entries.map(({ key }) => key.slice(prefix.length)))

@@ -1,20 +1,27 @@
 import { EMPTY_BODY } from './fields.ts'
 import type { SessionRecord } from './record.ts'
 
-/** The way in which a session ended. It is the body of the tombstone. */
+/** Lifetime of a tombstone and of a device record, in ms. */
+export const TOMBSTONE_MS = 3_600_000
+
+/** The body of a tombstone. */
 export interface Ending {
-  /** Key of the session that `regenerate` has put in this one's place. */
-  readonly successor?: string
-  /** Origin of the successor, if that belongs to the same user. */
-  readonly origin?: string
+  /** The device that the session belonged to, so that the handle of the session still names it. */
+  readonly device?: string | undefined
+  /** Key under which `Session.regenerate` has stored the fields. A repeated call recognizes its own work by it. */
+  readonly movedTo?: string | undefined
   /** Set if the id was not that of a session, so that a library may store its own record under it again. */
-  readonly isReusable?: true
+  readonly isReusable?: true | undefined
+  /** In a device record, the handles of the device's latest sessions. */
+  readonly handles?: readonly string[] | undefined
 }
 
 /** The cookie of express-session and of @fastify/session always has these two attributes. */
 const FRAMEWORK_COOKIE = /(?:^\{|\n)"cookie":(?=[^\n]*"originalMaxAge":)(?=[^\n]*"path":)/
 
 export function tombstone(retainUntilMs: number, ending: Ending = {}): SessionRecord {
+  // Format 1 has other names for two of the fields.
+  const { device: origin, movedTo: successor, isReusable, handles } = ending
   return {
     createdAtMs: 0,
     lastSeenAtMs: 0,
@@ -22,7 +29,7 @@ export function tombstone(retainUntilMs: number, ending: Ending = {}): SessionRe
     cookieExpiresAtMs: undefined,
     retainUntilMs,
     owner: undefined,
-    body: JSON.stringify(ending),
+    body: JSON.stringify({ successor, origin, isReusable, handles }),
   }
 }
 
@@ -33,15 +40,24 @@ export function isTombstone(record: SessionRecord): boolean {
 /** Empty for a record that is no tombstone, and for a damaged one. */
 export function endingOf(record: SessionRecord | undefined): Ending {
   try {
-    return JSON.parse(record && isTombstone(record) ? record.body : EMPTY_BODY)
+    const { origin, successor, isReusable, handles } = JSON.parse(
+      record && isTombstone(record) ? record.body : EMPTY_BODY,
+    )
+    return { device: origin, movedTo: successor, isReusable, handles }
   } catch {
     return {}
   }
 }
 
-/** The key of the first session in a chain of regenerations by one user. It identifies the device. */
-export function originOf(key: string, record: SessionRecord | undefined): string {
-  return record?.owner?.origin ?? endingOf(record).origin ?? key
+/** The tombstone that replaces any record. An earlier tombstone keeps its device and `movedTo`, and is never shortened. */
+export function endRecord(
+  current: SessionRecord | undefined,
+  retainUntilMs: number,
+  ending: Ending = {},
+): SessionRecord {
+  const { device = ending.device ?? current?.owner?.device, movedTo = ending.movedTo } = endingOf(current)
+  const untilMs = Math.max(current?.retainUntilMs ?? 0, retainUntilMs)
+  return tombstone(untilMs, { device, movedTo, isReusable: ending.isReusable })
 }
 
 /**
@@ -49,6 +65,10 @@ export function originOf(key: string, record: SessionRecord | undefined): string
  * tombstone of one. It has neither a user nor the cookie of a framework.
  */
 export function isLibraryRecord(record: SessionRecord): boolean {
-  if (isTombstone(record)) return endingOf(record).isReusable === true
-  return record.owner === undefined && !FRAMEWORK_COOKIE.test(record.body)
+  return isTombstone(record) ? endingOf(record).isReusable === true : hasLibraryData(record)
+}
+
+/** Like `isLibraryRecord`, for a record whose body holds fields. */
+export function hasLibraryData({ owner, body }: SessionRecord): boolean {
+  return owner === undefined && !FRAMEWORK_COOKIE.test(body)
 }

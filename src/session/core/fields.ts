@@ -91,7 +91,7 @@ export function parseBody(body: string): Record<string, unknown> {
   }
 }
 
-export function diffFields(before: Fields, after: Fields): Patch {
+export function diffFields(before: Fields, after: Fields): Map<string, string | undefined> {
   const patch = new Map<string, string | undefined>()
   for (const [name, json] of after) if (before.get(name) !== json) patch.set(name, json)
   for (const name of before.keys()) if (!after.has(name)) patch.set(name, undefined)

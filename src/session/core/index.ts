@@ -1,10 +1,18 @@
-export { type Ending, endingOf, isLibraryRecord, isTombstone, originOf, tombstone } from './ending.ts'
+export { deviceOf, isActiveDevice, isDeviceRecord, type Login, loginOf, renewDevice } from './device.ts'
+export {
+  type Ending,
+  endingOf,
+  endRecord,
+  isLibraryRecord,
+  isTombstone,
+  TOMBSTONE_MS,
+  tombstone,
+} from './ending.ts'
 export { SESSION_ERRORS, type SessionErrorCode, sessionError } from './errors.ts'
 export {
   applyPatch,
   COOKIE_FIELD,
   diffFields,
-  EMPTY_BODY,
   joinFields,
   type OnLoss,
   type Patch,
@@ -15,4 +23,25 @@ export {
 } from './fields.ts'
 export { GENERATION_PROPERTY, generationIn, generationOf } from './generation.ts'
 export { decodeRecord, encodeRecord, isLive, type SessionRecord } from './record.ts'
-export { newRecord, ownerOf, type Snapshot, snapshotOf, type Timeouts, updateRecord } from './update.ts'
+export {
+  changedFields,
+  isSameSession,
+  mayChangeUser,
+  moveSession,
+  patchSession,
+  putSession,
+  type Rules,
+  replaceGeneration,
+  touchSession,
+  userRemovedBy,
+} from './transitions.ts'
+export {
+  type Change,
+  changeOf,
+  newRecord,
+  ownerOf,
+  type Snapshot,
+  snapshotOf,
+  type Timeouts,
+  updateRecord,
+} from './update.ts'

@@ -10,8 +10,8 @@ export interface Owner {
   readonly sinceMs: number
   /** The user's index lists the session at least until this time. */
   readonly indexedUntilMs: number
-  /** Key of the user's first session on this device, if this one was regenerated from it. */
-  readonly origin?: string | undefined
+  /** Id of the device. Absent in a first session under a new key, where that key is the id. */
+  readonly device?: string | undefined
 }
 
 /** A stored session, or the tombstone of one. Times are in ms since 1970. */
@@ -36,8 +36,8 @@ export function isLive(record: SessionRecord, nowMs: number): boolean {
 export function encodeRecord(record: SessionRecord): string {
   const { createdAtMs, lastSeenAtMs, expiresAtMs, cookieExpiresAtMs = null, retainUntilMs, owner } = record
   const times = `${createdAtMs},${lastSeenAtMs},${expiresAtMs},${retainUntilMs},${cookieExpiresAtMs}`
-  const origin = owner?.origin === undefined ? '' : `,"${owner.origin}"`
-  const user = owner ? `,"${owner.key}",${owner.sinceMs},${owner.indexedUntilMs}${origin}` : ''
+  const device = owner?.device === undefined ? '' : `,"${owner.device}"`
+  const user = owner ? `,"${owner.key}",${owner.sinceMs},${owner.indexedUntilMs}${device}` : ''
   return `[${FORMAT_VERSION},${times}${user}]\n${record.body}`
 }
 
@@ -55,7 +55,7 @@ export function decodeRecord(text: string): SessionRecord {
     key,
     sinceMs,
     indexedUntilMs,
-    origin,
+    device,
   ] = header
   if (typeof version === 'number' && version > FORMAT_VERSION)
     throw sessionError(
@@ -69,14 +69,14 @@ export function decodeRecord(text: string): SessionRecord {
     !(isTime(createdAtMs) && isTime(lastSeenAtMs) && isTime(expiresAtMs) && isTime(retainUntilMs)) ||
     !(cookie === null || isTime(cookie)) ||
     !(hasOwner || key === undefined) ||
-    !(origin === undefined || typeof origin === 'string') ||
+    !(device === undefined || typeof device === 'string') ||
     !(body.startsWith('{') && body.endsWith('}'))
   )
     throw sessionError(
       'SESSION_RECORD_INVALID',
       'the header of a stored session is damaged; destroy the session',
     )
-  const owner = hasOwner ? { key, sinceMs, indexedUntilMs, origin } : undefined
+  const owner = hasOwner ? { key, sinceMs, indexedUntilMs, device } : undefined
   const cookieExpiresAtMs = cookie ?? undefined
   return { createdAtMs, lastSeenAtMs, expiresAtMs, cookieExpiresAtMs, retainUntilMs, owner, body }
 }

@@ -1,4 +1,12 @@
-import { applyPatch, COOKIE_FIELD, type Fields, joinFields, type Patch, splitFields } from './fields.ts'
+import {
+  applyPatch,
+  COOKIE_FIELD,
+  diffFields,
+  type Fields,
+  joinFields,
+  type Patch,
+  splitFields,
+} from './fields.ts'
 import type { Owner, SessionRecord } from './record.ts'
 
 /** Idle timeout of a session that has neither `idleTimeoutMs` nor a cookie with an expiry date. */
@@ -20,6 +28,8 @@ export interface Snapshot {
   readonly cookieExpiresAtMs: number | undefined
   /** The stored body that `fields` was split from, if any. */
   readonly body?: string
+  /** Fields that are saved even if they equal those that the request last saw, because it has assigned them since. */
+  readonly assigned?: readonly string[] | undefined
 }
 
 /** The difference between the session that a request loaded and the one that it saves. */
@@ -27,6 +37,12 @@ export interface Change {
   readonly before: Snapshot
   readonly after: Snapshot
   readonly patch: Patch
+}
+
+export function changeOf(before: Snapshot, after: Snapshot): Change {
+  const patch = diffFields(before.fields, after.fields)
+  if (after.assigned) for (const name of after.assigned) patch.set(name, after.fields.get(name))
+  return { before, after, patch }
 }
 
 export function snapshotOf(record: SessionRecord): Snapshot {

@@ -1,0 +1,40 @@
+import { type Login, loginOf, type Snapshot, snapshotOf } from './core/index.ts'
+import type { Versioned } from './records.ts'
+
+/** One request's knowledge of its session. Each save advances it. */
+export interface View {
+  readonly id: string
+  readonly key: string
+  /** The record as last read or written. Undefined if the request has neither loaded nor saved the session. */
+  stored: Versioned | undefined
+  /** The fields that the request loaded or last saved. They lack what other requests have merged into `stored` since. */
+  seen: Snapshot | undefined
+  /**
+   * The request's earlier logins, also under other ids, the latest last. If it stores one of these users again, it continues
+   * that login, and is refused if the login was revoked.
+   */
+  logins: readonly Login[]
+  /** True from the write of a login until `Writer.confirm` has accepted it. */
+  isUnconfirmed?: boolean
+  /** True for a view without `stored` whose fields are known to come from a stored record. */
+  readonly isDerived?: boolean
+}
+
+export const NO_LOGINS: readonly Login[] = []
+
+/** The fields on which the next patch is based. They are split on first use. */
+export function seenBy(view: View): Snapshot | undefined {
+  view.seen ??= view.stored && snapshotOf(view.stored.record)
+  return view.seen
+}
+
+/** The earlier logins of a request, and its present one. */
+export function loginsOf({ key, stored, logins }: View): readonly Login[] {
+  const present = loginOf(key, stored?.record)
+  return present ? withLogin(logins, present) : logins
+}
+
+/** Adds a login. It replaces an earlier one of its user, so that a long-lived view does not grow. */
+export function withLogin(logins: readonly Login[], login: Login): readonly Login[] {
+  return [...logins.filter(({ userKey }) => userKey !== login.userKey), login]
+}

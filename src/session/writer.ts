@@ -1,0 +1,185 @@
+import { isFenbuError } from '../base/index.ts'
+import {
+  type Ending,
+  endingOf,
+  endRecord,
+  isLive,
+  isTombstone,
+  type Login,
+  loginOf,
+  type SessionRecord,
+  TOMBSTONE_MS,
+} from './core/index.ts'
+import type { Devices } from './devices.ts'
+import type { Problems } from './problems.ts'
+import { type Records, UNREADABLE, type Versioned } from './records.ts'
+import type { Users } from './users.ts'
+import { type View, withLogin } from './view.ts'
+
+/** A transition of `core`. */
+type PureTransition = (current: SessionRecord | undefined, nowMs: number) => SessionRecord | undefined
+
+/** Runs before each attempt to end a session, with the login that the session has. Returns the body of the tombstone. */
+export type EndingOf = (
+  current: SessionRecord | undefined,
+  left: Login | undefined,
+  nowMs: number,
+) => Ending | Promise<Ending>
+
+/** A full store still takes a logout, but not a regeneration. */
+export type Purpose = 'logout' | 'regeneration'
+
+export interface Ended {
+  readonly replaced: SessionRecord | undefined
+  readonly tombstone: SessionRecord
+}
+
+/**
+ * Runs the transitions that a request applies to its session, and adds the steps of a logout and of a login where a transition
+ * changes the user. Every framework writes through it, so none can store a revoked login again. Other writes cost nothing more.
+ */
+export class Writer {
+  readonly #records: Records
+  readonly #users: Users
+  readonly #devices: Devices
+  readonly #problems: Problems
+
+  constructor(records: Records, users: Users, devices: Devices, problems: Problems) {
+    this.#records = records
+    this.#users = users
+    this.#devices = devices
+    this.#problems = problems
+  }
+
+  /** Returns the stored record, or undefined if the write is refused. If `view.isUnconfirmed`, call `confirm` next. */
+  write(
+    view: View,
+    expected: Versioned | undefined,
+    transition: PureTransition,
+  ): Promise<Versioned | undefined> {
+    let left: Login | undefined
+    return this.#records.update(view.key, expected, (current, nowMs) => {
+      const next = transition(current, nowMs)
+      if (next === undefined) return left && this.#markIfEnded(left, current)
+      if (hasSameLogin(current, next)) return next
+
+      return this.#leave(view.key, current, next.owner ? 'regeneration' : 'logout').then((login) => {
+        left = login
+        if (login) view.logins = withLogin(view.logins, login)
+        return this.#enter(view, current, next, nowMs)
+      })
+    })
+  }
+
+  /** Replaces a session by a tombstone. With `retainMs`, that is kept for so long, and stored even in a full store. */
+  end(key: string, purpose: Purpose, retainMs: number | undefined, ending: EndingOf): Promise<Ended> {
+    return this.#records.inOrder(key, async () => {
+      let replaced: SessionRecord | undefined
+      let left: Login | undefined
+      const end = async (current: SessionRecord | undefined, nowMs: number): Promise<SessionRecord> => {
+        if (left) await this.#markIfEnded(left, current)
+        replaced = current
+        left = await this.#leave(key, current, purpose)
+        const body = { device: left?.device, ...(await ending(current, left, nowMs)) }
+        return endRecord(current, nowMs + (retainMs ?? TOMBSTONE_MS), body)
+      }
+
+      const expected = await this.#records.read(key, UNREADABLE)
+      const stored = await this.#records.update(
+        key,
+        expected,
+        end,
+        retainMs === undefined ? undefined : 'force',
+      )
+      return { replaced, tombstone: stored!.record }
+    })
+  }
+
+  /**
+   * Completes a login that was stored, and returns false if it had to be ended. A revocation that ran since the check before the
+   * write may have listed the user's sessions too early to find this one.
+   */
+  async confirm(view: View, record: SessionRecord): Promise<boolean> {
+    const login = loginOf(view.key, record)
+    const isContinued = login && earlierLogin(view, login.userKey)?.device === login.device
+    if (isContinued && !(await this.#isActive(login))) {
+      await this.#records.end(view.key)
+      return false
+    }
+
+    await this.#users.enforceLimit(record)
+    view.isUnconfirmed = false
+    return true
+  }
+
+  /**
+   * Renews the device record before a request ends the session `current` or takes its user out. Returns the login of that session,
+   * if it is live and has one.
+   */
+  async #leave(
+    key: string,
+    current: SessionRecord | undefined,
+    purpose: Purpose,
+  ): Promise<Login | undefined> {
+    const login = loginOf(key, current)
+    if (!current || !login || !isLive(current, this.#records.environment.nowMs())) return undefined
+
+    const handles = [key, this.#users.handleOf(key, current)]
+    try {
+      await this.#devices.renew(login, handles, purpose === 'logout' ? 'force' : 'refuse')
+    } catch (error) {
+      // A full store must still end sessions. Without the record, the request merely cannot log in again.
+      const isRefused = isFenbuError(error) && isFenbuError(error.cause) && isRefusal(error.cause)
+      if (purpose !== 'logout' || !isRefused) throw error
+    }
+    return login
+  }
+
+  /**
+   * A request has renewed the device record, and then lost its write. If a revocation by release 0.2.0 has ended the session, which
+   * leaves neither a mark nor a device in the tombstone, that record came too late for it.
+   */
+  async #markIfEnded(left: Login, current: SessionRecord | undefined): Promise<undefined> {
+    const hasEnded = current === undefined || (isTombstone(current) && endingOf(current).device === undefined)
+    if (hasEnded) await this.#devices.markRevoked(left)
+  }
+
+  /** Gives the user of `next` a device: that of the request's earlier login, unless it was revoked, or else a new one. */
+  async #enter(
+    view: View,
+    current: SessionRecord | undefined,
+    next: SessionRecord,
+    nowMs: number,
+  ): Promise<SessionRecord | undefined> {
+    const { owner } = next
+    if (owner === undefined) return next
+
+    const earlier = earlierLogin(view, owner.key)
+    if (earlier && !(await this.#isActive(earlier))) return undefined
+
+    view.isUnconfirmed = true
+    // A key that was in use may be the id of a revoked device, so a fresh login under it needs another one.
+    const device = earlier?.device ?? (current && this.#records.environment.newDeviceId())
+    return { ...next, owner: { ...owner, device, sinceMs: await this.#users.loginTime(owner.key, nowMs) } }
+  }
+
+  async #isActive(login: Login): Promise<boolean> {
+    const isActive = await this.#devices.isActive(login)
+    if (!isActive) this.#problems.report('revoked')
+    return isActive
+  }
+}
+
+/** False if the step from one record to the next is a login, a logout, or a new session of the same user. */
+export function hasSameLogin(before: SessionRecord | undefined, after: SessionRecord): boolean {
+  if (before?.owner?.key !== after.owner?.key) return false
+  return after.owner === undefined || before?.createdAtMs === after.createdAtMs
+}
+
+function earlierLogin(view: View, userKey: string): Login | undefined {
+  return view.logins.find((login) => login.userKey === userKey)
+}
+
+function isRefusal(error: { readonly code: string }): boolean {
+  return error.code === 'ENGINE_REFUSED' || error.code === 'KV_FULL'
+}
