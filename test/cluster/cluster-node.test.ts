@@ -188,6 +188,8 @@ test('a change may take longer than the idle timeout of its connection', async (
 test('the status shows internal counters only with --verbose, and always in JSON', async () => {
   const group = groupWith([])
   group.ignored.set('a second leader', 3)
+  const bare = group.status
+  group.status = () => ({ ...bare(), epoch: 4, commitIndex: 2 })
   const { address } = await started('a', group)
   const statusWith = (...flags) =>
     fenbu('cluster', 'status', '--url', address, '--timeout-ms', '60000', ...flags)
