@@ -17,7 +17,7 @@ it('an expired ZooKeeper session closes without an error, and releases its conne
   }
   const close = vi.fn()
   const session = new ZooKeeperLockSession(
-    { client, close } as unknown as ZooKeeperEngine,
+    { client, underlyingClient: client, close } as unknown as ZooKeeperEngine,
     '/locks',
     '',
     client.session,

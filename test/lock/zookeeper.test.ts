@@ -34,6 +34,34 @@ it('finds its queue entry again if the creation was never confirmed, and holds t
   expect((await direct.children('/fenbu/locks/lock%3Asku')).children).toEqual([])
 })
 
+it.each([
+  ['the reply to its creation', 1, true],
+  ['its first deletion', 2, false],
+])(
+  'closing removes an entry from a session that another module keeps open, although %s was lost',
+  async (_, lostRequest, isForwarded) => {
+    const engine = await startEmbedded()
+    onTestFinished(() => engine.stop())
+    let requests = 0
+    const isLost = (request) => request.includes('-exclusive-') && ++requests === lostRequest
+    const url = await relay(engine.port, isLost, isForwarded)
+    const other = await openCoordinationEngine(url, { sessionTimeoutMs: 30_000 })
+    onTestFinished(() => other.close())
+    const session = await new ZooKeeperLocks(url, undefined).open(30_000)
+    await other.client.ensure('/fenbu/locks/sku')
+    const entry = { id: '0123456789abcdef', kind: 'exclusive' } as const
+    await Promise.allSettled([session.enqueue('sku', entry)])
+
+    await session.close()
+
+    // One creation and one deletion.
+    const emptied = { childCount: 0, cversion: 2 }
+    await expect.poll(() => other.client.exists('/fenbu/locks/sku').catch(String)).toMatchObject(emptied)
+    expect(other.client.session).toMatchObject({ count: 1 })
+    await expect(session.enqueue('sku', entry)).rejects.toMatchObject({ code: 'LOCK_LOST' })
+  },
+)
+
 it('renews its session while another module has filled their shared client with calls', async () => {
   const engine = await startEmbedded()
   onTestFinished(() => engine.stop())
@@ -127,8 +155,12 @@ it('leaves no watch for a queue entry that was deleted before it could be watche
   expect(engine.server.status().watchCount).toBe(0)
 })
 
-/** A proxy that forwards the request that `cut` selects, and closes the connection before the reply. */
-async function relay(port: number, cut: (request: Buffer) => boolean): Promise<`fenbu://${string}`> {
+/** A proxy that closes the connection at the request that `cut` selects: before its reply, or unless `isForwarded`, before the request. */
+async function relay(
+  port: number,
+  cut: (request: Buffer) => boolean,
+  isForwarded = true,
+): Promise<`fenbu://${string}`> {
   const sockets = new Set<Socket>()
   const server = createServer((inside) => {
     const outside = connectTcp(port, '127.0.0.1')
@@ -142,7 +174,9 @@ async function relay(port: number, cut: (request: Buffer) => boolean): Promise<`
     }
     outside.on('data', (chunk) => inside.write(chunk))
     inside.on('data', (chunk) => {
-      outside.write(chunk, () => cut(chunk) && inside.destroy())
+      const isCut = cut(chunk)
+      if (isCut && !isForwarded) inside.destroy()
+      else outside.write(chunk, () => isCut && inside.destroy())
     })
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

@@ -18,6 +18,11 @@ const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
 export interface ZooKeeperEngine extends Engine {
   /** This engine's handle of the shared client. Closing it closes this engine only. */
   readonly client: CoordinationClient
+  /**
+   * The shared client itself, whose session lasts until its last user has closed. A user that has closed needs it to
+   * delete its ephemeral nodes.
+   */
+  readonly underlyingClient: CoordinationClient
 }
 
 interface SharedConnection {
@@ -55,10 +60,12 @@ class SharedZooKeeper implements ZooKeeperEngine {
   readonly name = 'zookeeper'
   readonly url: string
   readonly client: CoordinationClient
+  readonly underlyingClient: CoordinationClient
 
   constructor(completeUrl: string, connection: SharedConnection) {
     this.url = withoutCredentials(completeUrl)
     this.client = sharedClient(connection.client, () => release(connection))
+    this.underlyingClient = connection.client
   }
 
   async ready(options: EngineCallOptions = {}): Promise<void> {

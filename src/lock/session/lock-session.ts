@@ -89,6 +89,6 @@ export interface LockSession {
    * reconnected. Absent if `ttlMs` never changes.
    */
   onMove?(listener: () => void): void
-  /** Removes all entries of the session. Never rejects: entries that cannot be removed expire. */
+  /** Removes all entries of the session. Never rejects: entries that cannot be removed now expire, or are removed in the background. */
   close(): Promise<void>
 }

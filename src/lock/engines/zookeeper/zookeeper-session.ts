@@ -1,8 +1,10 @@
 import { hostname } from 'node:os'
-import { isFenbuError, unlessCode } from '../../../base/index.ts'
+import { abortable, BackgroundTask, isFenbuError, unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient, ZooKeeperEngine } from '../../../engines/index.ts'
+import { TaskLog } from '../../../telemetry/index.ts'
 import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
 import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import { NODE_WORLD, taskWorldOf } from '../../world.ts'
 import { firstOf } from '../first-event.ts'
 import { entriesOf, folderOf, type NodeEntry, nodePrefix } from './layout.ts'
 import { NodeWatches } from './node-watches.ts'
@@ -14,6 +16,14 @@ const EMPTY: Uint8Array = new Uint8Array(0)
  * deletes them.
  */
 const FOLDERS_MAX = 5
+/** First backoff after a closed session has failed to remove its entries, in ms. It grows to the session's timeout. */
+const REMOVAL_BACKOFF_MS = 100
+
+interface OwnEntry {
+  readonly folder: string
+  /** Undefined while the outcome of the creation is unknown. */
+  path: string | undefined
+}
 
 /**
  * The standard ZooKeeper lock recipe: entries are ephemeral sequential znodes under the container znode of their queue.
@@ -26,11 +36,12 @@ export class ZooKeeperLockSession implements LockSession {
   readonly #root: string
   readonly #id: bigint
   readonly #watches: NodeWatches
-  /** Path of each own entry; undefined while the outcome of its creation is unknown. */
-  readonly #own = new Map<string, string | undefined>()
+  /** The entries that may exist, by id. */
+  readonly #own = new Map<string, OwnEntry>()
   /** The data of each entry, for `fenbu locks`. No client depends on it. */
   readonly #process = new TextEncoder().encode(`${hostname()}:${process.pid}`)
   #ttlMs: number
+  #isClosed = false
   #ended: (reason: Error) => void = () => {}
 
   constructor(
@@ -60,8 +71,9 @@ export class ZooKeeperLockSession implements LockSession {
 
   async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
     const folder = folderOf(this.#root, queue)
-    if (this.#own.has(entry.id)) {
-      const found = await this.#find(folder, entry.id)
+    const own = this.#own.get(entry.id)
+    if (own !== undefined) {
+      const found = await find(this.#client(), entry.id, own)
       if (found !== undefined) return found
     }
     for (let attempt = 0; attempt < FOLDERS_MAX; attempt++) {
@@ -90,17 +102,13 @@ export class ZooKeeperLockSession implements LockSession {
   }
 
   async markGranted(_queue: string, { id }: QueueEntry): Promise<void> {
-    const path = this.#own.get(id)
+    const path = this.#own.get(id)?.path
     if (path !== undefined && this.#isAlive)
       await unlessCode(this.#client().set(path, this.#process), 'COORDINATION_NO_NODE')
   }
 
-  async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
-    if (!this.#own.has(id) || !this.#isAlive) return
-    if (this.#own.get(id) === undefined) await this.#find(folderOf(this.#root, queue), id)
-    const path = this.#own.get(id)
-    if (path !== undefined) await unlessCode(this.#client().delete(path), 'COORDINATION_NO_NODE')
-    this.#own.delete(id)
+  dequeue(_queue: string, { id }: QueueEntry): Promise<void> {
+    return this.#remove(id)
   }
 
   async renew(): Promise<void> {
@@ -123,19 +131,45 @@ export class ZooKeeperLockSession implements LockSession {
     const unsubscribe = this.#engine.client.onState(() => (this.#isAlive ? listener() : unsubscribe()))
   }
 
+  /** Other modules may share the ZooKeeper session and keep it open, so the entries do not expire and must be deleted. */
   async close(): Promise<void> {
-    const paths = [...this.#own.values()].filter((path) => path !== undefined)
-    this.#own.clear()
-    // The session may be shared and stay open, so its znodes are deleted explicitly.
-    const deleting = Promise.allSettled(this.#isAlive ? paths.map((path) => this.#client().delete(path)) : [])
-    if (this.#engine.client.state === 'connected') await deleting
+    this.#isClosed = true
+    const removing = this.#removeAll().catch(() => this.#removeInBackground())
+    if (this.#engine.client.state === 'connected') await removing
     await this.#engine.close()
+  }
+
+  /** Repeats the removal until it succeeds or the ZooKeeper session has ended. */
+  #removeInBackground(): void {
+    const task = new BackgroundTask(taskWorldOf(NODE_WORLD), {
+      run: (signal) => abortable(this.#removeAll(), signal),
+      timeoutMs: this.#ttlMs,
+      backoffMs: REMOVAL_BACKOFF_MS,
+      backoffMsMax: this.#ttlMs,
+      reporter: new TaskLog('removal of the entries of a closed lock session'),
+    })
+    task.wake()
+  }
+
+  async #removeAll(): Promise<void> {
+    await Promise.all([...this.#own.keys()].map((id) => this.#remove(id)))
+  }
+
+  /** Also works after `close`. */
+  async #remove(id: string): Promise<void> {
+    const client = this.#engine.underlyingClient
+    const own = this.#own.get(id)
+    if (own === undefined || client.state === 'closed' || client.session?.id !== this.#id) return
+    if (own.path === undefined) await find(client, id, own)
+    if (own.path !== undefined) await unlessCode(client.delete(own.path), 'COORDINATION_NO_NODE')
+    this.#own.delete(id)
   }
 
   /** Pipelines the create and the listing. Returns undefined if the parent does not exist. */
   async #create(folder: string, entry: QueueEntry): Promise<Enqueued | undefined> {
     const client = this.#client()
-    this.#own.set(entry.id, undefined)
+    const own: OwnEntry = { folder, path: undefined }
+    this.#own.set(entry.id, own)
     const creating = client.create(nodePrefix(folder, entry), this.#process, { mode: 'ephemeral-sequential' })
     // Deferred behind all creates of this tick: a fenbu server delays a write that has many reads ahead of it, which
     // costs another fsync.
@@ -147,7 +181,7 @@ export class ZooKeeperLockSession implements LockSession {
       if (isFenbuError(created.reason, 'COORDINATION_NO_NODE')) return undefined
       throw created.reason
     }
-    this.#own.set(entry.id, created.value.path)
+    own.path = created.value.path
     const { children } = listed.status === 'fulfilled' ? listed.value : await client.children(folder)
     return { entries: entriesOf(folder, children), token: created.value.stat.czxid }
   }
@@ -166,22 +200,8 @@ export class ZooKeeperLockSession implements LockSession {
     }
   }
 
-  /** Looks for an entry whose create got no reply. */
-  async #find(folder: string, id: string): Promise<Enqueued | undefined> {
-    const client = this.#client()
-    // The client may have reconnected to a server that has not applied the create yet.
-    await client.sync(folder)
-    const listed = await unlessCode(client.children(folder), 'COORDINATION_NO_NODE')
-    const entries = entriesOf(folder, listed?.children ?? [])
-    const path = entries.find((entry) => entry.id === id)?.path
-    const stat = path && (await client.exists(path))
-    if (!stat) return undefined
-    this.#own.set(id, path)
-    return { entries, token: stat.czxid }
-  }
-
   get #isAlive(): boolean {
-    return this.#engine.client.session?.id === this.#id
+    return !this.#isClosed && this.#engine.client.session?.id === this.#id
   }
 
   /**
@@ -196,4 +216,17 @@ export class ZooKeeperLockSession implements LockSession {
   #expiredError(): Error {
     return lockError('LOCK_LOST', `${this.#engine.url}: the session 0x${this.#id.toString(16)} has expired`)
   }
+}
+
+/** Looks for an entry whose create got no reply, and records its path. */
+async function find(client: CoordinationClient, id: string, own: OwnEntry): Promise<Enqueued | undefined> {
+  // The client may have reconnected to a server that has not applied the create yet.
+  await client.sync(own.folder)
+  const listed = await unlessCode(client.children(own.folder), 'COORDINATION_NO_NODE')
+  const entries = entriesOf(own.folder, listed?.children ?? [])
+  const path = entries.find((entry) => entry.id === id)?.path
+  const stat = path && (await client.exists(path))
+  if (!stat) return undefined
+  own.path = path
+  return { entries, token: stat.czxid }
 }
