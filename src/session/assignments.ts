@@ -15,23 +15,46 @@ export function watchAssignments(data: object, skipped: readonly string[] = []):
     Object.defineProperty(data, name, {
       get: () => value,
       set(this: object, assigned: unknown) {
-        Object.defineProperty(this, name, {
-          value: assigned,
-          writable: true,
-          enumerable: true,
-          configurable: true,
-        })
+        setPlain(this, name, assigned)
       },
     })
   }
 }
 
+/**
+ * Watches `holder.data` from its next use. Most objects are not used after their save, and accessors for all their fields would
+ * take half as long as the load and the save together.
+ */
+export function watchFromNextUse(holder: { data: object }): void {
+  const { data } = holder
+  if (isWatched(data)) {
+    watchAssignments(data)
+    return
+  }
+  Object.defineProperty(holder, 'data', {
+    get() {
+      setPlain(holder, 'data', data)
+      watchAssignments(data)
+      return data
+    },
+    set: (assigned) => setPlain(holder, 'data', assigned),
+  })
+}
+
 /** The names, as JSON, of the fields that were assigned since `watchAssignments`. Undefined if `data` is not watched. */
 export function assignedIn(data: object, skipped: readonly string[] = []): string[] | undefined {
-  if ((data as { [INSPECT]?: unknown })[INSPECT] !== inspectValues) return undefined
+  if (!isWatched(data)) return undefined
   return Object.keys(data)
     .filter((name) => !skipped.includes(name) && Object.getOwnPropertyDescriptor(data, name)!.writable)
     .map((name) => JSON.stringify(name))
+}
+
+function isWatched(data: object): boolean {
+  return (data as { [INSPECT]?: unknown })[INSPECT] === inspectValues
+}
+
+function setPlain(object: object, name: string, value: unknown): void {
+  Object.defineProperty(object, name, { value, writable: true, enumerable: true, configurable: true })
 }
 
 function inspectValues(this: object): object {

@@ -272,14 +272,17 @@ export class SessionStore extends Emitter {
     return callback ? undefined : writing
   }
 
-  async #save(repository: Repository, view: View, session: Foreign): Promise<boolean> {
+  #save(repository: Repository, view: View, session: Foreign): Promise<boolean> {
     this.#remember(session, view)
     const snapshot = this.#snapshotOf(view.id, session, seenBy(view))
-    if (!opensSocket(requestOf(session))) return await repository.save(view, snapshot)
+    if (!opensSocket(requestOf(session))) return repository.save(view, snapshot)
 
-    const isSaved = await repository.save(view, { ...snapshot, assigned: assignedIn(session, NOT_FIELDS) })
-    if (isSaved) watchAssignments(session, NOT_FIELDS)
-    return isSaved
+    return repository
+      .save(view, { ...snapshot, assigned: assignedIn(session, NOT_FIELDS) })
+      .then((isSaved) => {
+        if (isSaved) watchAssignments(session, NOT_FIELDS)
+        return isSaved
+      })
   }
 
   #remember(session: Foreign, view: View): void {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { checkRecord, isFenbuError } from '../base/index.ts'
-import { assignedIn, watchAssignments } from './assignments.ts'
+import { assignedIn, watchFromNextUse } from './assignments.ts'
 import {
   changedFields,
   changeOf,
@@ -69,7 +69,7 @@ export class Session<Data extends object = SessionData> {
    */
   async save(): Promise<boolean> {
     const isSaved = await this.saveLast()
-    if (isSaved) watchAssignments(this.data)
+    if (isSaved) watchFromNextUse(this)
     return isSaved
   }
 
@@ -86,7 +86,7 @@ export class Session<Data extends object = SessionData> {
     if (this.#pending !== undefined) return this.regenerate()
 
     const view = this.#view
-    const snapshot = { ...this.#snapshot(), assigned: assignedIn(this.data) }
+    const snapshot = this.#snapshot()
     const isSaved = await this.#run((repository) => repository.save(view, snapshot))
     if (!isSaved && view === this.#view) this.#hasEnded = true
     return isSaved
@@ -154,7 +154,13 @@ export class Session<Data extends object = SessionData> {
 
   #snapshot(isRegenerated = false): Snapshot {
     checkRecord('session', 'data', this.data, 'an object')
-    return { fields: serializeFields(this.data), cookieExpiresAtMs: this.#cookieExpiry(isRegenerated) }
+    // In a regeneration, only a changed field may count as a login.
+    const assigned = isRegenerated ? undefined : assignedIn(this.data)
+    return {
+      fields: serializeFields(this.data),
+      cookieExpiresAtMs: this.#cookieExpiry(isRegenerated),
+      assigned,
+    }
   }
 
   #cookieExpiry(isRegenerated: boolean): number | undefined {
