@@ -155,6 +155,12 @@ class Scenario {
       for (const envelope of this.#take(from!, to))
         this.#lines.push(`${envelope.from} -x ${envelope.to} ${envelope.text}`)
     },
+    /** `overtake n1 n2`: delivers only the newest message on that link. */
+    overtake: ([from, to]) => {
+      const envelopes = this.#take(from!, to)
+      this.#envelopes.push(...envelopes.slice(0, -1))
+      this.#deliver(envelopes.at(-1)!)
+    },
     /** `repeat n1 n2`: delivers the messages on that link, and keeps them in flight. */
     repeat: ([from, to]) => {
       const envelopes = this.#take(from!, to)

@@ -71,6 +71,7 @@ export class Leader {
 
   tick(out: RaftOutput): void {
     const { clock, options } = this.#state
+    this.replication.repeatRound(out)
     if (clock.monotonicMs - this.replication.heartbeatSentMs >= options.heartbeatMs) this.#heartbeat(out)
     this.replication.self.lastAckMs = clock.awakeMs
     // Check quorum (§6.2): the majority may have elected another leader that this node cannot reach.

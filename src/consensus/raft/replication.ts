@@ -1,5 +1,5 @@
 import { assert } from '../../base/index.ts'
-import { fitting } from '../common/entry-log.ts'
+import { entryBytes, fitting } from '../common/entry-log.ts'
 import type { About } from '../common/log-state.ts'
 import { reachedByQuorum } from '../common/quorum.ts'
 import type { NodeId } from '../members.ts'
@@ -8,6 +8,9 @@ import { allMembers, votingGroups } from './membership/configuration.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
 import { Progress } from './progress.ts'
 import type { RaftMessage, RaftMessageOf } from './wire/messages.ts'
+
+/** Largest entry that a probe carries. */
+const PROBE_ENTRY_BYTES_MAX = 64 * 1024
 
 export type AppendEntriesResponse = Extract<
   RaftMessage,
@@ -29,6 +32,7 @@ export class Replication {
   #peers: readonly Progress[] = []
   #groups: readonly (readonly Progress[])[] = []
   #round = 0
+  #repeatedRound = 0
   #heartbeatSentMs = Number.NEGATIVE_INFINITY
 
   constructor(
@@ -99,8 +103,35 @@ export class Replication {
     this.#heartbeatSentMs = this.#state.clock.monotonicMs
     this.self.round = this.#round
     for (const peer of this.#peers) {
-      peer.probeAgain()
+      // An unanswered probe is repeated without its entries, which may still be on their way. Once they are compacted,
+      // the peer needs a snapshot instead.
+      if (peer.nextIndex <= this.#state.log.baseIndex) peer.probeAgain()
       if (!this.sendPending(peer, out)) this.#send(peer, [], out)
+    }
+  }
+
+  /**
+   * Repeats the current round, once, to each peer whose heartbeat is unanswered and may be waiting behind entries. The
+   * repetition names index 0, where all logs match, so it may overtake those entries without being rejected (ADR 0061).
+   */
+  repeatRound(out: RaftOutput): void {
+    const round = this.#round
+    if (this.#repeatedRound === round) return
+    this.#repeatedRound = round
+
+    const { term } = this.#state
+    for (const peer of this.#peers) {
+      const isIdle = peer.state === 'replicate' && !peer.hasInflight
+      if (isIdle || peer.round === round) continue
+      out.sendNow(peer.id, {
+        type: 'AppendEntries',
+        term,
+        prevLogIndex: 0,
+        prevLogTerm: 0,
+        leaderCommit: 0,
+        round,
+        entries: [],
+      })
     }
   }
 
@@ -190,7 +221,7 @@ export class Replication {
 
   fingerprint(about: About): string {
     for (const peer of this.#peers) about(peer.id, peer.fingerprint())
-    return `${this.#round} ${this.self.matchIndex}`
+    return `${this.#round} ${this.#repeatedRound === this.#round} ${this.self.matchIndex}`
   }
 
   clone(state: NodeState): Replication {
@@ -200,6 +231,7 @@ export class Replication {
       this.#peers.map((peer) => peer.clone()),
     )
     copy.#round = this.#round
+    copy.#repeatedRound = this.#repeatedRound
     copy.#heartbeatSentMs = this.#heartbeatSentMs
     return copy
   }
@@ -217,8 +249,13 @@ export class Replication {
     else peer.probe(Math.min(prevLogIndex, this.#state.log.lastAtMost(hintIndex, hintTerm) + 1))
   }
 
-  #send(peer: Progress, entries: readonly Entry[], out: RaftOutput): void {
+  #send(peer: Progress, pending: readonly Entry[], out: RaftOutput): void {
     const { term, commitIndex, log } = this.#state
+    // The entries of a probe may be rejected or sent again, so a large one waits until the probe is answered.
+    const isLargeProbe =
+      peer.state === 'probe' && pending.some((entry) => entryBytes(entry) > PROBE_ENTRY_BYTES_MAX)
+    const entries = isLargeProbe ? [] : pending
+
     // A follower that is behind the log base rejects this message, which shows that it needs a snapshot.
     const prevLogIndex =
       entries.length > 0 ? entries[0]!.index - 1 : Math.max(peer.nextIndex - 1, log.baseIndex)

@@ -142,7 +142,7 @@ export const figure8OverwrittenScene: RaftScene = figure8(0, {
 export const figure8CommittedScene: RaftScene = figure8(PAUSE_MS / 2, {
   committed: ({ nodes }) => nodes[N1]!.commitIndex === 3,
   refused: ({ nodes }) => nodes[N5]!.votes.length === 2,
-  kept: (frame) => frame.nodes[N1]!.role !== 'down' && allCommit('a')(frame),
+  kept: (frame) => frame.nodes[N1]!.commitIndex === 4 && allCommit('a')(frame),
 })
 
 /**

@@ -83,3 +83,13 @@ export type RaftMessageOf<Type extends RaftMessageType> = MessageFrom<
 >
 
 export type RaftMessage = { [Type in RaftMessageType]: RaftMessageOf<Type> }[RaftMessageType]
+
+/**
+ * True for a message that a host may send ahead of entries that wait for the network. Raft is safe in any order; the other
+ * messages keep theirs because a follower rejects an AppendEntries that arrives before its predecessor, and must have the
+ * leader's last commit index when it gets TimeoutNow.
+ */
+export function mayOvertake(message: RaftMessage): boolean {
+  if (message.type === 'AppendEntries') return message.prevLogIndex === 0 && message.entries.length === 0
+  return message.type !== 'TimeoutNow'
+}
