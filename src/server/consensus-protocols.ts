@@ -1,7 +1,13 @@
 import type { MessageCodec } from '../cluster/peers/index.ts'
 import type { Entry, LogOptions, Members, NodeId, RecoveredState, ReplicatedLog } from '../consensus/index.ts'
 import { encodeBallots, MultiPaxos, multiPaxosCodec } from '../consensus/multi-paxos/index.ts'
-import { decodeRaftMessage, encodeHardState, encodeRaftMessage, Raft } from '../consensus/raft/index.ts'
+import {
+  decodeRaftMessage,
+  encodeHardState,
+  encodeRaftMessage,
+  mayOvertake,
+  Raft,
+} from '../consensus/raft/index.ts'
 import { encodeZabEpochs, Zab, zabCodec } from '../consensus/zab/index.ts'
 import type { ConsensusName } from './cluster-options.ts'
 
@@ -25,7 +31,7 @@ export interface ConsensusProtocol {
 export const CONSENSUS_PROTOCOLS: Readonly<Record<ConsensusName, ConsensusProtocol>> = {
   raft: {
     hasFixedMembers: false,
-    codec: { encode: encodeRaftMessage, decode: decodeRaftMessage },
+    codec: { encode: encodeRaftMessage, decode: decodeRaftMessage, mayOvertake },
     createLog: ({ firstMembers, ...setup }, recovered) =>
       new Raft({ ...setup, ...(firstMembers && { firstMembers }) }, recovered),
     stateAfter: ({ epoch, index }, members) =>

@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const STORIES = ['test/cluster/stories.sim.test.ts']
+const SLOW_LINKS = ['test/cluster/slow-links.sim.test.ts']
 const PEERS = ['test/cluster/peers.test.ts']
 const ADMISSION = ['test/cluster/admission.sim.test.ts']
 
@@ -260,6 +261,42 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: 'if (index >',
     why: 'After a crash entries of the old log would follow the state of the new one.',
     tests: ['test/storage/snapshot-arrival.sim.test.ts'],
+  },
+  {
+    id: 'cluster: a late heartbeat is not repeated',
+    file: 'src/consensus/raft/leader.ts',
+    find: 'this.replication.repeatRound(out)',
+    replace: '',
+    why: 'Heartbeats would wait behind a large entry, and the followers would elect another leader.',
+    tests: SLOW_LINKS,
+    title: '16 MiB are committed',
+  },
+  {
+    id: 'cluster: data links have no send window',
+    file: 'src/cluster/peers/connection/peer-link.ts',
+    find: "if (this.#kind === 'bulk') outbound.pace(this.#world.clock)",
+    replace: '',
+    why: 'Entries would fill the queue of a router, and the lease would expire while its renewals wait there.',
+    tests: SLOW_LINKS,
+    title: 'leave the lease without a gap',
+  },
+  {
+    id: 'cluster: a probe carries a large entry',
+    file: 'src/consensus/raft/replication.ts',
+    find: 'isLargeProbe ? [] : pending',
+    replace: 'pending',
+    why: 'The answer to a heartbeat that overtakes the probe would make the leader send the entry again.',
+    tests: SLOW_LINKS,
+    title: 'do not repeat a large entry',
+  },
+  {
+    id: 'cluster: heartbeats are sent while the data link is down',
+    file: 'src/cluster/peers/connection/member-links.ts',
+    find: '!this.link(dataLink)?.isOpen || ',
+    replace: '',
+    why: 'A leader that cannot replicate would never be replaced.',
+    tests: SLOW_LINKS,
+    title: 'loses its leadership',
   },
   {
     id: 'cluster: the disconnect of a peer is not reported',

@@ -115,6 +115,32 @@ it.each(releasesSince('cb9c403'))(
   },
 )
 
+it('a released and a current member replicate large entries to each other, whichever leads', async () => {
+  const { addresses, upgrade } = await startReleasedCluster(LATEST_RELEASE)
+  await upgrade([0])
+  const ask = (at, request) => askServer(addresses[at], request, { timeoutMs: 60_000 })
+  const groupsAt = async (at) => (await ask(at, { ask: 'report' })).groups
+  const { connect } = await importFrom(CURRENT, 'fenbu/coordination')
+
+  for (const leader of [0, 1]) {
+    const { nodeId } = await ask(leader, { ask: 'report' })
+    await expect.poll(() => ask(leader, { ask: 'transfer', node: nodeId })).toBeDefined()
+    for (const [at, address] of addresses.entries()) {
+      await using mq = (await importFrom(CURRENT, 'fenbu/mq')).connect(`fenbu://${address}`)
+      await mq.queue('documents').send('x'.repeat(5_000_000), { timeoutMs: 60_000 })
+      await using tree = await connect(`zookeeper://${address}`)
+      await tree.create(`/${leader}-${at}`, new Uint8Array(900_000))
+    }
+
+    const progressAt = async (at) =>
+      (await groupsAt(at)).map(({ name, leader, appliedIndex }) => [name, leader, appliedIndex])
+    await expect
+      .poll(async () => new Set((await Promise.all([0, 1, 2].map(progressAt))).map(String)).size)
+      .toBe(1)
+    expect((await groupsAt(leader)).find(({ name }) => name === 'mq').leader).toBe(nodeId)
+  }
+})
+
 it.each(releasesSince('cb9c403'))(
   'a member that an interrupted add of %s left as a learner of the broker votes after the upgrade',
   async (release) => {

@@ -22,7 +22,7 @@ export interface ListenerStatistics {
   readonly ended: ReadonlyMap<string, number>
 }
 
-/** Sockets above the limits for services with `acceptReserved`: two links of each member, and operators' commands. */
+/** Sockets above the limits for services with `acceptReserved`: seven links of each member, and operators' commands. */
 const RESERVED_SOCKETS = 64
 
 /** Turns accepted sockets into connections: admission control, TLS handshake and protocol detection. */

@@ -120,16 +120,20 @@ export class ApReplica {
       onFailure,
     })
     await ap.#replica.readBarrier()
-    ap.#group = cluster?.peers.group(AP_STREAM, {
-      message: (from, payload) => {
-        const message = decodeApMessage(payload)
-        // A server sends these messages only to its members, so this one was added again.
-        if (ap.#removal.has(from) && !cluster.peers.removedBy().includes(from)) ap.#removal.withdraw(from)
-        ap.#antiEntropy.step({ type: 'message', nowMs: ap.#nowMs, from, message }, ap.#out)
-        ap.#resumeWrites()
+    ap.#group = cluster?.peers.group(
+      AP_STREAM,
+      {
+        message: (from, payload) => {
+          const message = decodeApMessage(payload)
+          // A server sends these messages only to its members, so this one was added again.
+          if (ap.#removal.has(from) && !cluster.peers.removedBy().includes(from)) ap.#removal.withdraw(from)
+          ap.#antiEntropy.step({ type: 'message', nowMs: ap.#nowMs, from, message }, ap.#out)
+          ap.#resumeWrites()
+        },
+        request: () => undefined,
       },
-      request: () => undefined,
-    })
+      AP_STREAM,
+    )
     ap.#openedMs = ap.#nowMs
     ap.#tick()
     return ap

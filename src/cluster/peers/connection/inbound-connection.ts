@@ -1,5 +1,5 @@
 import type { FenbuError } from '../../../base/index.ts'
-import { copyOf } from '../../../bytes/index.ts'
+import { ByteWriter, copyOf } from '../../../bytes/index.ts'
 import type { Connection, ConnectionHandler } from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
 import { challengeResponse, checkPeer } from './credentials.ts'
@@ -17,6 +17,8 @@ import {
 
 /** Longest string or nonce in a hello. These fields are retained for every peer that connects. */
 const FIELD_LENGTH_MAX = 255
+/** Longest frame that may arrive in fragments, several times the largest log entry. */
+const FRAGMENTED_BYTES_MAX = 16 * 2 ** 20
 
 /** The remote side of an inbound connection: a node, or an admin client. */
 export interface InboundPeer {
@@ -34,7 +36,7 @@ export interface InboundHandler {
   /** Called when a connection is closed because of what the peer sent. */
   refused(code: string): void
   /** Called when an open connection has closed, after all of its frames were delivered. */
-  disconnected(peer: InboundPeer, connection: Connection): void
+  disconnected(peer: InboundPeer): void
 }
 
 /**
@@ -49,6 +51,8 @@ export class InboundConnection implements ConnectionHandler {
   #hello: PeerFrameOf<'hello'> | undefined
   #expectedProof: Uint8Array = new Uint8Array(0)
   #peer: InboundPeer = { kind: 'admin', nodeId: '' }
+  /** The beginning of a frame that arrives in fragments. */
+  #fragments: ByteWriter | undefined
 
   constructor(connection: Connection, self: LocalPeer, handler: InboundHandler, idleTimeoutMs: number) {
     this.#connection = connection
@@ -81,7 +85,7 @@ export class InboundConnection implements ConnectionHandler {
 
   /** Does not destroy the socket: the last frame to the peer may still be unsent. */
   closed(): void {
-    if (this.#state === 'open') this.#handler.disconnected(this.#peer, this.#connection)
+    if (this.#state === 'open') this.#handler.disconnected(this.#peer)
   }
 
   #onHello(hello: PeerFrameOf<'hello'>): void {
@@ -135,10 +139,28 @@ export class InboundConnection implements ConnectionHandler {
     if (frame.type === 'message' && peer.kind !== 'admin')
       this.#handler.message(peer, frame.group, copyOf(frame.payload))
     else if (frame.type === 'request') this.#answer(frame)
+    else if (frame.type === 'fragment' && peer.kind === 'bulk') this.#assemble(frame)
     else if (frame.type === 'ping') {
       this.#handler.pinged(peer, frame.written)
       this.#write({ type: 'pong' })
     } else throw unexpected(frame, `${peer.kind === 'admin' ? 'open for admin requests' : 'open'}`)
+  }
+
+  #assemble({ isLast, bytes }: PeerFrameOf<'fragment'>): void {
+    this.#fragments ??= new ByteWriter()
+    if (this.#fragments.length + bytes.length > FRAGMENTED_BYTES_MAX)
+      throw clusterError(
+        'CLUSTER_PROTOCOL_VIOLATION',
+        `a fragmented frame is longer than ${FRAGMENTED_BYTES_MAX} bytes`,
+      )
+    this.#fragments.bytes(bytes)
+    if (isLast === 0) return
+
+    const whole = this.#fragments.view()
+    this.#fragments = undefined
+    const frame = readPeerFrame(whole, 0, whole.length)
+    if (frame.type !== 'message' && frame.type !== 'request') throw unexpected(frame, 'assembling fragments')
+    this.#dispatch(frame)
   }
 
   #answer({ id, group, payload }: PeerFrameOf<'request'>): void {

@@ -113,9 +113,9 @@ export class KnownNodes {
       )
   }
 
-  /** True if `connection` is the one over which the node currently sends log messages. */
-  isLogConnectionOf(nodeId: string, connection: Connection): boolean {
-    return this.#nodes.get(nodeId)?.connection === connection
+  /** True if the latest connection of the node's main link has closed. */
+  isDisconnected(nodeId: string): boolean {
+    return this.#nodes.get(nodeId)?.connection.closed === true
   }
 
   recordWritten(nodeId: string, written: number): void {

@@ -1,9 +1,10 @@
-import type { FenbuError, Random } from '../../../base/index.ts'
+import type { Clock, FenbuError, Random } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../bytes/index.ts'
 import type { Connection, ConnectionHandler } from '../../../host/index.ts'
 import { CLUSTER_ERRORS, type ClusterErrorCode, clusterError } from '../../errors.ts'
 import { challengeResponse, checkPeer, NONCE_BYTES, type PeerCredentials } from './credentials.ts'
 import type { NodeIdentity } from './node-identity.ts'
+import { PacedWriter } from './paced-writer.ts'
 import {
   CONNECTION_KINDS,
   type ConnectionKind,
@@ -53,6 +54,7 @@ export class OutboundConnection implements ConnectionHandler {
   #isDraining = false
   #state: 'greeting' | 'proving' | 'open' | 'closed' = 'greeting'
   #peer: PeerFrameOf<'welcome'> | undefined
+  #paced: PacedWriter | undefined
 
   constructor(connection: Connection, kind: ConnectionKind, local: LocalPeer, owner: OutboundOwner) {
     this.#connection = connection
@@ -79,12 +81,24 @@ export class OutboundConnection implements ConnectionHandler {
     this.#write(this.#hello)
   }
 
+  /** Keeps the connection's data from queueing in the network. Call it when the connection has opened. */
+  pace(clock: Clock): void {
+    this.#paced = new PacedWriter({
+      connection: this.#connection,
+      clock,
+      mayFragment: this.#peer!.version >= PEER_VERSION.FRAGMENTS,
+      writePing: () => this.#writePing(),
+    })
+    // The first round trip is measured before any data can delay it.
+    this.#paced.ping()
+  }
+
   get isOpen(): boolean {
     return this.#state === 'open'
   }
 
   get queuedBytes(): number {
-    return this.#connection.unsentBytes
+    return this.#connection.unsentBytes + (this.#paced?.waitingBytes ?? 0)
   }
 
   get outstanding(): number {
@@ -92,13 +106,13 @@ export class OutboundConnection implements ConnectionHandler {
   }
 
   message(group: string, payload: Uint8Array): void {
-    this.#write({ type: 'message', group, payload })
+    this.#writeData({ type: 'message', group, payload })
   }
 
   request(group: string, payload: Uint8Array, answered: AnswerListener): void {
     const id = this.#nextRequest++
     this.#requests.set(id, answered)
-    this.#write({ type: 'request', id, group, payload })
+    this.#writeData({ type: 'request', id, group, payload })
   }
 
   flush(): void {
@@ -106,17 +120,23 @@ export class OutboundConnection implements ConnectionHandler {
   }
 
   ping(): void {
-    this.#write({ type: 'ping', written: this.#local.written() })
+    if (this.#paced) this.#paced.ping()
+    else this.#writePing()
   }
 
   close(): void {
+    this.#paced?.writeAll()
     this.#connection.end()
+  }
+
+  destroy(): void {
+    this.#connection.destroy()
   }
 
   /** Closes once all requests are answered. The idle timeout still applies. */
   drain(): void {
     this.#isDraining = true
-    if (this.#requests.size === 0) this.#connection.end()
+    if (this.#requests.size === 0) this.close()
   }
 
   frame(bytes: Uint8Array, start: number, end: number): void {
@@ -125,7 +145,8 @@ export class OutboundConnection implements ConnectionHandler {
     if (this.#state === 'greeting' && frame.type === 'welcome') this.#prove(frame)
     else if (this.#state === 'proving' && frame.type === 'ready') this.#open()
     else if (this.#state === 'open' && frame.type === 'answer') this.#answered(frame)
-    else if (this.#state !== 'open' || frame.type !== 'pong') throw unexpected(frame, this.#state)
+    else if (this.#state === 'open' && frame.type === 'pong') this.#paced?.pongReceived()
+    else throw unexpected(frame, this.#state)
   }
 
   closed(reason: FenbuError): void {
@@ -165,6 +186,15 @@ export class OutboundConnection implements ConnectionHandler {
     this.#requests.delete(id)
     answered(copyOf(payload))
     if (this.#isDraining) this.drain()
+  }
+
+  #writeData(frame: PeerFrameOf<'message'> | PeerFrameOf<'request'>): void {
+    if (this.#paced) this.#paced.write(frame)
+    else this.#write(frame)
+  }
+
+  #writePing(): void {
+    this.#write({ type: 'ping', written: this.#local.written() })
   }
 
   #write(frame: PeerFrame): void {

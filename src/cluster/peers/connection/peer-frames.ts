@@ -17,17 +17,17 @@ export const peerProtocol: PrefacedProtocol = prefacedProtocol(
 )
 
 /**
- * The purposes of a connection: `log` carries latency-sensitive replication messages, `snapshot` carries bulk
- * transfers, and `admin` carries one request from a tool or from a server that is not a member yet.
+ * The purposes of a connection: `log` is a member's main link, `bulk` carries the entries of one group or snapshots, and
+ * `admin` carries one request from a tool or from a server that is not a member yet.
  */
-export const CONNECTION_KINDS = ['log', 'snapshot', 'admin'] as const
+export const CONNECTION_KINDS = ['log', 'bulk', 'admin'] as const
 export type ConnectionKind = (typeof CONNECTION_KINDS)[number]
 
-/** Range of frame versions that this node supports. */
-export const PEER_VERSION = { MIN: 1, MAX: 1 } as const
+/** Range of frame versions that this node supports, and the first version with the frame `fragment`. */
+export const PEER_VERSION = { MIN: 1, MAX: 2, FRAGMENTS: 2 } as const
 
 /**
- * The frames of the peer protocol. The connecting side sends hello, proof, message, request and ping. The accepting
+ * The frames of the peer protocol. The connecting side sends hello, proof, message, request, fragment and ping. The accepting
  * side sends welcome, ready, answer and pong. Either side may end with a refusal.
  */
 export interface PeerFrames {
@@ -62,6 +62,8 @@ export interface PeerFrames {
   readonly answer: { readonly id: number; readonly payload: Uint8Array }
   readonly ping: { readonly written: number }
   readonly pong: object
+  /** A part of an encoded message or request on a bulk connection. Only pings come between the parts of one frame. */
+  readonly fragment: { readonly isLast: number; readonly bytes: Uint8Array }
 }
 
 export type PeerFrameOf<Type extends keyof PeerFrames> = FrameOf<PeerFrames, Type>
@@ -95,6 +97,7 @@ export const PEER_FRAMES: FrameTable<PeerFrames> = {
   answer: { number: 8, fields: { id: 'counter', payload: 'rest' } },
   ping: { number: 9, fields: { written: 'counter' } },
   pong: { number: 10, fields: {} },
+  fragment: { number: 11, fields: { isLast: 'uint8', bytes: 'rest' } },
 }
 
 const codec = frameCodec(PEER_FRAMES)

@@ -11,11 +11,11 @@ const RECONNECT_MS_MIN = 20
 
 export interface PeerLinkOwner {
   /** Called when the connection has opened. */
-  reachable(peer: NodeId): void
+  reachable?(): void
   /** Called when an open connection has closed. The last messages may have been lost. */
-  lost(peer: NodeId): void
+  lost?(): void
   /** Called when connecting fails with a different error code than the last time. */
-  failing(peer: NodeId, reason: FenbuError): void
+  failing?(reason: FenbuError): void
 }
 
 /**
@@ -36,7 +36,6 @@ export class PeerLink {
   #wasOpen = false
   #wasRefusedAsDuplicate = false
   #failures = 0
-  #dropped = 0
   #problem: FenbuError | undefined
 
   constructor(
@@ -58,11 +57,6 @@ export class PeerLink {
     void this.#connect()
   }
 
-  /** Number of messages dropped because the connection was down or its queue was full. */
-  get dropped(): number {
-    return this.#dropped
-  }
-
   /** The last connection error. Undefined while connected. */
   get problem(): FenbuError | undefined {
     return this.#problem
@@ -80,7 +74,6 @@ export class PeerLink {
   /** Returns false if the message was dropped. The replicated log retransmits. */
   send(group: string, payload: Uint8Array): boolean {
     const outbound = this.#withCapacityFor(payload.length)
-    if (outbound === undefined) this.#dropped++
     outbound?.message(group, payload)
     return outbound !== undefined
   }
@@ -99,10 +92,20 @@ export class PeerLink {
 
   /** Closes the link. With `gracefully`, pending requests are answered first. */
   close(gracefully: boolean): void {
-    this.#abort.abort(clusterError('CLUSTER_CLOSED', 'this node is closing its connections'))
-    this.#timer?.cancel()
+    this.#stopReconnecting()
     if (gracefully) this.#outbound?.drain()
     else this.#outbound?.close()
+  }
+
+  /** Closes the link at once. Unsent messages are lost, and pending requests end before this returns. */
+  destroy(): void {
+    this.#stopReconnecting()
+    this.#outbound?.destroy()
+  }
+
+  #stopReconnecting(): void {
+    this.#abort.abort(clusterError('CLUSTER_CLOSED', 'this node is closing its connections'))
+    this.#timer?.cancel()
   }
 
   #withCapacityFor(bytes: number): OutboundConnection | undefined {
@@ -143,9 +146,12 @@ export class PeerLink {
           if (nodeId !== this.peer) throw this.#otherNode(nodeId, clusterId)
           isPeer = true
         },
-        opened: () => this.#opened(connection),
+        opened: () => {
+          if (this.#kind === 'bulk') outbound.pace(this.#world.clock)
+          this.#opened(connection)
+        },
         closed: (reason) => {
-          if (this.#wasOpen) this.#owner.lost(this.peer)
+          if (this.#wasOpen) this.#owner.lost?.()
           if (isPeer && reason.code === 'CLUSTER_NODE_DUPLICATED') this.#wasRefusedAsDuplicate = true
           this.#failed(reason)
         },
@@ -165,7 +171,7 @@ export class PeerLink {
     this.#failures = 0
     this.#problem = undefined
     this.#ping()
-    this.#owner.reachable(this.peer)
+    this.#owner.reachable?.()
   }
 
   #ping(): void {
@@ -186,7 +192,7 @@ export class PeerLink {
     const jitter = 1 - this.#local.random.uint32() / 2 ** 32
     const delayMs = backoffMs(RECONNECT_MS_MIN, reconnectMsMax, this.#failures++, jitter)
     this.#timer = this.#world.unrefTimers.after(delayMs, () => void this.#connect())
-    if (isNewReason) this.#owner.failing(this.peer, reason)
+    if (isNewReason) this.#owner.failing?.(reason)
   }
 
   #otherNode(found: string, clusterId: string): FenbuError {

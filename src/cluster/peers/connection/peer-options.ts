@@ -14,10 +14,10 @@ export interface PeerOptions {
   /** Maximum reconnect backoff. Default 500. A larger value delays a restarted peer. */
   readonly reconnectMsMax?: number
   /**
-   * Bytes queued for one peer. Further messages are dropped and counted, and the log retransmits them. Default 8 MiB.
+   * Bytes queued for one connection. Further messages are dropped and counted, and the log retransmits them. Default 8 MiB.
    */
   readonly maxQueuedBytes?: number
-  /** Unanswered requests to one peer. Default 20 000. */
+  /** Unanswered requests on one connection. Default 20 000. */
   readonly maxRequests?: number
 }
 

@@ -5,10 +5,10 @@ import { clusterError } from '../../errors.ts'
 import { checkCredentials, type PeerCredentials } from './credentials.ts'
 import { InboundConnection, type InboundHandler, type InboundPeer } from './inbound-connection.ts'
 import { KnownNodes } from './known-nodes.ts'
+import { MemberLinks } from './member-links.ts'
 import type { NodeIdentity } from './node-identity.ts'
 import type { AnswerListener, LocalPeer } from './outbound-connection.ts'
 import { peerProtocol } from './peer-frames.ts'
-import { PeerLink } from './peer-link.ts'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './peer-options.ts'
 import { type TunnelledProtocol, Tunnels } from './tunnels.ts'
 
@@ -36,11 +36,14 @@ export interface GroupListener {
   message(from: NodeId, payload: Uint8Array): void
   /** Handles a request. Calls `answer` at most once. */
   request(from: NodeId, payload: Uint8Array, answer: (payload: Uint8Array) => void): void
-  /** Called when the outbound connection to the peer has opened. */
+  /** Called when the link that the group uses has opened. */
   reachable?(peer: NodeId): void
-  /** Called when the outbound connection has closed. The last messages may have been lost. */
+  /** Called when the main link has closed, and the data links with it. The last messages may have been lost. */
   lost?(peer: NodeId): void
-  /** Called when the peer's inbound log connection has closed. The peer may have crashed. */
+  /**
+   * Called when the peer's main link to this node has closed, and again when each of its other connections closes, so that
+   * a call follows its last message. The peer may have crashed.
+   */
   disconnected?(peer: NodeId): void
 }
 
@@ -50,6 +53,8 @@ export interface PeerGroup {
   members(members: readonly Member[]): void
   /** Drops the message if the connection is down or its queue is full. The replicated log retransmits. */
   send(to: NodeId, payload: Uint8Array): void
+  /** Like `send`, for a small message that may overtake those on the group's data link. */
+  sendAhead(to: NodeId, payload: Uint8Array): void
   /** Writes buffered messages now instead of at the end of the tick. */
   flush(to: NodeId): void
   /**
@@ -58,6 +63,12 @@ export interface PeerGroup {
    */
   request(to: NodeId, payload: Uint8Array, answered: AnswerListener, kind?: 'log' | 'snapshot'): boolean
   close(): void
+}
+
+interface OpenGroup {
+  readonly listener: GroupListener
+  readonly dataLink: string | undefined
+  members: readonly Member[]
 }
 
 /** One peer, as `status` shows it. */
@@ -76,9 +87,7 @@ export const ADMIN_GROUP = 'cluster'
 /** Limit on the non-members that this node connects back to. Others get no replies until they are members. */
 const NON_MEMBERS_MAX = 16
 
-/**
- * The connections to the other members. All groups share one connection to each peer, and a second one for snapshots.
- */
+/** The connections to and from the other members, and the groups that use them. */
 export class Peers implements AsyncClosable {
   /** Number of inbound connections that were refused, by error code. */
   readonly refused: Map<string, number> = new Map()
@@ -87,8 +96,9 @@ export class Peers implements AsyncClosable {
   readonly #local: LocalPeer
   readonly #known: KnownNodes
   #identity: NodeIdentity
-  readonly #groups = new Map<string, { readonly listener: GroupListener; members: readonly Member[] }>()
-  readonly #links = new Map<NodeId, { readonly log: PeerLink; snapshot: PeerLink | undefined }>()
+  readonly #groups = new Map<string, OpenGroup>()
+  readonly #links = new Map<NodeId, MemberLinks>()
+  readonly #dataLinks = new Set<string>()
   /**
    * Connected nodes that are not members as far as this node knows. They may have been added since, and need replies.
    */
@@ -151,9 +161,8 @@ export class Peers implements AsyncClosable {
         if (nonMember) this.#addNonMember(nonMember)
       },
       refused: (code) => void this.refused.set(code, (this.refused.get(code) ?? 0) + 1),
-      disconnected: ({ kind, nodeId }, connection) => {
-        if (kind === 'log' && this.#known.isLogConnectionOf(nodeId, connection))
-          this.#peerDisconnected(nodeId as NodeId)
+      disconnected: ({ kind, nodeId }) => {
+        if (kind !== 'admin' && this.#known.isDisconnected(nodeId)) this.#peerDisconnected(nodeId as NodeId)
       },
     }
     const accept: Service['accept'] = (connection) =>
@@ -161,23 +170,33 @@ export class Peers implements AsyncClosable {
     return { protocol: peerProtocol, recognises: peerProtocol.recognises, accept, acceptReserved: accept }
   }
 
-  group(name: string, listener: GroupListener): PeerGroup {
+  /**
+   * Opens a group. One that sends much data names a `dataLink`: its messages and requests then use a connection of that
+   * name to each peer, where they neither delay other groups nor wait for them. Without it they use the main link.
+   */
+  group(name: string, listener: GroupListener, dataLink?: string): PeerGroup {
     assert(!this.#groups.has(name), `group ${name} is opened once`)
-    const group = { listener, members: [] as readonly Member[] }
+    const group: OpenGroup = { listener, dataLink, members: [] }
     this.#groups.set(name, group)
+    this.#syncDataLinks()
     return {
       members: (members) => {
         group.members = members
         this.#known.members(this.#members())
         this.#syncLinks()
       },
-      send: (to, payload) => void this.#links.get(to)?.log.send(name, payload),
-      flush: (to) => this.#links.get(to)?.log.flush(),
-      request: (to, payload, answered, kind = 'log') =>
-        this.#linkTo(to, kind)?.request(name, payload, answered) ?? false,
+      send: (to, payload) => this.#links.get(to)?.send(dataLink, name, payload),
+      sendAhead: (to, payload) => this.#links.get(to)?.sendAhead(dataLink, name, payload),
+      flush: (to) => this.#links.get(to)?.link(dataLink)?.flush(),
+      request: (to, payload, answered, kind = 'log') => {
+        const links = this.#links.get(to)
+        const link = kind === 'snapshot' ? links?.snapshot : links?.link(dataLink)
+        return link?.request(name, payload, answered) ?? false
+      },
       close: () => {
         this.#groups.delete(name)
         this.#syncLinks()
+        this.#syncDataLinks()
       },
     }
   }
@@ -195,19 +214,19 @@ export class Peers implements AsyncClosable {
   }
 
   status(): PeerStatus[] {
-    return [...this.#links.values()].map(({ log }) => ({
-      id: log.peer,
-      address: log.address,
-      connected: log.isOpen,
-      droppedMessages: log.dropped,
-      problem: log.problem?.message,
+    return [...this.#links.values()].map(({ main, dropped, problem }) => ({
+      id: main.peer,
+      address: main.address,
+      connected: main.isOpen && problem === undefined,
+      droppedMessages: dropped,
+      problem: problem?.message,
     }))
   }
 
   /** The peers that currently refuse this node because it was removed from the cluster. */
   removedBy(): NodeId[] {
-    return [...this.#links].flatMap(([id, { log }]) =>
-      log.problem?.code === 'CLUSTER_NODE_REMOVED' ? id : [],
+    return [...this.#links].flatMap(([id, { main }]) =>
+      main.problem?.code === 'CLUSTER_NODE_REMOVED' ? id : [],
     )
   }
 
@@ -216,7 +235,7 @@ export class Peers implements AsyncClosable {
    * refusal holds until any peer accepts this node.
    */
   isRefusedAsDuplicate(): boolean {
-    const links = [...this.#links.values()].map(({ log }) => log)
+    const links = [...this.#links.values()].map(({ main }) => main)
     const isAccepted = links.some(({ isOpen }) => isOpen)
     return links.some(
       (link) =>
@@ -299,40 +318,45 @@ export class Peers implements AsyncClosable {
       if (members.has(id)) this.#nonMembers.delete(id)
       else members.set(id, nonMember)
     members.delete(this.identity.nodeId)
-    for (const [id, { log }] of this.#links)
-      if (members.get(id)?.address !== log.address) this.#closeLinks(id, true)
+    for (const [id, { main }] of this.#links)
+      if (members.get(id)?.address !== main.address) this.#closeLinks(id, true)
     if (this.#isClosed) return
-    for (const [id, { address }] of members)
-      if (!this.#links.has(id))
-        this.#links.set(id, { log: this.#link(id, address, 'log'), snapshot: undefined })
+    for (const [id, member] of members) if (!this.#links.has(id)) this.#links.set(id, this.#linksTo(member))
   }
 
   /** Closing gracefully lets a removed leader answer the requests that it has received. */
   #closeLinks(id: NodeId, gracefully: boolean): void {
     const links = this.#links.get(id)
     this.#links.delete(id)
-    links?.log.close(gracefully)
-    links?.snapshot?.close(gracefully)
+    links?.close(gracefully)
   }
 
-  /** The snapshot connection is opened on first use. */
-  #linkTo(to: NodeId, kind: 'log' | 'snapshot'): PeerLink | undefined {
-    const links = this.#links.get(to)
-    if (links === undefined || kind === 'log') return links?.log
-    links.snapshot ??= this.#link(to, links.log.address, 'snapshot')
-    return links.snapshot
+  /** Opens the data links that the groups name, and closes the others. */
+  #syncDataLinks(): void {
+    this.#dataLinks.clear()
+    for (const { dataLink } of this.#groups.values())
+      if (dataLink !== undefined) this.#dataLinks.add(dataLink)
+    for (const links of this.#links.values()) links.syncDataLinks()
   }
 
-  #link(id: NodeId, address: string, kind: 'log' | 'snapshot'): PeerLink {
-    const notify = (what: 'reachable' | 'lost', peer: NodeId): void => {
-      if (kind === 'log') for (const { listener } of [...this.#groups.values()]) listener[what]?.(peer)
-    }
-    return new PeerLink(id, address, kind, this.#local, this.#setup.world, this.#options, {
-      reachable: (peer) => notify('reachable', peer),
-      lost: (peer) => notify('lost', peer),
-      failing: (peer, reason) => {
-        if (kind === 'log') this.#setup.onProblem?.({ id: peer, address }, reason)
-        if (reason.code === 'CLUSTER_DATA_OLDER') this.#setup.onStaleData?.(reason)
+  #linksTo(member: Member): MemberLinks {
+    return new MemberLinks(member, {
+      local: this.#local,
+      world: this.#setup.world,
+      options: this.#options,
+      dataLinks: this.#dataLinks,
+      owner: {
+        opened: (name) => {
+          for (const { listener, dataLink } of [...this.#groups.values()])
+            if (dataLink === name) listener.reachable?.(member.id)
+        },
+        lost: () => {
+          for (const { listener } of [...this.#groups.values()]) listener.lost?.(member.id)
+        },
+        failing: (reason) => {
+          this.#setup.onProblem?.(member, reason)
+          if (reason.code === 'CLUSTER_DATA_OLDER') this.#setup.onStaleData?.(reason)
+        },
       },
     })
   }

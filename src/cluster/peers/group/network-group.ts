@@ -13,9 +13,14 @@ export interface MessageCodec<M extends Message = Message> {
   /** Resets and reuses `writer`, if one is given. */
   encode(message: M, writer?: ByteWriter): Uint8Array
   decode(bytes: Uint8Array): M
+  /**
+   * True for a message that may overtake earlier ones. A protocol with this method gets a data link for its other messages.
+   * Without it, all messages keep their order on the main link.
+   */
+  mayOvertake?(message: M): boolean
 }
 
-/** Connects a replica to its group over `network`, whose connections all groups share. */
+/** Connects a replica to its group over `network`. */
 export function networkPeers(network: Peers, codec: MessageCodec): ReplicaPeers {
   return { join: (setup) => new NetworkGroup(network, codec, setup) }
 }
@@ -29,7 +34,7 @@ class NetworkGroup implements GroupPeers {
   readonly #scratch = new ByteWriter()
   readonly self: NodeId
   readonly #owner: GroupOwner
-  /** Log messages use the group's name, and group frames a second name. */
+  /** Log messages use the group's name, and group frames a second name. Both use the group's data link. */
   readonly #log: PeerGroup
   readonly #hosts: PeerGroup
   readonly #sender: SnapshotSender
@@ -55,21 +60,30 @@ class NetworkGroup implements GroupPeers {
     this.#owner = owner
     this.#digests = new DigestComparison(world.clock)
     this.#stalls = new StallNotices(network, name, world.clock)
-    this.#log = network.group(name, {
-      message: (from, payload) => this.#message(from, payload),
-      request: () => undefined,
-      reachable: (peer) => this.#sendLevel(peer, 1),
-      lost: (peer) => owner.input({ type: 'unreachable', peer }),
-      // All its messages have been delivered, so its followers need not wait for the election timeout.
-      disconnected: (peer) => owner.input({ type: 'unreachable', peer }),
-    })
-    this.#hosts = network.group(`${name} hosts`, {
-      message: (from, payload) => this.#onHostMessage(from, decodeGroupFrame(payload)),
-      request: (from, payload, answer) =>
-        this.#onRequest(from, decodeGroupFrame(payload), (frame) =>
-          answer(encodeGroupFrame(frame, this.#scratch)),
-        ),
-    })
+    const dataLink = codec.mayOvertake ? name : undefined
+    this.#log = network.group(
+      name,
+      {
+        message: (from, payload) => this.#message(from, payload),
+        request: () => undefined,
+        reachable: (peer) => this.#sendLevel(peer, 1),
+        lost: (peer) => owner.input({ type: 'unreachable', peer }),
+        // All its messages have been delivered, so its followers need not wait for the election timeout.
+        disconnected: (peer) => owner.input({ type: 'unreachable', peer }),
+      },
+      dataLink,
+    )
+    this.#hosts = network.group(
+      `${name} hosts`,
+      {
+        message: (from, payload) => this.#onHostMessage(from, decodeGroupFrame(payload)),
+        request: (from, payload, answer) =>
+          this.#onRequest(from, decodeGroupFrame(payload), (frame) =>
+            answer(encodeGroupFrame(frame, this.#scratch)),
+          ),
+      },
+      dataLink,
+    )
     this.#sender = new SnapshotSender(
       snapshots,
       world.timers,
@@ -106,7 +120,9 @@ class NetworkGroup implements GroupPeers {
   }
 
   sendNow(to: NodeId, message: Message): void {
-    this.#log.send(to, this.#codec.encode(message, this.#scratch))
+    const payload = this.#codec.encode(message, this.#scratch)
+    if (this.#codec.mayOvertake?.(message)) this.#log.sendAhead(to, payload)
+    else this.#log.send(to, payload)
   }
 
   sendAfter(write: WriteId, to: NodeId, ack: Message): void {
