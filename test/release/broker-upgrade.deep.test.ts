@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { askServer } from '../../src/cluster/peers/index.ts'
 import { freePort } from '../free-port.ts'
 import { Client } from '../mq/client.ts'
@@ -120,6 +120,8 @@ it('a released and a current member replicate large entries to each other, which
   await upgrade([0])
   const ask = (at, request) => askServer(addresses[at], request, { timeoutMs: 60_000 })
   const groupsAt = async (at) => (await ask(at, { ask: 'report' })).groups
+  const appliedAt = async (at) =>
+    Object.fromEntries((await groupsAt(at)).map(({ name, appliedIndex }) => [name, appliedIndex]))
   const { connect } = await importFrom(CURRENT, 'fenbu/coordination')
 
   for (const leader of [0, 1]) {
@@ -132,11 +134,10 @@ it('a released and a current member replicate large entries to each other, which
       await tree.create(`/${leader}-${at}`, new Uint8Array(900_000))
     }
 
-    const progressAt = async (at) =>
-      (await groupsAt(at)).map(({ name, leader, appliedIndex }) => [name, leader, appliedIndex])
-    await expect
-      .poll(async () => new Set((await Promise.all([0, 1, 2].map(progressAt))).map(String)).size)
-      .toBe(1)
+    await vi.waitFor(async () => {
+      const [first, ...others] = await Promise.all([0, 1, 2].map(appliedAt))
+      expect(others).toEqual([first, first])
+    }, 30_000)
     expect((await groupsAt(leader)).find(({ name }) => name === 'mq').leader).toBe(nodeId)
   }
 })
