@@ -78,15 +78,6 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     title: '11.1 races with destroyByHandle',
   },
   {
-    id: 'session: a revocation looks for devices only once',
-    file: 'src/session/revocation.ts',
-    find: 'const SEARCHING_PASSES = 2',
-    replace: 'const SEARCHING_PASSES = 1',
-    why: 'It would miss a device whose user is taken out of a session that lives on.',
-    tests: RACES,
-    title: 'races with',
-  },
-  {
     id: 'session: a change inside the user renews an ended session',
     file: 'src/session/core/transitions.ts',
     find: 'isSameUser ? EMPTY_BODY : body',

@@ -10,6 +10,7 @@ import { inMemory } from './memory-backend.ts'
 import { RELOGINS } from './relogins.ts'
 
 const SEEDS = Math.ceil(400 * effort)
+const STALL_MS = 1_000
 const OPTIONS = resolveSessionsOptions({ sweepIntervalMs: 0 })
 
 function simulation(seed) {
@@ -23,10 +24,10 @@ function simulation(seed) {
 
   function process() {
     const skewMs = below(20 * MINUTE) - 10 * MINUTE
-    // Some processes are much slower than others, so that whole operations also fall between two of their calls.
-    const latencyMs = 2 ** below(7)
-    const wait = () =>
-      isRacing && new Promise((resume) => pending.push({ atMs: nowMs + below(1 + 2 * latencyMs), resume }))
+    // Now and then a call stalls for so long that whole operations of other processes fall before it.
+    const latencyMs = 2 ** below(4)
+    const delayMs = () => below(below(12) === 0 ? STALL_MS : 1 + 2 * latencyMs)
+    const wait = () => isRacing && new Promise((resume) => pending.push({ atMs: nowMs + delayMs(), resume }))
     const delayed = (name) => [
       name,
       async (...values) => {

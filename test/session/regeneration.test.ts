@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
+import { warnings } from './clients.ts'
 import { inMemory } from './memory-backend.ts'
 
 const clientOn = (backend, options = {}) => new Sessions(backend, undefined, resolveSessionsOptions(options))
@@ -98,6 +99,20 @@ test('a regenerated session outlives a late save that keeps the user, and the de
   expect(await sessions.destroy(slow.id)).toBe(false)
   await sessions.store().destroy(slow.id)
   expect((await sessions.load(device.id)).data).toEqual({ cart: 1, userId: 7 })
+})
+
+test('a revocation finds a device whose user is taken out between its listing and its read', async () => {
+  warnings()
+  const backend = inMemory()
+  const device = await clientOn(backend).create()
+  await Object.assign(device, { data: { userId: 7 } }).save()
+  const keysOf = async (user) => {
+    const keys = await backend.keysOf(user)
+    await Object.assign(device, { data: {} }).save()
+    return keys
+  }
+  await clientOn({ ...backend, keysOf }).destroyAllOf(7)
+  expect(await Object.assign(device, { data: { userId: 7 } }).save()).toBe(false)
 })
 
 /** Each way to regenerate the session of user 7 returns the new id. */
