@@ -8,15 +8,17 @@ import type { EngineCallOptions } from './engine.ts'
 import { engineUrl } from './engine-url.ts'
 import { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 import { openEtcd } from './etcd/etcd.ts'
-import type { Finding } from './finding.ts'
-import { mysqlFindings } from './mysql/findings.ts'
+import { etcdRightsFindings } from './etcd/findings.ts'
+import type { Finding, RunQuery } from './finding.ts'
+import { mysqlFindings, mysqlRightsFindings } from './mysql/findings.ts'
 import { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
 import { mysqlRows } from './mysql/statements.ts'
 import { openCoordinationEngine, openMqEngine } from './open-engine.ts'
-import { postgresFindings } from './postgres/findings.ts'
+import { postgresFindings, postgresRightsFindings } from './postgres/findings.ts'
 import { openPostgres } from './postgres/postgres.ts'
 import { REDIS_INFO_DENIED, redisFindings } from './redis/findings.ts'
 import { openRedisDatabase } from './redis/redis.ts'
+import { redisRightsFindings } from './redis/rights.ts'
 import { sqliteFindings } from './sqlite/findings.ts'
 import { sqliteOf } from './sqlite/sqlite.ts'
 
@@ -55,6 +57,7 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
   mysql: examineMysql,
   mariadb: examineMysql,
 }
+const INFO_UNAVAILABLE = /NOPERM.*'info'/
 const SCHEME = /^([a-z]+):\/\//i
 
 /** True if `examine` supports the URL's scheme. */
@@ -110,7 +113,7 @@ async function examineCoordination(url: string, { tls, ...options }: DiagnosisOp
   const engine = await openCoordinationEngine(url, tls && { tls })
   try {
     const version = await engine.version(options)
-    const { fullDisks } = await import('./zookeeper/findings.ts')
+    const { aclFindings, fullDisks } = await import('./zookeeper/findings.ts')
     const full = await fullDisks(url, tls, options)
     // A server with a full disk may refuse sessions, which would be reported as a missing quorum.
     if (full.length > 0) return { version, findings: full }
@@ -123,13 +126,13 @@ async function examineCoordination(url: string, { tls, ...options }: DiagnosisOp
       return { version, findings: [finding] }
     }
     await checkLogin(engine.client.exists('/', options))
-    return { version, findings: [] }
+    return { version, findings: await aclFindings(engine.client, options) }
   } finally {
     await engine.close()
   }
 }
 
-/** Coordination servers and etcd ask for a password only at the first read. A user need not be permitted to make it. */
+/** Coordination servers ask for a password only at the first read. A user need not be permitted to make it. */
 async function checkLogin(read: Promise<unknown>): Promise<void> {
   await read.catch((error: unknown) => {
     if (accessProblemOf(error)) throw error
@@ -155,8 +158,8 @@ async function examineEtcd(url: string, { tls, ...options }: DiagnosisOptions): 
     const findings = (status.errors ?? []).map((what) =>
       unfit(what, 'see etcdctl alarm list; after NOSPACE compact, defragment, and etcdctl alarm disarm'),
     )
-    if (findings.length === 0) await checkLogin(engine.call('kv/range', { key: btoa('fenbu') }, options))
-    return { version: `etcd ${status.version}`, findings }
+    const version = `etcd ${status.version}`
+    return { version, findings: findings.length > 0 ? findings : await etcdRightsFindings(engine, options) }
   } finally {
     await engine.close()
   }
@@ -191,11 +194,13 @@ function withOptionalTls(
 async function examineRedis(url: string, options: DiagnosisOptions, tls?: TlsOptions): Promise<Report> {
   const engine = await openRedisDatabase(url, tls)
   try {
-    const info = await engine.info(options)
-    return { version: await engine.version(options), findings: redisFindings(info) }
-  } catch (error) {
-    if (!isFenbuError(error, 'ENGINE_REFUSED') || !/NOPERM.*'info'/.test(error.message)) throw error
-    return { version: 'Redis of unknown version', findings: [REDIS_INFO_DENIED] }
+    const info = await engine.info(options).catch((error: unknown) => {
+      if (!isFenbuError(error, 'ENGINE_REFUSED') || !INFO_UNAVAILABLE.test(error.message)) throw error
+    })
+    const rights = await redisRightsFindings(engine, options)
+    if (info === undefined)
+      return { version: 'Redis of unknown version', findings: [REDIS_INFO_DENIED, ...rights] }
+    return { version: await engine.version(options), findings: [...redisFindings(info), ...rights] }
   } finally {
     await engine.close()
   }
@@ -205,7 +210,8 @@ async function examinePostgres(url: string, options: DiagnosisOptions): Promise<
   const engine = await openPostgres(url)
   try {
     const version = await engine.version(options)
-    return { version, findings: await postgresFindings((text) => engine.query(text)) }
+    const ask: RunQuery = (text) => engine.query(text)
+    return { version, findings: [...(await postgresFindings(ask)), ...(await postgresRightsFindings(ask))] }
   } finally {
     await engine.close()
   }
@@ -219,7 +225,7 @@ async function examineMysql(url: string, { timeoutMs = 5_000 }: DiagnosisOptions
     const [{ version }] = (await ask<{ version: string }>('select version() as version')) as [
       { version: string },
     ]
-    return { version, findings: await mysqlFindings(ask) }
+    return { version, findings: [...(await mysqlFindings(ask)), ...(await mysqlRightsFindings(ask))] }
   } finally {
     await pool.end()
   }

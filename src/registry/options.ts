@@ -6,6 +6,7 @@ import {
   wholeNumberOption,
 } from '../base/index.ts'
 import { type CoordinationClient, checkClientTls, type TlsOptions } from '../engines/index.ts'
+import { warn } from '../telemetry/index.ts'
 import { DEFAULT_ROOT } from './core/index.ts'
 
 export interface RegistryOptions {
@@ -90,6 +91,11 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
   if (coordination !== undefined && typeof coordination?.onState !== 'function')
     throw invalidOption(where, 'coordination', coordination, 'a client of fenbu/coordination')
   if (tls !== undefined) checkClientTls(tls)
+  if (tls !== undefined && coordination !== undefined)
+    warn(
+      'registry: the option tls does not apply to the client in the option coordination, which has its own settings',
+      { type: 'FenbuTls' },
+    )
   const cacheTimeoutMs = duration(cacheTimeoutName(options), 0)
   return {
     app: options.app === undefined ? undefined : stringOption(where, 'app', options.app, ''),

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { type Finding, mysqlFindings, postgresFindings } from '../../src/engines/index.ts'
+import { mysqlRightsFindings } from '../../src/engines/mysql/findings.ts'
 import { redisFindings } from '../../src/engines/redis/findings.ts'
 
 const POSTGRES = {
@@ -56,4 +57,20 @@ describe('the findings for an engine', () => {
     expect(found.map((each) => each.severity)).toEqual([severity])
     expect(`${found[0]!.what} ${found[0]!.todo}`).toContain(words)
   })
+})
+
+it.each([
+  ['ALL PRIVILEGES ON *.*', true],
+  ['SELECT, INSERT, UPDATE, DELETE ON `my_shop`.`fenbu_id`', true],
+  ['ALL PRIVILEGES ON `my\\_%`.*', true],
+  ['ALL PRIVILEGES ON "m__shop".*', true],
+  ['ALL PRIVILEGES ON `m\\__shop`.*', false],
+  ['ALL PRIVILEGES ON `my.shop`.*', false],
+  ['ALL PRIVILEGES ON `test`.*', false],
+  ['SELECT ON `my_shop`.*', false],
+])('GRANT %s is enough for the tables of my_shop: %s', async (grant, isEnough) => {
+  const ask = async (text) => [
+    text === 'show grants' ? { grant: `GRANT ${grant} TO shop` } : { name: 'my_shop' },
+  ]
+  expect(await mysqlRightsFindings(ask)).toHaveLength(isEnough ? 0 : 1)
 })

@@ -98,7 +98,10 @@ it('explains a missing database, missing permissions and an outage of Redis', as
   expect(await command(server.port, 'dbsize')).toBe(0)
 
   const url = `redis://shop:x@${address}/3`
-  expect((await examine(url, options)).findings).toMatchObject([{ severity: 'advice' }])
+  expect((await examine(url, options)).findings).toMatchObject([
+    { severity: 'advice', todo: expect.stringContaining('+info') },
+    { severity: 'advice', todo: expect.stringContaining('&fenbu:*') },
+  ])
   const registry = await openRegistry(url)
   onTestFinished(() => registry.close())
   await expect(registry.register(order(7001), options)).rejects.toThrow(

@@ -5,7 +5,7 @@ const NO_DATA = new Uint8Array(0)
 /** Attempts at creating the parents, which other clients may delete before the child exists. */
 const ROUNDS_MAX = 5
 
-type Creator = Pick<OperationMethods, 'create'>
+type Creator = Pick<OperationMethods, 'create' | 'exists'>
 
 /** Implementation of `CoordinationClient.ensure`. `options` returns the remaining time before each operation. */
 export async function ensureNode(
@@ -44,6 +44,8 @@ async function createUnlessThere(
     return true
   } catch (error) {
     if (isFenbuError(error, 'COORDINATION_NODE_EXISTS')) return false
+    // The server checks the parent's ACL first, and a user's own subtree is often below nodes that it may not change.
+    if (isFenbuError(error, 'COORDINATION_NO_AUTH') && (await client.exists(path, options))) return false
     throw error
   }
 }

@@ -1,9 +1,9 @@
-import { type BackgroundTask, withoutCredentials } from '../../base/index.ts'
+import { type BackgroundTask, isFenbuError, withoutCredentials } from '../../base/index.ts'
 import { formatAddress, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
-import { closedError } from '../errors.ts'
+import { closedError, engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
 import { HttpClient } from '../http-client.ts'
 import { HttpServers, type ReadResponse } from '../http-servers.ts'
@@ -18,6 +18,13 @@ const CONNECTIONS_MAX = 8
 const UNKNOWN_ID = /does not have associated TTL|Unknown (?:check|service)/i
 /** Paths of single objects. For any other, status 404 means that the server is not Consul. */
 const MAY_BE_MISSING = /^(?:kv|agent\/service|agent\/check)\//
+
+/** The permission that each kind of request needs. */
+const RIGHTS: readonly (readonly [request: RegExp, right: string])[] = [
+  [/^GET kv\//, 'key:read'],
+  [/^PUT kv\//, 'key:write'],
+  [/^PUT agent\/(?:service|check)\//, 'service:write'],
+]
 
 export interface ConsulReply<Body> {
   /** 200; 404 if the object does not exist; 409 if a transaction was rolled back. */
@@ -136,6 +143,16 @@ class Consul implements ConsulEngine {
       const isMissing = status === 404 || (status === 500 && UNKNOWN_ID.test(text))
       return isMissing && MAY_BE_MISSING.test(path) ? { status: 404, index, body: undefined } : undefined
     }
-    return this.#agents.request(client, { method, path, body }, read, options)
+    return this.#agents
+      .request(client, { method, path, body }, read, options)
+      .catch((error: unknown) => Promise.reject(withMissingRight(error, method, path)))
   }
+}
+
+/** Older versions of Consul do not say which permission a token lacks. */
+function withMissingRight(error: unknown, method: string, path: string): unknown {
+  const right = RIGHTS.find(([request]) => request.test(`${method} ${path}`))?.[1]
+  if (right === undefined || !isFenbuError(error, 'ENGINE_REFUSED')) return error
+  const message = error.message.replace(/Permission denied/, `$&; the token needs ${right}`)
+  return message === error.message ? error : engineError('ENGINE_REFUSED', message)
 }

@@ -13,10 +13,18 @@ export async function consulFindings(
     return [{ severity: 'unfit', what: 'it has no leader', todo: 'start a majority of its servers' }]
   await engine.ready(options)
   const { body: servers = [] } = await engine.get<readonly string[]>('status/peers', options)
+  const prefix = `${engine.namespace && `${engine.namespace}/`}fenbu/`
+  const keyRight = await missingKeyRight(engine, `kv/${prefix}doctor`, options)
   return found([
     {
       is: await isCatalogHidden(engine, options),
       ...CATALOG_HIDDEN,
+    },
+    {
+      is: keyRight !== undefined,
+      severity: 'advice',
+      what: `the token lacks ${keyRight} on ${prefix}, so it cannot ${keyRight === 'key:read' ? 'read' : 'change'} governance rules`,
+      todo: `if it should, add key_prefix "${prefix}" { policy = "write" } to its policy`,
     },
     {
       is: servers.length === 1,
@@ -25,6 +33,21 @@ export async function consulFindings(
       todo: 'run three or five servers',
     },
   ])
+}
+
+async function missingKeyRight(
+  engine: ConsulEngine,
+  path: string,
+  options: EngineCallOptions,
+): Promise<'key:read' | 'key:write' | undefined> {
+  const isRefused = (request: Promise<unknown>): Promise<boolean> =>
+    request.then(
+      () => false,
+      (error: unknown) => isFenbuError(error, 'ENGINE_REFUSED') || Promise.reject(error),
+    )
+  if (await isRefused(engine.get(path, options))) return 'key:read'
+  // The key does not have this index, so nothing is written.
+  return (await isRefused(engine.put(`${path}?cas=1`, {}, options))) ? 'key:write' : undefined
 }
 
 /**

@@ -299,7 +299,10 @@ class Etcd implements EtcdEngine {
     if (token !== undefined && (code === UNAUTHENTICATED || message.includes(OLD_AUTH_REVISION)))
       return 'stale-token'
     if (UNCERTAIN.includes(code)) throw this.#unreachable(message)
-    throw engineError('ENGINE_REFUSED', `${this.url} refuses ${path}: ${message}`)
+    throw engineError(
+      'ENGINE_REFUSED',
+      `${this.url} refuses ${path}: ${message}${missingPermission(message, body)}`,
+    )
   }
 
   #get<Reply>(path: string, signal: AbortSignal): Promise<Reply> {
@@ -323,4 +326,12 @@ class Etcd implements EtcdEngine {
     const details = { cause, outcome: 'unknown' } as const
     return engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${why}`, details)
   }
+}
+
+/** etcd does not say which key it has denied. All keys of one request are below the same prefix. */
+function missingPermission(message: string, request: object): string {
+  const key = message.includes('permission denied') && /"key":"([^"]+)"/.exec(JSON.stringify(request))?.[1]
+  if (!key) return ''
+  const prefix = /^.*?fenbu\/|^[^/]*\/?/.exec(Buffer.from(key, 'base64').toString())![0]
+  return `; the user needs read and write permission on the prefix ${prefix}`
 }

@@ -58,6 +58,51 @@ export async function mysqlDiskFindings(ask: RunQuery): Promise<readonly Finding
   ])
 }
 
+/**
+ * Finds the privileges that the user has on no table of the URL's database. They are only advice: the user may be meant for reading. `show grants`
+ * includes the active roles, which the tables of `information_schema` do not.
+ */
+export async function mysqlRightsFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  const grants = (await ask<object>('show grants')).map((row) => String(Object.values(row)[0]))
+  const { name } = (await ask<{ name: string | null }>('select database() as name'))[0]!
+  if (name === null) return []
+  const granted = grants.flatMap((grant) => privilegesIn(name, grant))
+  const lacks = (privilege: string): boolean =>
+    !granted.includes(privilege) && !granted.includes('ALL PRIVILEGES')
+
+  const missing = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'].filter(lacks).join(', ')
+  const tables = await ask(
+    `select 1 from information_schema.tables where table_schema = database() and left(table_name, 6) = 'fenbu_'`,
+  )
+  return found([
+    {
+      is: missing !== '',
+      severity: 'advice',
+      what: `the user lacks ${missing}, which fenbu needs on its tables`,
+      todo: `run "grant ${missing.toLowerCase()} on DATABASE.* to USER"`,
+    },
+    {
+      is: tables.length === 0 && lacks('CREATE'),
+      severity: 'advice',
+      what: "the user sees none of fenbu's tables, and lacks the CREATE privilege",
+      todo: 'run fenbu schema migrate as the owner, or "grant create on DATABASE.* to USER"',
+    },
+  ])
+}
+
+/** The privileges that a line of `show grants` gives on the database or on one of its tables. */
+function privilegesIn(database: string, grant: string): readonly string[] {
+  const [, privileges, pattern] = /^GRANT (.+?) ON (?:\*|[`"](.+?)[`"])\./.exec(grant) ?? []
+  if (privileges === undefined) return []
+
+  // The database of a grant is a pattern of `like`.
+  const source = (pattern ?? '%').replace(/\\?./g, (part) => {
+    if (part === '%') return '.*'
+    return part === '_' ? '.' : part.at(-1)!.replace(/\W/, '\\$&')
+  })
+  return new RegExp(`^${source}$`, 'i').test(database) ? privileges.split(', ') : []
+}
+
 async function mayRecover(ask: RunQuery): Promise<boolean> {
   try {
     await ask('xa recover')

@@ -63,3 +63,39 @@ export async function postgresFindings(ask: RunQuery): Promise<readonly Finding[
     },
   ])
 }
+
+/** Each privilege that the role lacks on one of fenbu's tables or on its schema. */
+const MISSING_PRIVILEGES = `select format('%s on %I.%I', privilege, nspname, relname) as missing
+  from pg_class c join pg_namespace n on n.oid = relnamespace,
+    unnest(array['select', 'insert', 'update', 'delete']) as privilege
+  where relkind in ('r', 'p') and starts_with(relname::text, 'fenbu_') and not has_table_privilege(c.oid, privilege)
+  union select 'usage on schema fenbu' from pg_namespace where nspname = 'fenbu' and not has_schema_privilege(oid, 'usage')
+  order by 1`
+const CREATION = `select exists (select from pg_class where starts_with(relname::text, 'fenbu_'))::text as "hasTables",
+  coalesce(has_schema_privilege(current_schema(), 'create'), false)::text as "mayCreate",
+  coalesce(current_schema()::text, 'public') as schema`
+/** The privileges that one finding lists. */
+const LISTED_MAX = 12
+
+/** Finds the privileges that the role lacks. They are only advice: the tables may be those of another application. */
+export async function postgresRightsFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  const missing = (await ask<{ missing: string }>(MISSING_PRIVILEGES)).map((row) => row.missing)
+  const { hasTables, mayCreate, schema } = (
+    await ask<Record<'hasTables' | 'mayCreate' | 'schema', string>>(CREATION)
+  )[0]!
+  const more = missing.length > LISTED_MAX ? ` and ${missing.length - LISTED_MAX} more` : ''
+  return found([
+    {
+      is: missing.length > 0,
+      severity: 'advice',
+      what: `the role lacks ${missing.slice(0, LISTED_MAX).join(', ')}${more}`,
+      todo: 'grant select, insert, update and delete on the tables of the modules that you use, and usage on their schema',
+    },
+    {
+      is: hasTables === 'false' && mayCreate === 'false',
+      severity: 'advice',
+      what: `the database has none of fenbu's tables, and the role lacks the CREATE privilege on the schema ${schema}`,
+      todo: `run fenbu schema migrate as the owner, or "grant create on schema ${schema} to ROLE"`,
+    },
+  ])
+}

@@ -2,6 +2,7 @@ import { loadPg } from '../driver.ts'
 import { PoolHealth } from '../pool-health.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type PostgresResult } from './cancellable-client.ts'
+import { privilegeAdvice } from './privileges.ts'
 import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
@@ -88,6 +89,8 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
       } catch (error) {
         if (health.survives(pooled, error)) pooled.release()
         else void client.cancel().then(() => pooled.release(true))
+        const advice = privilegeAdvice(error, text)
+        if (advice !== '') (error as Error).message += advice
         throw error
       }
     },

@@ -11,6 +11,7 @@ import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
+import { privilegeAdvice } from './privileges.ts'
 import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
@@ -241,8 +242,10 @@ class Postgres implements PostgresEngine {
         this.#subscriptions.lost()
         this.#ended = Promise.all([this.#ended, client.end(true)]).then(() => {})
       }
-      if (isRefusal)
-        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})`, { cause })
+      if (isRefusal) {
+        const advice = privilegeAdvice(cause, typeof text === 'string' ? text : text.text)
+        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})${advice}`, { cause })
+      }
       const details = { cause, outcome: 'unknown' } as const
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${message}`, details)
     }

@@ -286,7 +286,8 @@ class Redis implements RedisEngine {
     if (!client.isCluster || !isCurrent || this.#timedOut.has(client)) return
 
     this.#timedOut.add(client)
-    this.#seed = undefined
+    // The client may have failed to connect because of its seed.
+    if (client.status !== 'ready') this.#seed = undefined
     const connected = [client, this.#lastCluster, this.#borrowed].find((each) => each?.status === 'ready')
     if (connected === undefined) return
     void findSeed(connected, timeoutMs * NODE_CHECK_SHARE).then((seed) => {

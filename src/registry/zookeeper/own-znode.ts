@@ -1,4 +1,4 @@
-import { unlessCode } from '../../base/index.ts'
+import { isFenbuError, unlessCode } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import { foldersOf, type Instance } from '../core/index.ts'
 import type { OwnRecord } from '../driver.ts'
@@ -71,12 +71,13 @@ export class OwnZnode implements OwnRecord {
     const folders = foldersOf(this.name)
     for (const [depth, folder] of folders.entries()) {
       const mode = depth < folders.length - SERVICE_FOLDERS ? 'persistent' : 'container'
+      const creating = client.create(folder, EMPTY, { mode, signal }).catch(async (error: unknown) => {
+        // The server checks the parent's ACL first, also for a folder that an administrator has created for this user.
+        if (!isFenbuError(error, 'COORDINATION_NO_AUTH') || !(await client.exists(folder, { signal })))
+          throw error
+      })
       // The server may delete an empty parent meanwhile. The next repair creates it again.
-      await unlessCode(
-        client.create(folder, EMPTY, { mode, signal }),
-        'COORDINATION_NODE_EXISTS',
-        'COORDINATION_NO_NODE',
-      )
+      await unlessCode(creating, 'COORDINATION_NODE_EXISTS', 'COORDINATION_NO_NODE')
     }
   }
 }

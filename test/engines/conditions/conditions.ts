@@ -109,7 +109,9 @@ export const CONDITIONS = {
     },
   },
 
+  // These two last from the start, so the calls before and after are the whole test.
   'documented rights': { async run() {} },
+  'private authority': { async run() {} },
 }
 
 export type ConditionName = keyof typeof CONDITIONS

@@ -15,6 +15,7 @@ import { govern, openLimitStore, openRuleStore, rulesFromUrl } from '../../../sr
 import { connect as connectIds } from '../../../src/id/index.ts'
 import { connectDataSets } from '../../../src/kv/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
+import { connect as connectQueues } from '../../../src/mq/client/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { connect as connectSessions } from '../../../src/session/index.ts'
 import { connect as connectTransactions } from '../../../src/transaction/index.ts'
@@ -41,13 +42,14 @@ export const MODULES = {
   limits,
   'data sets': dataSets,
   transactions,
+  queues,
 }
 
 export type ModuleName = keyof typeof MODULES
 
-async function sessions(url, { timeoutMs }) {
+async function sessions(url, { timeoutMs, tls }) {
   // Every load also writes, and has to work if that write is refused.
-  const store = await connectSessions(url, { timeoutMs, touchIntervalMs: 0 })
+  const store = await connectSessions(url, { timeoutMs, tls, touchIntervalMs: 0 })
   const has = (id, data) => async (client) => expect((await client.store.load(id))?.data).toEqual(data)
   const logIn = async (data = { userId: randomUUID() }) => has((await store.create(data)).id, data)
   return {
@@ -72,17 +74,16 @@ async function sessions(url, { timeoutMs }) {
   }
 }
 
-async function takeOver(url, { timeoutMs }) {
-  const prefix = 'fenbu:connect-redis:'
-  const store = await connectSessions(url, { timeoutMs, takeOver: { prefix } })
-  const redis = await openRedis(url)
+async function takeOver(url, { timeoutMs, tls }) {
+  const store = await connectSessions(url, { timeoutMs, tls, takeOver: {} })
+  const redis = await openRedis(url, tls)
   const SET = redisScript(`redis.call('set', KEYS[1], ARGV[1], 'ex', 3600)`)
   return {
     store,
     calls: {
       async 'take over session'() {
         const [id, data] = [text(32), { userId: randomUUID() }]
-        await redis.run(SET, [prefix + id], [JSON.stringify(data)])
+        await redis.run(SET, [`sess:${id}`], [JSON.stringify(data)])
         const check = async (client) => expect((await client.store.load(id))?.data).toEqual(data)
         return () => check({ store }).then(() => check)
       },
@@ -91,8 +92,8 @@ async function takeOver(url, { timeoutMs }) {
   }
 }
 
-async function locks(url, { ttlMs }) {
-  const store = connectLocks(url, { ...PATIENT, ttlMs })
+async function locks(url, { ttlMs, tls }) {
+  const store = connectLocks(url, { ...PATIENT, ttlMs, tls })
   const isFree = (client, name) =>
     client.store.lock(name, { timeoutMs: 0 }).then(
       (lease) => lease.close().then(() => true),
@@ -119,8 +120,8 @@ async function locks(url, { ttlMs }) {
   }
 }
 
-async function ids(url, { ttlMs }, history) {
-  const sources = connectIds(url, { ttlMs })
+async function ids(url, { ttlMs, tls }, history) {
+  const sources = connectIds(url, { ttlMs, tls })
   const strict = sources.strict('order')
   const take = async (timeoutMs) => {
     const highest = history.highestId ?? 0n
@@ -137,7 +138,9 @@ async function transactions(url, { timeoutMs }, history) {
   const [orders, stock] = [url, history.stockUrl].map((connectionString) =>
     new pg.Pool({ connectionString }).on('error', () => {}),
   )
-  for (const pool of [orders, stock]) await pool.query('create table if not exists sale (id text)')
+  const create = 'create table if not exists sale (id text); grant select, insert on sale to public'
+  if (!history.hasTables) for (const pool of [orders, stock]) await pool.query(create)
+  history.hasTables = true
   const databases = { orders, stock }
   const manager = await connectTransactions({
     log: url,
@@ -172,8 +175,34 @@ async function transactions(url, { timeoutMs }, history) {
   }
 }
 
-async function registry(url, { timeoutMs, ttlMs, verifyMs }) {
+/** Only the subject consumes, so that it needs every right itself. Each message fails once, and is retried. */
+async function queues(url, { tls }, history) {
+  const isSubject = history.handled !== undefined
+  history.handled ??= new Set()
+  const client = connectQueues(url, { tls })
+  const queue = client.queue('orders')
+  const failed = new Set()
+  const handle = ({ id }) => {
+    if (failed.has(id)) return void history.handled.add(id)
+    failed.add(id)
+    throw new Error('the first attempt fails')
+  }
+  if (isSubject) await queue.consume(handle, { retryDelaysMs: [10] })
+  return {
+    calls: {
+      send: async () => async () => {
+        const id = randomUUID()
+        await queue.send({ id })
+        return () => notYetUnless(history.handled.has(id), 'the message has not been handled')
+      },
+    },
+    close: () => client.close(),
+  }
+}
+
+async function registry(url, { timeoutMs, ttlMs, verifyMs, tls }) {
   const store = await openRegistry(url, {
+    tls,
     verifyMs,
     sessionTimeoutMs: ttlMs,
     registerTimeoutMs: PATIENT.timeoutMs,
@@ -245,9 +274,9 @@ async function registry(url, { timeoutMs, ttlMs, verifyMs }) {
   }
 }
 
-async function rules(url, { timeoutMs, verifyMs }) {
-  const store = await openRuleStore(url, { timeoutMs })
-  const source = await rulesFromUrl(url, { timeoutMs, verifyMs })
+async function rules(url, { timeoutMs, verifyMs, tls }) {
+  const store = await openRuleStore(url, { timeoutMs, tls })
+  const source = await rulesFromUrl(url, { timeoutMs, verifyMs, tls })
   const set = async (rules) => {
     const version = await store.set({ format: 1, rules })
     return async (client) =>
@@ -269,8 +298,8 @@ async function rules(url, { timeoutMs, verifyMs }) {
   }
 }
 
-async function limits(url, { timeoutMs }) {
-  const limitStore = openLimitStore(url, { timeoutMs })
+async function limits(url, { timeoutMs, tls }) {
+  const limitStore = openLimitStore(url, { timeoutMs, tls })
   /** Takes the only permit of a bucket. Resolves with false if it was gone. */
   const take = async (name) => {
     const limit = {
@@ -301,8 +330,8 @@ async function limits(url, { timeoutMs }) {
   }
 }
 
-async function dataSets(url) {
-  const data = connectDataSets(url, PATIENT)
+async function dataSets(url, { tls }) {
+  const data = connectDataSets(url, { ...PATIENT, tls })
   const set = data.open('stock', { consistency: 'cp' })
   const copy = await followDataSet(set).catch((error) => data.close().then(() => Promise.reject(error)))
   const has = (key, value) => async (client) => {

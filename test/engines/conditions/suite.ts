@@ -1,4 +1,9 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import { createServer } from 'node:tls'
 import { describe, it } from 'vitest'
+import { CLIENT_TLS, pem } from '../certificates.ts'
 import { startRelay } from '../relay.ts'
 import { CONDITIONS, type ConditionName, OPTIONS } from './conditions.ts'
 import type { ModuleName } from './modules.ts'
@@ -8,7 +13,8 @@ import { Workload } from './workload.ts'
 export interface Scenario {
   /**
    * Starts the servers, and passes each to `own`, which stops it after the test. Returns `url`, `adminUrl` if that differs,
-   * and what the condition needs.
+   * `tls` and `adminTls` if those URLs take that option, and what the condition needs. With `grant(module)`, which creates the module's
+   * account and returns its URL, `url` is only the administrator's.
    */
   start(own): Promise<object>
   /** Modules that do not support this topology. */
@@ -31,11 +37,14 @@ export interface EngineTable {
 }
 
 /** One test for each engine and condition. The conditions of an engine run at once, and with `concurrent` the engines too. */
-export function describeConditions(engines: readonly EngineTable[], { concurrent = false } = {}): void {
+export function describeConditions(
+  engines: readonly EngineTable[],
+  { concurrent = false, only = (_condition: string): boolean => true } = {},
+): void {
   for (const { name: engine, modules, conditions } of engines)
     describe(engine, { concurrent }, () => {
       for (const [name, scenario] of Object.entries(conditions)) {
-        if (typeof scenario === 'string') continue
+        if (typeof scenario === 'string' || !only(name)) continue
         it.concurrent(`${engine}: ${name}`, async ({ onTestFinished }) => {
           const own = (server) => {
             onTestFinished(() => (server.stop ?? server.close)())
@@ -63,6 +72,20 @@ export function describeConditions(engines: readonly EngineTable[], { concurrent
 export async function behindRelay(own, server) {
   const relay = own(await startRelay(server.url))
   return { ...server, relay, url: relay.url, adminUrl: server.url }
+}
+
+/** Puts a proxy that ends TLS between the subjects and a server, as the load balancer of a managed service does. */
+export async function behindTlsProxy(own, adminUrl: string) {
+  const url = new URL(adminUrl)
+  const port = Number(url.port)
+  const proxy = createServer({ cert: pem('server.crt'), key: pem('server.key') }, (socket) =>
+    pipeline(socket, connect(port, '127.0.0.1'), socket, () => {}),
+  )
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  own({ stop: () => void proxy.close() })
+
+  url.port = String(proxy.address().port)
+  return { url: String(url), port: Number(url.port), adminUrl, tls: CLIENT_TLS }
 }
 
 /** The conditions that only the network and the end of the process cause. `start` returns `url`, `kill` and `start`. */

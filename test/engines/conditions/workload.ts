@@ -24,17 +24,18 @@ export class Workload {
   }
 
   /** The observers go first, and create the tables. */
-  async open(names: readonly ModuleName[], { url, adminUrl = url, grant }, options) {
+  async open(names: readonly ModuleName[], { url, adminUrl = url, tls, adminTls, grant }, options) {
     this.#modules.push(...names.map((name) => ({ name, history: {} })))
-    const openAll = (role, at) =>
+    const openAll = (role, urlOf, tls) =>
       this.#forEach(async (module) => {
-        const open = () => MODULES[module.name](at, options, module.history)
+        const open = () =>
+          MODULES[module.name](urlOf(module), { ...options, ...(tls && { tls }) }, module.history)
         module[role] = await eventually(`opening ${module.name}`, open)
       })
-    await openAll('observer', adminUrl)
+    await openAll('observer', () => adminUrl, adminTls)
     await this.succeed(await this.prepare('observer'))
-    await grant?.()
-    await openAll('subject', url)
+    for (const module of this.#modules) module.url = (await grant?.(module.name)) ?? url
+    await openAll('subject', (module) => module.url, tls)
     await this.succeed(await this.prepare())
     await this.verify()
   }

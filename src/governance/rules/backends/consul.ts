@@ -40,7 +40,8 @@ export function consulBackend(engine: ConsulEngine, paths: RulePaths, call: Engi
       // A missing permission is reported in the same way as a failed comparison.
       const why = body?.Errors?.[0]?.What ?? `HTTP status ${status}`
       if (why.includes('index is stale')) return false
-      throw engineError('ENGINE_REFUSED', `${engine.url} refuses to write ${current}: ${why}`)
+      const advice = why.includes('Permission denied') ? '; the token needs key:write' : ''
+      throw engineError('ENGINE_REFUSED', `${engine.url} refuses to write ${current}: ${why}${advice}`)
     },
     async watch(listener) {
       if (!isWatching) engine.watch(`kv/${current}?keys`, listener)

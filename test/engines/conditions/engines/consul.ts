@@ -1,13 +1,10 @@
+import { randomUUID } from 'node:crypto'
 import { openConsul } from '../../../../src/engines/index.ts'
 import { startRealConsul } from '../../../interop/real-consul.ts'
+import { CLIENT_TLS, SERVER_FILES } from '../../certificates.ts'
+import { rightsOf } from '../rights.ts'
 import { commonConditions, type EngineTable } from '../suite.ts'
 import { eventually } from '../waiting.ts'
-
-const TOKEN = '5ad1c0de-0000-4000-8000-000000000001'
-/** The permissions of the registry guide. */
-const RIGHTS = `service_prefix "" { policy = "write" }
-node_prefix "" { policy = "read" }
-key_prefix "fenbu/" { policy = "write" }`
 
 export const CONSUL: EngineTable = {
   name: 'Consul',
@@ -23,10 +20,20 @@ export const CONSUL: EngineTable = {
       async start(own) {
         const { url } = own(await startRealConsul({ token: 'root' }))
         const adminUrl = url.replace('//', '//root@')
-        await using admin = openConsul(adminUrl)
-        await eventually('the policy', () => admin.put('acl/policy', { Name: 'shop', Rules: RIGHTS }))
-        await admin.put('acl/token', { SecretID: TOKEN, Policies: [{ Name: 'shop' }] }, { timeoutMs: 60_000 })
-        return { url: url.replace('//', `//${TOKEN}@`), adminUrl }
+        const grant = async (Name) => {
+          await using admin = openConsul(adminUrl)
+          const [SecretID, Rules] = [randomUUID(), rightsOf('Consul', Name).join('\n')]
+          await eventually('the policy', () => admin.put('acl/policy', { Name, Rules }))
+          await admin.put('acl/token', { SecretID, Policies: [{ Name }] }, { timeoutMs: 60_000 })
+          return url.replace('//', `//${SecretID}@`)
+        }
+        return { url: adminUrl, grant }
+      },
+    },
+    'private authority': {
+      async start(own) {
+        const { url } = own(await startRealConsul({ tls: SERVER_FILES }))
+        return { url, tls: CLIENT_TLS, adminTls: CLIENT_TLS }
       },
     },
   },

@@ -1,5 +1,7 @@
-import { etcdKey, openEtcd } from '../../../../src/engines/index.ts'
+import { etcdKey, etcdKeysBelow, openEtcd } from '../../../../src/engines/index.ts'
 import { enableEtcdAuth, startRealEtcd, startRealEtcdCluster } from '../../../interop/real-etcd.ts'
+import { CLIENT_TLS, SERVER_FILES } from '../../certificates.ts'
+import { rightsOf } from '../rights.ts'
 import { behindRelay, commonConditions, type EngineTable } from '../suite.ts'
 import { eventually, notYetUnless } from '../waiting.ts'
 
@@ -62,8 +64,40 @@ export const ETCD: EngineTable = {
         return { ...(await behindRelay(own, etcd)), compact }
       },
     },
-    'documented rights': { start: async (own) => ({ url: await enableEtcdAuth((await start(own)).url) }) },
+    'documented rights': {
+      async start(own) {
+        const { url } = await start(own)
+        await enableEtcdAuth(url, { directories: [] })
+        const urlOf = (user) => url.replace('//', `//${user}:secret@`)
+        const grant = async (module) => {
+          const name = module.replace(' ', '-')
+          await addUser(urlOf('root'), name, rightsOf('etcd', module))
+          return urlOf(name)
+        }
+        return { url: urlOf('root'), grant }
+      },
+    },
+    'private authority': {
+      async start(own) {
+        const { url } = own(await startRealEtcd(SERVER_FILES))
+        return { url, tls: CLIENT_TLS, adminTls: CLIENT_TLS }
+      },
+    },
   },
+}
+
+/** Each right holds the arguments of `etcdctl role grant-permission`. */
+function addUser(adminUrl, name, rights) {
+  return withClient(adminUrl, async (admin) => {
+    const call = (path, request) => admin.call(`auth/${path}`, request, { timeoutMs: 60_000 })
+    await call('user/add', { name, password: 'secret' })
+    await call('role/add', { name })
+    await call('user/grant', { user: name, role: name })
+    for (const right of rights) {
+      const [, type, directory] = /^--prefix (\w+) (.+)\/$/.exec(right)
+      await call('role/grant', { name, perm: { permType: type.toUpperCase(), ...etcdKeysBelow(directory) } })
+    }
+  })
 }
 
 async function withClient(url, work) {

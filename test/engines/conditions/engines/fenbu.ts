@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { type FenbuServer, startServer } from '../../../../src/server/index.ts'
 import { freePort } from '../../../free-port.ts'
 import { startBrokerCluster } from '../../../mq/cluster-broker.ts'
+import { CLIENT_TLS, pem } from '../../certificates.ts'
 import { commonConditions, type EngineTable } from '../suite.ts'
 
 /** A server in this process. Its `kill` closes it without draining. */
@@ -71,6 +72,14 @@ export const FENBU: EngineTable = {
         const requireAuth = [`shop:${createHash('sha1').update('shop:secret').digest('base64')}`]
         const { url } = await start(own, { coordination: { requireAuth } })
         return { url: url.replace('//', '//shop:secret@') }
+      },
+    },
+    'private authority': {
+      also: ['queues'],
+      async start(own) {
+        const tls = { cert: pem('server.crt'), key: pem('server.key') }
+        const { url } = await start(own, { tls, only: ['coordination', 'kv', 'mq'] })
+        return { url, tls: CLIENT_TLS, adminTls: CLIENT_TLS }
       },
     },
   },

@@ -1,14 +1,16 @@
 import { createConnection } from 'mysql2/promise'
 import { startRealMariaDb } from '../../../interop/real-mariadb.ts'
+import { SERVER_FILES } from '../../certificates.ts'
+import { rightsOf } from '../rights.ts'
 import { commonConditions, type EngineTable } from '../suite.ts'
 
-async function start(own) {
-  const server = own(await startRealMariaDb())
+async function start(own, flags = []) {
+  const server = own(await startRealMariaDb(undefined, flags))
   await run(server.url, 'create database shop')
   return { ...server, url: server.url.replace(/mysql$/, 'shop') }
 }
 
-/** A user with the documented rights. Unlike root, it cannot write while `read_only` is on. */
+/** Unlike root, this user cannot write while `read_only` is on. */
 async function startWithUser(own) {
   const { url } = await start(own)
   await run(
@@ -41,7 +43,30 @@ export const MARIADB: EngineTable = {
         return { url, compact: () => run(url, 'optimize table fenbu_session, fenbu_id') }
       },
     },
-    'documented rights': { start: startWithUser },
+    'documented rights': {
+      async start(own) {
+        const { url } = await start(own)
+        const grant = async (module) => {
+          const user = `${module}@'127.0.0.1'`
+          await run(
+            url,
+            `create user ${user}`,
+            ...rightsOf('MariaDB', module).map((right) => `grant ${right} to ${user}`),
+          )
+          return url.replace('//root@', `//${module}@`)
+        }
+        return { url, grant }
+      },
+    },
+    'private authority': {
+      async start(own) {
+        const { ca, cert, key } = SERVER_FILES
+        const { url } = await start(own, [`--ssl-cert=${cert}`, `--ssl-key=${key}`])
+        await run(url, `create user shop@'127.0.0.1' require ssl`, `grant all on shop.* to shop@'127.0.0.1'`)
+        const parameters = `ssl-mode=VERIFY_IDENTITY&ssl-ca=${encodeURIComponent(ca)}`
+        return { url: `${url.replace('//root@', '//shop@')}?${parameters}`, adminUrl: url }
+      },
+    },
   },
 }
 

@@ -1,9 +1,14 @@
+import { chown, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { firstValue, startFailoverPair, until } from '../../../interop/postgres-failover.ts'
 import { startRealPostgres, startRealPostgresReplica } from '../../../interop/real-postgres.ts'
+import { pem, SERVER_FILES } from '../../certificates.ts'
+import { rightsOf } from '../rights.ts'
 import { behindRelay, commonConditions, type EngineTable } from '../suite.ts'
 
 /** Only processes are killed here, so what the server has written survives without a sync. */
-const start = async (own) => own(await startRealPostgres(['fsync=off', 'shared_buffers=16MB']))
+const start = async (own) =>
+  own(await startRealPostgres(['fsync=off', 'shared_buffers=16MB', 'max_prepared_transactions=20']))
 
 export const POSTGRES: EngineTable = {
   name: 'PostgreSQL',
@@ -51,18 +56,45 @@ export const POSTGRES: EngineTable = {
       },
     },
     'documented rights': {
+      also: ['transactions'],
       async start(own) {
         const { url } = await start(own)
-        const rights = `create role shop login; revoke all on schema public from public; grant usage on schema public to shop;
-          grant select, insert, update, delete on all tables in schema public to shop`
-        return {
-          url: url.replace('//postgres@', '//shop@'),
-          adminUrl: url,
-          grant: () => firstValue(url, rights),
+        await firstValue(url, 'revoke all on schema public from public')
+        const grant = async (module) => {
+          await firstValue(url, `create role ${module} login`)
+          for (const right of rightsOf('PostgreSQL', module))
+            await firstValue(url, `grant ${right} to ${module}`)
+          return url.replace('//postgres@', `//${module}@`)
         }
+        return { url, grant }
+      },
+    },
+    'private authority': {
+      also: ['transactions'],
+      async start(own) {
+        const { url, restart } = await start(own)
+        await requireTls(url)
+        await restart()
+        return { url: `${url}?sslmode=verify-full&sslrootcert=${encodeURIComponent(SERVER_FILES.ca)}` }
       },
     },
   },
+}
+
+/** The server reads only a key that belongs to its own user. */
+async function requireTls(url) {
+  const folder = await firstValue(url, 'show data_directory')
+  const { uid, gid } = await stat(folder)
+  const files = {
+    'server.crt': pem('server.crt'),
+    'server.key': pem('server.key'),
+    'pg_hba.conf': 'hostssl all all all trust',
+  }
+  for (const [name, text] of Object.entries(files)) {
+    await writeFile(join(folder, name), text, { mode: 0o600 })
+    await chown(join(folder, name), uid, gid)
+  }
+  await firstValue(url, 'alter system set ssl = on')
 }
 
 async function setReadOnly(url, value) {

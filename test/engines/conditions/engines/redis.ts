@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { freePort } from '../../../free-port.ts'
 import { startRealRedis } from '../../../interop/real-redis.ts'
 import {
   command,
@@ -6,18 +7,18 @@ import {
   startRealSentinel,
   untilReply,
 } from '../../../interop/real-redis-topologies.ts'
+import { CLIENT_TLS, redisTlsSettings } from '../../certificates.ts'
 import { startRelay } from '../../relay.ts'
-import { behindRelay, commonConditions, type EngineTable } from '../suite.ts'
+import { rightsOf } from '../rights.ts'
+import { behindRelay, behindTlsProxy, commonConditions, type EngineTable } from '../suite.ts'
 import { eventually, notYetUnless } from '../waiting.ts'
 
 const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always']
-/** The permissions of the registry guide, and `config get` for ids. */
-const RIGHTS = ['~fenbu:*', '&fenbu:*', '+@all', '-@dangerous', '+info', '+config|get']
 
 const FULL = { refused: ['log in', 'create session', 'acquire', 'register', 'set rules'], reason: /OOM/ }
 
-async function start(own) {
-  const redis = own(await startRealRedis(DURABLE))
+async function start(own, settings = [], build = undefined) {
+  const redis = own(await startRealRedis([...DURABLE, ...settings], build))
   await command(redis.port, 'hset', 'fenbu:id', 'format', '1')
   return redis
 }
@@ -67,8 +68,14 @@ export const REDIS: EngineTable = {
     'documented rights': {
       async start(own) {
         const { url, port } = await start(own)
-        await addUser(port)
-        return { url: url.replace('//', '//shop:secret@'), adminUrl: url }
+        return { url, grant: (module) => addUser('Redis', module, url, [port]) }
+      },
+    },
+    'private authority': {
+      async start(own) {
+        const port = await freePort()
+        const { url } = await start(own, redisTlsSettings(port), 'debian')
+        return { url: `rediss://127.0.0.1:${port}`, tls: CLIENT_TLS, adminUrl: url }
       },
     },
   },
@@ -78,18 +85,22 @@ export const REDIS: EngineTable = {
 async function startRelayedCluster(own) {
   const { ports } = own(await startRealRedisCluster())
   const relays = []
-  for (const port of ports) {
-    relays.push(own(await startRelay(`redis://127.0.0.1:${port}`)))
-    await command(port, 'config', 'set', 'cluster-announce-port', relays.at(-1).port)
-  }
-  for (const port of ports)
-    for (const relay of relays) await untilReply(port, ['cluster', 'nodes'], new RegExp(`:${relay.port}@`))
+  for (const port of ports) relays.push(own(await startRelay(`redis://127.0.0.1:${port}`)))
+  await announce(ports, relays)
   const onAll = (method) => [
     method,
     (...args) => relays.reduce((sum, relay) => sum + relay[method](...args), 0),
   ]
   const methods = ['silence', 'acceptConnections', 'loseReply', 'lostReplies', 'throttle']
   return { url: clusterUrl(relays.map(({ port }) => port)), relay: Object.fromEntries(methods.map(onAll)) }
+}
+
+/** Makes each node announce the port of its proxy, and waits until all know them. */
+async function announce(ports, proxies) {
+  for (const [at, port] of ports.entries())
+    await command(port, 'config', 'set', 'cluster-announce-port', proxies[at].port)
+  for (const port of ports)
+    for (const proxy of proxies) await untilReply(port, ['cluster', 'nodes'], new RegExp(`:${proxy.port}@`))
 }
 
 async function startCluster(own, options = {}) {
@@ -151,8 +162,18 @@ export const REDIS_CLUSTER: EngineTable = {
     'documented rights': {
       async start(own) {
         const { url, ports } = await startCluster(own)
-        await Promise.all(ports.map(addUser))
-        return { url: url.replace('//', '//shop:secret@'), adminUrl: url }
+        return { url, grant: (module) => addUser('Redis Cluster', module, url, ports) }
+      },
+    },
+    'private authority': {
+      async start(own) {
+        const { ports } = await startCluster(own)
+        const proxies = await Promise.all(
+          ports.map((port) => behindTlsProxy(own, `redis://127.0.0.1:${port}`)),
+        )
+        await announce(ports, proxies)
+        const url = clusterUrl(proxies.map(({ port }) => port)).replace('redis:', 'rediss:')
+        return { url, tls: CLIENT_TLS, adminTls: CLIENT_TLS }
       },
     },
   },
@@ -164,8 +185,12 @@ function setting(ports, name, value) {
   return { begin: () => set(value), end: () => set(0) }
 }
 
-function addUser(port) {
-  return command(port, 'acl', 'setuser', 'shop', 'on', '>secret', ...RIGHTS)
+/** Creates the module's user on each server, and returns its URL. */
+async function addUser(engine, module, url, ports) {
+  const rules = rightsOf(engine, module).flatMap((rights) => rights.split(' '))
+  for (const port of ports)
+    await command(port, 'acl', 'setuser', module, 'on', '>secret', 'resetchannels', ...rules)
+  return url.replace('//', `//${module}:secret@`)
 }
 
 /** Rewrites the append-only file, and empties the script cache. */

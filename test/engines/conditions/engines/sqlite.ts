@@ -42,5 +42,6 @@ export const SQLITE: EngineTable = {
       },
     },
     'documented rights': NO_SERVER,
+    'private authority': NO_SERVER,
   },
 }
