@@ -2,7 +2,7 @@
 import { withoutCredentials } from '../base/index.ts'
 import { isSecureRedis, type TlsOptions } from '../engines/index.ts'
 import { warn } from '../telemetry/index.ts'
-import type { ResolvedConnectOptions } from './options.ts'
+import type { ResolvedConnectOptions, StoreTls } from './options.ts'
 import type { ResolvedTargets } from './targets.ts'
 
 /** An embedded server listens on loopback without TLS, and a database takes its settings from its URL. */
@@ -19,10 +19,7 @@ export function registryTls(url: string, options: ResolvedConnectOptions): { rea
   return tlsFor(url, options.registry.tls ?? options.tls)
 }
 
-/**
- * The TLS options for locks, ids, data sets and sessions. A Redis that is no registry gets them only through `sharedRedisTls`,
- * which `isShared` asks for.
- */
+/** The TLS options for locks, ids, data sets and sessions. */
 export function storeTls(
   url: unknown,
   { registries, coordination }: ResolvedTargets,
@@ -33,11 +30,6 @@ export function storeTls(
 
   const tls = options.tls ?? (isRegistry ? options.registry.tls : undefined)
   return { ...tlsFor(url, tls), isShared: isSecureRedis(url) }
-}
-
-export interface StoreTls {
-  readonly tls?: TlsOptions
-  readonly isShared: boolean
 }
 
 /** The option `tls` cannot encrypt these connections, and its user may believe that it does. */

@@ -74,6 +74,13 @@ export interface ConnectOptions {
   readonly registry?: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
+/** The TLS options of the store of locks, ids, data sets or sessions. */
+export interface StoreTls {
+  readonly tls?: TlsOptions
+  /** True for a Redis that is not the registry. `tls` may be meant only for other engines, so it goes through `sharedRedisTls`. */
+  readonly isShared: boolean
+}
+
 export interface ResolvedConnectOptions {
   readonly name: string | undefined
   readonly logger: Logger | undefined

@@ -2,9 +2,8 @@ import { checkRecord, normalizeUrl } from '../base/index.ts'
 import { sharedRedisTls } from '../engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
-import type { StoreTls } from './engine-tls.ts'
 import { appError } from './errors.ts'
-import type { ResolvedConnectOptions } from './options.ts'
+import type { ResolvedConnectOptions, StoreTls } from './options.ts'
 
 /** The store of `app.sessions`: the given one, or else the first fenbu server or Redis among the application's other engines. */
 export function sessionsTarget(

@@ -46,8 +46,9 @@ export {
   type PostgresClient,
   type PostgresEngine,
 } from './postgres/postgres.ts'
+export type { RedisClient } from './redis/client.ts'
 export { onAnyShard } from './redis/cluster.ts'
-export { checkRedisClient, type RedisClient } from './redis/connection.ts'
+export { checkRedisClient } from './redis/connection.ts'
 export { redisSetting } from './redis/findings.ts'
 export { openRedis, openRedisDatabase, type RedisEngine } from './redis/redis.ts'
 export { allowWhenFull, type RedisScript, redisScript, slotScript } from './redis/scripts.ts'

@@ -83,6 +83,8 @@ const OTHER_NUMBERS = {
   'engines/access-problem.ts': [2181, 2379],
   'engines/etcd/etcd.ts': [2379],
   'engines/mssql.ts': [1433],
+  // The polynomial of CRC16.
+  'engines/redis/cluster.ts': [0x1021],
   // A bit mask, and ten years in days.
   'id/core/uuid.ts': [4095],
   'session/backends/fenbu.ts': [3650],

@@ -1,7 +1,7 @@
 // The shards of a Redis Cluster fail independently. This file keeps the failure of one from the commands to the others.
 import type { Address } from '../../host/index.ts'
 import { withinTime } from '../time-limit.ts'
-import type { RedisClient } from './connection.ts'
+import type { RedisClient } from './client.ts'
 
 const SLOTS = 16_384
 /** A hash tag from each third of the slots. */

@@ -3,6 +3,7 @@ import { type Address, keepAlive, type TlsOptions } from '../../host/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError } from '../errors.ts'
 import { idleTimers, TimeLimitError, withinTime } from '../time-limit.ts'
+import type { RedisClient } from './client.ts'
 import { answeringNode, findSeed, primaryOf, reloadSlots } from './cluster.ts'
 import {
   bytesReceivedBy,
@@ -10,7 +11,6 @@ import {
   clientsOfUrl,
   duplicatesOf,
   needsSubstitute,
-  type RedisClient,
   type RedisClientFactory,
   RedisConnection,
   warnIfSelectFailed,

@@ -1,4 +1,4 @@
-import type { RedisClient } from './connection.ts'
+import type { RedisClient } from './client.ts'
 
 /** Number of commands after which a batch is sent at once, so that the server works while this process prepares the next. */
 const COMMANDS_MAX = 16

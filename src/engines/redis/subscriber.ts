@@ -1,5 +1,6 @@
 import { Subscriptions } from '../subscriptions.ts'
-import { type RedisClient, RedisConnection } from './connection.ts'
+import type { RedisClient } from './client.ts'
+import { RedisConnection } from './connection.ts'
 
 /** Sends a command on a connection, within a time limit. */
 export type Send = (
