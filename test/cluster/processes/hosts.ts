@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { freePort } from '../../free-port.ts'
+import { BridgedNetwork, ip } from './bridged-network.ts'
 
 /** The hosts of a test's servers, and the network faults between them. */
 export interface Hosts {
@@ -52,92 +53,29 @@ export function canMakeHosts(): boolean {
 export function namespaceHosts(count: number): Hosts {
   const unique = `${process.pid % 10_000}${Math.floor(Math.random() * 100)}`
   const subnet = `10.77.${Math.floor(Math.random() * 250)}`
-  const hub = `fnb${unique}`
-  const name = (server: number): string => `${hub}-${server}`
+  const name = (server: number): string => `fnb${unique}-${server}`
   const host = (server: number): string => `${subnet}.${server + 1}`
+  const network = new BridgedNetwork(`fnb${unique}`)
   const mounts: string[] = []
-  const close = (): void => {
-    for (const folder of mounts) execFileSync('umount', [folder])
-    for (const each of [hub, ...Array.from({ length: count }, (_, server) => name(server))])
-      try {
-        ip('netns', 'del', each)
-      } catch {
-        // It was never made.
-      }
-  }
-  const cuts = new Set<readonly [number, number]>()
   try {
-    ip('netns', 'add', hub)
-    inside(hub, 'link', 'add', 'bridge', 'type', 'bridge')
-    inside(hub, 'link', 'set', 'bridge', 'up')
-    const plug = (port: string): void => {
-      inside(hub, 'link', 'set', port, 'master', 'bridge')
-      inside(hub, 'link', 'set', port, 'up')
-    }
-    ip('link', 'add', hub, 'type', 'veth', 'peer', 'name', 'tests', 'netns', hub)
-    ip('addr', 'add', `${subnet}.254/24`, 'dev', hub)
-    ip('link', 'set', hub, 'up')
-    plug('tests')
-    for (let server = 0; server < count; server++) {
-      ip('netns', 'add', name(server))
-      ip(
-        'link',
-        'add',
-        'eth',
-        'netns',
-        name(server),
-        'type',
-        'veth',
-        'peer',
-        'name',
-        `s${server}`,
-        'netns',
-        hub,
-      )
-      plug(`s${server}`)
-      inside(name(server), 'addr', 'add', `${host(server)}/24`, 'dev', 'eth')
-      inside(name(server), 'link', 'set', 'eth', 'up')
-      inside(name(server), 'link', 'set', 'lo', 'up')
-    }
+    network.open(`${subnet}.254`)
+    for (let server = 0; server < count; server++) network.add(name(server), host(server))
   } catch (error) {
-    close()
+    network.close()
     throw error
   }
   return {
     addresses: Array.from({ length: count }, (_, server) => `${host(server)}:${PORT}`),
-    prefix: (server) => ['ip', 'netns', 'exec', name(server)],
-    // Gives the sender a neighbour entry with a MAC address that does not exist.
-    cut(from, to) {
-      cuts.add([from, to])
-      inside(
-        name(from),
-        'neigh',
-        'replace',
-        host(to),
-        'lladdr',
-        '02:00:00:00:00:01',
-        'dev',
-        'eth',
-        'nud',
-        'permanent',
-      )
-    },
-    heal() {
-      for (const [from, to] of cuts) inside(name(from), 'neigh', 'del', host(to), 'dev', 'eth')
-      cuts.clear()
-    },
+    prefix: (server) => network.prefix(name(server)),
+    cut: (from, to) => network.cut(name(from), name(to)),
+    heal: () => network.heal(),
     mount(folder) {
       execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${DISK_SIZE}`, 'fenbu', folder])
       mounts.push(folder)
     },
-    close,
+    close() {
+      for (const folder of mounts) execFileSync('umount', [folder])
+      network.close()
+    },
   }
-}
-
-function inside(namespace: string, ...args: readonly string[]): void {
-  ip('-n', namespace, ...args)
-}
-
-function ip(...args: readonly string[]): void {
-  execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'pipe'] })
 }
