@@ -37,7 +37,12 @@ export function bundledTests(options: BundleOptions): Plugin {
   }
 }
 
-async function bundleInto(dir: string, test: string, { plugins, sourcemap }: BundleOptions): Promise<string> {
+/** Bundles a module with the source that it imports, and returns the path of the result. */
+export async function bundleInto(
+  dir: string,
+  test: string,
+  { plugins, sourcemap }: Omit<BundleOptions, 'files'>,
+): Promise<string> {
   const bundle = await rolldown({
     input: { test },
     platform: 'node',

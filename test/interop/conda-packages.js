@@ -9,6 +9,7 @@ const VERSIONS = {
   actionlint: '1.7.12',
   celery: '5.5.3',
   consul: '1.7.3',
+  'kubernetes-server': '1.34.3',
   'mysql-server': '9.6.0',
   'rabbitmq-server': '4.2.5',
   'valkey-server': '9.1.0',
