@@ -8,7 +8,7 @@ const SLOTS = 16_384
 const SPREAD_TAGS = ['a', 'b', 'c']
 
 /** The driver's connection to one node of a Cluster. */
-export interface ClusterNode extends RedisClient {
+interface ClusterNode extends RedisClient {
   readonly options: RedisClient['options'] & Address & { readonly password?: string | null }
 }
 

@@ -3,7 +3,7 @@ import type { RedisClient } from './client.ts'
 import { RedisConnection } from './connection.ts'
 
 /** Sends a command on a connection, within a time limit. */
-export type Send = (
+type Send = (
   connection: RedisConnection,
   command: (client: RedisClient) => Promise<unknown>,
 ) => Promise<unknown>
