@@ -1,11 +1,12 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import pg from 'pg'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { codeBlocks } from '../docs/markdown.ts'
-import { sharedPostgres } from '../interop/shared-engines.ts'
-import { attempt, packCopy, run } from '../packaging/empty-project.ts'
+import { freePort } from '../free-port.ts'
+import { attempt, env, packCopy, run } from '../packaging/empty-project.ts'
 
 const INSTALL_MS = 1_200_000
 const INSTALL = ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--prefer-offline']
@@ -17,33 +18,25 @@ beforeAll(() => {
   tarball = packCopy(folder)
   cpSync('examples/nestjs', project, { recursive: true })
   run('npm', [...INSTALL, tarball, '@nestjs/config@4'], project)
-  // The variable names a file, so that Prisma downloads no schema engine.
-  run(
-    'env',
-    [`PRISMA_SCHEMA_ENGINE_BINARY=${process.execPath}`, 'CHECKPOINT_DISABLE=1', 'npm', 'run', 'build'],
-    project,
-  )
 }, INSTALL_MS)
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
-
-function expectJestToPass(databaseUrl) {
-  const { status, stderr } = attempt('env', [`DATABASE_URL=${databaseUrl}`, 'npm', 'test'], project)
-  expect(stderr).toMatch(/Tests: +2 passed/)
-  expect(stderr).not.toContain('did not exit')
-  expect(status).toBe(0)
-}
 
 it('compiles with the fragments of the guide', () => {
   const fragments = codeBlocks('docs/guide/nestjs.md')
     .map(({ code }) => code)
     .filter((code) => !code.startsWith('import '))
-  expect(fragments).toHaveLength(2)
+  expect(fragments).toHaveLength(3)
   const program = `
+    import { Injectable } from '@nestjs/common'
     import { ConfigModule, ConfigService } from '@nestjs/config'
     import { Test } from '@nestjs/testing'
-    import { FenbuModule, serviceToken } from 'fenbu/nestjs'
+    import type { Topic } from 'fenbu/mq'
+    import { FenbuModule, InjectOutbox, InjectTopic, serviceToken } from 'fenbu/nestjs'
     import { startServer } from 'fenbu/testing'
+    import type { Outbox } from 'fenbu/transaction'
+    import { DataSource } from 'typeorm'
+    import { Order } from './orders/order.entity'
     import { OrdersModule } from './orders/orders.module'
     export async function fragments() {
       ${fragments.join('\n')}
@@ -52,15 +45,33 @@ it('compiles with the fragments of the guide', () => {
   expect(attempt('npx', ['tsc', '--noEmit'], project)).toMatchObject({ status: 0, stdout: '' })
 })
 
-it('passes its Jest test on PGlite', () => expectJestToPass(''))
+it('passes its Jest test', () => {
+  const { status, stderr } = attempt('npm', ['test'], project)
+  expect(stderr).toMatch(/Tests: +3 passed/)
+  expect(stderr).not.toContain('did not exit')
+  expect(status).toBe(0)
+})
 
-it('passes its Jest test on PostgreSQL', async () => {
-  const { url } = await sharedPostgres()
-  const client = new pg.Client(url)
-  await client.connect()
-  await client.query(readFileSync(join(project, 'prisma/migrations/0_init/migration.sql'), 'utf8'))
-  await client.end()
-  expectJestToPass(url)
+it("starts with one command and no engine, answers the README's requests, and stops at Ctrl-C", async () => {
+  const port = await freePort()
+  const npm = spawn('npm', ['start'], { cwd: project, env: { ...env, PORT: String(port) }, detached: true })
+  let output = ''
+  let isRunning = true
+  for (const stream of [npm.stdout, npm.stderr]) stream.on('data', (chunk) => (output += chunk))
+  // The streams close when the last process that shares them has ended.
+  const closed = once(npm, 'close').then(() => (isRunning = false))
+  onTestFinished(() => void (isRunning && process.kill(-npm.pid!, 'SIGKILL')))
+  await expect.poll(() => output.match(/ is ready/g)?.length ?? output, { timeout: 180_000 }).toBe(3)
+
+  const { code } = codeBlocks('examples/nestjs/README.md').find((block) => block.code.startsWith('curl'))!
+  const place = () => JSON.parse(run('sh', ['-c', code.replaceAll(':3000', `:${port}`)], project))
+  const order = place()
+  expect(order).toMatchObject({ customer: 'ada', item: 'keyboard', quantity: 2 })
+  expect(place()).toEqual(order)
+
+  process.kill(-npm.pid!, 'SIGINT')
+  await closed
+  expect(output).not.toContain('ERROR')
 })
 
 it.each([10, 12])('the conventions hold on NestJS %i', { timeout: INSTALL_MS }, (major) => {

@@ -1,59 +1,46 @@
-import type { INestApplication } from '@nestjs/common'
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
-import { startServer, type TestServer } from 'fenbu/testing'
+import request from 'supertest'
+import { DataSource } from 'typeorm'
 import { DeliveryModule } from '../src/delivery/delivery.module'
-import { DeliveryService } from '../src/delivery/delivery.service'
+import { configure } from '../src/orders/configure'
 import { OrdersModule } from '../src/orders/orders.module'
+import { Item } from '../src/stock/item.entity'
+import { StockModule } from '../src/stock/stock.module'
 
-let server: TestServer
+let stock: INestApplicationContext
+let delivery: INestApplicationContext
 let orders: INestApplication
-let delivery: INestApplication
-let handled: Promise<Parameters<DeliveryService['onOrderPlaced']>>
+let ada: ReturnType<typeof request.agent>
 
 beforeAll(async () => {
-  server = await startServer()
-  process.env.FENBU_URL = server.url
-  delivery = (await Test.createTestingModule({ imports: [DeliveryModule] }).compile()).createNestApplication()
-  await delivery.init()
-  handled = nextDelivery(delivery.get(DeliveryService))
+  stock = await (await Test.createTestingModule({ imports: [StockModule] }).compile()).init()
+  delivery = await (await Test.createTestingModule({ imports: [DeliveryModule] }).compile()).init()
   orders = (await Test.createTestingModule({ imports: [OrdersModule] }).compile()).createNestApplication()
+  await configure(orders)
   await orders.listen(0, '127.0.0.1')
+  ada = request.agent(await orders.getUrl())
+  await ada.post('/login').send({ name: 'ada' }).expect(201)
 })
 
 afterAll(async () => {
-  await orders.close()
-  await delivery.close()
-  await server.close()
+  for (const app of [orders, delivery, stock]) await app.close()
 })
 
-async function request(path: string, body?: object): Promise<Record<string, unknown>> {
-  const post = { method: 'POST', body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
-  return (await fetch(`${await orders.getUrl()}${path}`, body && post)).json()
-}
+const order = (item: string, key = randomUUID()) =>
+  ada.post('/orders').set('Idempotency-Key', key).send({ item, quantity: 2 })
 
-/** Resolves with the arguments of the next call of the handler, once that call has finished. */
-function nextDelivery(service: DeliveryService): typeof handled {
-  const original = service.onOrderPlaced.bind(service)
-  return new Promise((resolve) => {
-    jest.spyOn(service, 'onOrderPlaced').mockImplementationOnce((...args) => {
-      const result = original(...args)
-      resolve(result.then(() => args))
-      return result
-    })
-  })
-}
+test('a repeated order takes its stock once, and is delivered', async () => {
+  const key = randomUUID()
+  const { body } = await order('keyboard', key).expect(201)
+  await order('keyboard', key).expect(201, body)
+  expect(await stock.get(DataSource).manager.find(Item)).toEqual([{ name: 'keyboard', pieces: 98 }])
 
-test('an order is delivered once, and one that rolls back is not', async () => {
-  expect(await request('/orders', { item: 'sold out' })).toMatchObject({ statusCode: 400 })
-  const { id } = await request('/orders', { item: 'HHKB键盘' })
-  const [event, context] = await handled
-  expect(event).toEqual({ orderId: id })
-
-  // The broker delivers a message again if its acknowledgement was lost.
-  await delivery.get(DeliveryService).onOrderPlaced(event, context)
-  expect(await request(`/orders/${id}`)).toEqual({ deliveries: 1 })
+  while ((await ada.get(`/orders/${body.id}`).expect(200)).body.trackingNumber === null) await sleep(20)
 })
 
-test('the service is ready', async () => {
-  expect(await request('/ready')).toMatchObject({ status: 'ok', info: { fenbu: { status: 'up' } } })
-})
+test("the stock service's NotFoundException reaches the client", () => order('unicorn').expect(404))
+
+test('the service is ready', () => ada.get('/ready').expect(200))

@@ -1,15 +1,17 @@
 import { Module } from '@nestjs/common'
+import { TypeOrmModule } from '@nestjs/typeorm'
 import { FenbuModule } from 'fenbu/nestjs'
-import { DatabaseModule } from '../database.module'
-import { PrismaService } from '../prisma.service'
+import { DataSource } from 'typeorm'
+import { databases } from '../databases'
+import { Courier } from './courier'
 import { DeliveryService } from './delivery.service'
 
 @Module({
   imports: [
-    DatabaseModule,
+    TypeOrmModule.forRoot(databases.delivery),
     FenbuModule.forRoot({ name: 'delivery' }),
-    FenbuModule.forFeature({ inbox: { client: PrismaService } }),
+    FenbuModule.forFeature({ queues: ['bookings'], inbox: { client: DataSource } }),
   ],
-  providers: [DeliveryService],
+  providers: [Courier, DeliveryService],
 })
 export class DeliveryModule {}

@@ -1,29 +1,41 @@
 import { Injectable } from '@nestjs/common'
-import type { MessageContext } from 'fenbu/mq'
-import { InjectInbox, Provide, Subscribe } from 'fenbu/nestjs'
+import type { MessageContext, Queue } from 'fenbu/mq'
+import { Consume, InjectInbox, InjectQueue, Provide, Subscribe } from 'fenbu/nestjs'
 import type { Inbox } from 'fenbu/transaction'
+import { DataSource } from 'typeorm'
 import { type Deliveries, ORDER_PLACED, type OrderPlaced } from '../contract'
-import { PrismaService } from '../prisma.service'
+import { Courier } from './courier'
+import { Delivery } from './delivery.entity'
 
 @Injectable()
-@Provide<Deliveries>('delivery', { methods: ['countOf'] })
+@Provide<Deliveries>('delivery', { methods: ['trackingNumberOf'] })
 export class DeliveryService implements Deliveries {
   constructor(
-    private readonly prisma: PrismaService,
-    @InjectInbox() private readonly inbox: Inbox<PrismaService>,
+    private readonly source: DataSource,
+    private readonly courier: Courier,
+    @InjectInbox() private readonly inbox: Inbox<DataSource>,
+    @InjectQueue('bookings') private readonly bookings: Queue<OrderPlaced>,
   ) {}
 
-  /** A message may arrive twice. Its id is stored in the same transaction, so it takes effect once. */
+  /** A message may arrive twice. Its id is stored in the same transaction, so the row is inserted once. */
   @Subscribe(ORDER_PLACED, 'delivery')
   async onOrderPlaced({ orderId }: OrderPlaced, { messageId }: MessageContext): Promise<void> {
-    await this.prisma.$transaction((tx) =>
-      this.inbox.once(tx, { consumer: 'delivery', messageId }, () =>
-        tx.delivery.create({ data: { orderId } }),
-      ),
+    await this.source.transaction((tx) =>
+      this.inbox.once(tx, { consumer: 'delivery', messageId }, () => tx.insert(Delivery, { orderId })),
     )
+    // Also for a duplicate, because the first run may have ended before this line.
+    await this.bookings.send({ orderId })
   }
 
-  countOf(orderId: number): Promise<number> {
-    return this.prisma.delivery.count({ where: { orderId } })
+  /** A job that throws is retried after 1 s, 10 s and 60 s. Running this one twice does no harm. */
+  @Consume('bookings')
+  async book({ orderId }: OrderPlaced, { attempt }: MessageContext): Promise<void> {
+    const trackingNumber = await this.courier.book(orderId, attempt)
+    await this.source.manager.update(Delivery, { orderId }, { trackingNumber })
+  }
+
+  async trackingNumberOf(orderId: string): Promise<string | null> {
+    const delivery = await this.source.manager.findOneBy(Delivery, { orderId })
+    return delivery?.trackingNumber ?? null
   }
 }

@@ -1,4 +1,11 @@
+import { Logger } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { DeliveryModule } from './delivery.module'
 
-void NestFactory.createApplicationContext(DeliveryModule).then((app) => app.enableShutdownHooks())
+async function main(): Promise<void> {
+  const app = await NestFactory.createApplicationContext(DeliveryModule)
+  app.enableShutdownHooks()
+  Logger.log('delivery is ready')
+}
+
+void main()

@@ -1,31 +1,54 @@
-import { Body, Controller, Get, Param, ParseIntPipe, Post } from '@nestjs/common'
-import { type HealthCheckResult, HealthCheckService } from '@nestjs/terminus'
-import { FenbuHealthIndicator, InjectService } from 'fenbu/nestjs'
+import {
+  BadRequestException,
+  Body,
+  Controller,
+  Get,
+  Headers,
+  NotFoundException,
+  Param,
+  ParseUUIDPipe,
+  Post,
+} from '@nestjs/common'
+import { IsInt, isUUID, Matches, Min } from 'class-validator'
+import { InjectService } from 'fenbu/nestjs'
 import type { Client } from 'fenbu/rpc'
-import type { Deliveries } from '../contract'
+import { DataSource } from 'typeorm'
+import type { Deliveries, OrderLine } from '../contract'
+import { Customer } from './login.controller'
+import { Order } from './order.entity'
 import { OrdersService } from './orders.service'
 
-@Controller()
+class OrderRequest implements OrderLine {
+  @Matches(/^[\w-]{1,64}$/) item!: string
+  @IsInt() @Min(1) quantity!: number
+}
+
+@Controller('orders')
 export class OrdersController {
   constructor(
     private readonly orders: OrdersService,
-    private readonly health: HealthCheckService,
-    private readonly fenbu: FenbuHealthIndicator,
+    private readonly source: DataSource,
     @InjectService('delivery') private readonly deliveries: Client<Deliveries>,
   ) {}
 
-  @Post('orders')
-  buy(@Body('item') item: string): Promise<{ id: number }> {
-    return this.orders.buy(item)
+  /** A client that gets no answer, or a status from 500 on, sends the request again with the same key. */
+  @Post()
+  place(
+    @Customer() customer: string,
+    @Headers('idempotency-key') key: string,
+    @Body() line: OrderRequest,
+  ): Promise<Order> {
+    if (!isUUID(key)) throw new BadRequestException('the header Idempotency-Key must be a UUID')
+    return this.orders.place(customer, key, line)
   }
 
-  @Get('orders/:id')
-  async status(@Param('id', ParseIntPipe) id: number): Promise<{ deliveries: number }> {
-    return { deliveries: await this.deliveries.countOf(id) }
-  }
-
-  @Get('ready')
-  ready(): Promise<HealthCheckResult> {
-    return this.health.check([() => this.fenbu.isReady()])
+  @Get(':id')
+  async show(
+    @Customer() customer: string,
+    @Param('id', ParseUUIDPipe) id: string,
+  ): Promise<Order & { trackingNumber: string | null }> {
+    const order = await this.source.manager.findOneBy(Order, { id, customer })
+    if (!order) throw new NotFoundException(`you have no order ${id}`)
+    return { ...order, trackingNumber: await this.deliveries.trackingNumberOf(id) }
   }
 }

@@ -1,24 +1,40 @@
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
+import { TypeOrmModule } from '@nestjs/typeorm'
 import { FenbuModule } from 'fenbu/nestjs'
+import { DataSource } from 'typeorm'
 import { ORDER_PLACED } from '../contract'
-import { DatabaseModule } from '../database.module'
-import { PrismaService } from '../prisma.service'
+import { databases } from '../databases'
+import { HealthController } from './health.controller'
+import { LoginController } from './login.controller'
 import { OrdersController } from './orders.controller'
 import { OrdersService } from './orders.service'
 
 @Module({
   imports: [
-    DatabaseModule,
     TerminusModule,
-    FenbuModule.forRoot({ name: 'orders' }),
+    TypeOrmModule.forRoot(databases.orders),
+    FenbuModule.forRootAsync({
+      inject: [DataSource],
+      useFactory: (orders: DataSource) => ({
+        name: 'orders',
+        transactions: {
+          log: process.env.DECISION_LOG_URL!,
+          databases: { orders },
+          keys: { database: orders },
+          topics: [ORDER_PLACED],
+        },
+      }),
+    }),
     FenbuModule.forFeature({
-      services: [{ service: 'delivery', timeoutMs: 10_000 }],
+      services: [
+        { service: 'stock', timeoutMs: 10_000 },
+        { service: 'delivery', timeoutMs: 10_000 },
+      ],
       topics: [ORDER_PLACED],
-      outbox: { client: PrismaService },
     }),
   ],
-  controllers: [OrdersController],
+  controllers: [HealthController, LoginController, OrdersController],
   providers: [OrdersService],
 })
 export class OrdersModule {}

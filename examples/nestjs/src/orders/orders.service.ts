@@ -1,24 +1,56 @@
-import { BadRequestException, Injectable } from '@nestjs/common'
+import { randomUUID } from 'node:crypto'
+import { ConflictException, Injectable } from '@nestjs/common'
+import type { App } from 'fenbu'
 import type { Topic } from 'fenbu/mq'
-import { InjectOutbox, InjectTopic } from 'fenbu/nestjs'
-import type { Outbox } from 'fenbu/transaction'
-import { ORDER_PLACED, type OrderPlaced } from '../contract'
-import { PrismaService } from '../prisma.service'
+import { InjectFenbu, InjectService, InjectTopic } from 'fenbu/nestjs'
+import type { Client } from 'fenbu/rpc'
+import type { Step } from 'fenbu/transaction'
+import { DataSource } from 'typeorm'
+import { ORDER_PLACED, type OrderLine, type OrderPlaced, type Stock } from '../contract'
+import { Order } from './order.entity'
+
+const PIECES_PER_CUSTOMER = 10
 
 @Injectable()
 export class OrdersService {
-  constructor(
-    private readonly prisma: PrismaService,
-    @InjectOutbox() private readonly outbox: Outbox<PrismaService>,
-    @InjectTopic(ORDER_PLACED) private readonly placed: Topic<OrderPlaced>,
-  ) {}
+  private readonly takeStock: Step<OrderLine, void>
 
-  /** The order and its event are stored together, or neither is. */
-  buy(item: string): Promise<{ id: number }> {
-    return this.prisma.$transaction(async (tx) => {
-      const order = await tx.order.create({ data: { item } })
-      await this.outbox.publish(tx, this.placed, { orderId: order.id })
-      if (item === 'sold out') throw new BadRequestException('this item is sold out')
+  constructor(
+    private readonly source: DataSource,
+    @InjectFenbu() private readonly fenbu: App,
+    @InjectTopic(ORDER_PLACED) private readonly placed: Topic<OrderPlaced>,
+    @InjectService('stock') stock: Client<Stock>,
+  ) {
+    // Every process defines the step at its start, so that it can finish the sagas of one that has died.
+    this.takeStock = fenbu.transactions.step('take stock', {
+      action: (line: OrderLine, call) => stock.with(call).take(line),
+      cancel: (line, call) => stock.with(call).putBack(line),
+    })
+  }
+
+  /** Orders of one customer run one at a time, so that two of them cannot pass the limit together. */
+  async place(customer: string, key: string, line: OrderLine): Promise<Order> {
+    // The holder's transaction may take 30 s, so the next order waits as long.
+    const lease = await this.fenbu.lock(`customer/${customer}`, { timeoutMs: 30_000 })
+    try {
+      return await this.runSaga(customer, key, line)
+    } finally {
+      await lease.close()
+    }
+  }
+
+  /** The stock is taken, the order stored and its event published, or none of these. A repeat returns the first order. */
+  private runSaga(customer: string, key: string, { item, quantity }: OrderLine): Promise<Order> {
+    return this.fenbu.transaction({ key: `${customer}/${key}`, request: { item, quantity } }, async (tx) => {
+      const orders = await tx.use(this.source)
+      const bought = (await orders.sum(Order, 'quantity', { customer, item })) ?? 0
+      if (bought + quantity > PIECES_PER_CUSTOMER)
+        throw new ConflictException(`a customer may buy ${PIECES_PER_CUSTOMER} pieces of an item`)
+
+      await tx.call(this.takeStock, { item, quantity })
+      const order = { id: randomUUID(), customer, item, quantity }
+      await orders.insert(Order, order)
+      await tx.publish(this.placed, { orderId: order.id })
       return order
     })
   }

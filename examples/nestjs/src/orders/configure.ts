@@ -1,0 +1,14 @@
+import { type INestApplication, ValidationPipe } from '@nestjs/common'
+import session from 'express-session'
+import type { App } from 'fenbu'
+import { FENBU_APP } from 'fenbu/nestjs'
+import { FenbuErrorsFilter } from './fenbu-errors.filter'
+
+/** Sets up HTTP, for `main.ts` and for the test. All instances share the login sessions. */
+export async function configure(app: INestApplication): Promise<void> {
+  const sessions = await app.get<App>(FENBU_APP).sessions()
+  const secret = process.env.SESSION_SECRET!
+  app.use(session({ store: sessions.store(), secret, resave: false, saveUninitialized: false }))
+  app.useGlobalPipes(new ValidationPipe())
+  app.useGlobalFilters(new FenbuErrorsFilter(app.getHttpAdapter()))
+}

@@ -1,0 +1,21 @@
+import { type ArgumentsHost, Catch, HttpException, UnprocessableEntityException } from '@nestjs/common'
+import { BaseExceptionFilter } from '@nestjs/core'
+import { FenbuError } from 'fenbu'
+import { RemoteError } from 'fenbu/rpc'
+
+/** Passes on the errors that the client has caused, such as the `NotFoundException` of another service. Others give 500. */
+@Catch(FenbuError)
+export class FenbuErrorsFilter extends BaseExceptionFilter {
+  override catch(error: FenbuError, host: ArgumentsHost): void {
+    super.catch(asHttpException(error) ?? error, host)
+  }
+}
+
+function asHttpException(error: FenbuError): HttpException | undefined {
+  if (error.code === 'TX_KEY_REUSED')
+    return new UnprocessableEntityException('this key belongs to another order')
+  if (error instanceof RemoteError && error.code === 'RPC_HTTP_EXCEPTION') {
+    const { response, status } = error.details as { response: object; status: number }
+    return new HttpException(response, status)
+  }
+}

@@ -1,0 +1,9 @@
+import { Column, Entity, Index, PrimaryColumn } from 'typeorm'
+
+@Entity('orders')
+export class Order {
+  @PrimaryColumn('uuid') id!: string
+  @Index() @Column() customer!: string
+  @Column() item!: string
+  @Column() quantity!: number
+}
