@@ -13,7 +13,7 @@ export const conditions: string[] = ['fenbu-src', 'node', 'default']
  * Areas whose test files each get a process of their own. The files of all other areas share processes and loaded modules,
  * because loading takes longer than most of their tests; `test/setup.ts` and `test/isolation.test.ts` guard that.
  */
-const ISOLATED = 'async-context|bench|by-hand|docs|lab|mutants|packaging|pages|shop'
+const ISOLATED = 'async-context|bench|by-hand|docs|lab|mutants|packaging|pages|production|shop'
 
 /** Also isolated: fake timers would capture the recurring timers that earlier files have left in a shared process. */
 const FAKE_TIMERS = globSync(

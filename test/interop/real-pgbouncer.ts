@@ -7,8 +7,14 @@ import { startEngine } from './engine-process.ts'
 /** PgBouncer refuses to run as root. */
 const NOBODY = { uid: 65534, gid: 65534 }
 
-/** Debian's PgBouncer in transaction mode, in front of the database of a URL. The name `log` is a second pool for it. */
-export async function startRealPgBouncer(database: string): Promise<{ url: string; stop(): Promise<void> }> {
+/**
+ * Debian's PgBouncer in transaction mode, in front of the database of a URL. The name `log` is a second pool for it.
+ * `settings` are lines of its section `[pgbouncer]`.
+ */
+export async function startRealPgBouncer(
+  database: string,
+  settings: readonly string[] = ['default_pool_size = 4'],
+): Promise<{ url: string; stop(): Promise<void> }> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-pgbouncer-'))
   await chmod(folder, 0o755)
   const [url, port, file] = [new URL(database), await freePort(), join(folder, 'pgbouncer.ini')]
@@ -23,7 +29,7 @@ listen_port = ${port}
 unix_socket_dir =
 auth_type = any
 pool_mode = transaction
-default_pool_size = 4
+${settings.join('\n')}
 `,
   )
   const user = process.getuid?.() === 0 ? NOBODY : undefined

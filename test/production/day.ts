@@ -1,0 +1,133 @@
+// A day in production: examples/nestjs under load, through planned events and failures. See docs/internals/verification.md.
+import { execFile } from 'node:child_process'
+import { mkdirSync, rmSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { expect } from 'vitest'
+import { seededRandom } from '../../sim/simulator/index.ts'
+import { freePort } from '../free-port.ts'
+import type { EngineBuild } from '../interop/conda.ts'
+import { allProblems, requestProblems, TRACE, traceProblems } from './checks.ts'
+import { Clients } from './clients.ts'
+import { Deployment, REPLICAS } from './deployment.ts'
+import { type Engines, startEngines } from './engines.ts'
+import type { DayEvent } from './events.ts'
+import { Journal } from './journal.ts'
+import { NEXT_MIGRATION, type Releases } from './releases.ts'
+import { STOCK } from './visits.ts'
+import { WAIT_MS, waitFor } from './wait-for.ts'
+
+const ORDERS_AFTER_EVENT = 100
+
+/** The timeout of a test that runs a day. Each wait has a shorter one, whose error names it. */
+export const DAY_MS = 1_800_000
+
+export interface Day {
+  readonly releases: Releases
+  readonly engines: Engines
+  readonly deployment: Deployment
+  readonly clients: Clients
+  readonly journal: Journal
+  readonly spansFile: string
+}
+
+/**
+ * Starts the engines and the application. The workers' output and the spans stay in `.fenbu/production/NAME`. `onEnd` gets
+ * the functions that stop everything, and must call them in reverse order.
+ */
+export async function startDay(
+  name: string,
+  releases: Releases,
+  brokerBuild: EngineBuild,
+  onEnd,
+): Promise<Day> {
+  const own = (part) => {
+    onEnd(() => (part.close ? part.close() : part.stop()))
+    return part
+  }
+  const output = resolve('.fenbu/production', name)
+  rmSync(output, { recursive: true, force: true })
+  mkdirSync(output, { recursive: true })
+
+  const engines = await startEngines(own, brokerBuild)
+  const port = await freePort()
+  const spansFile = join(output, 'spans.jsonl')
+  const env = { ...engines.env, PORT: String(port), SPANS_FILE: spansFile }
+  await promisify(execFile)(process.execPath, [join(releases.current, 'create-tables.js')], { env })
+  await engines.sql('orders', NEXT_MIGRATION)
+  await engines.sql('stock', 'truncate items')
+  await engines.sql('stock', 'insert into items select key, value::int from json_each_text($1)', [STOCK])
+
+  const journal = new Journal()
+  const clients = own(new Clients(port, journal))
+  const deployment = own(new Deployment(releases.current, env, join(output, 'workers.log')))
+  await Promise.all(REPLICAS.map((replica) => deployment.start(replica)))
+  return { releases, engines, deployment, clients, journal, spansFile }
+}
+
+/** Runs the events under load, lets the application finish its work, stops it, and expects that every check passes. */
+export async function operate(day: Day, seed: number, events: readonly DayEvent[]): Promise<void> {
+  const { clients, deployment, journal } = day
+  const random = seededRandom(seed)
+  clients.start(seed)
+  await Promise.all([recovery(day), placeTracedOrder(day)])
+
+  const report = []
+  for (const event of events) report.push(await goThrough(day, event, random))
+  console.log(`Seed ${seed}, ${journal.acknowledged.size} orders:\n${report.join('\n')}`)
+
+  deployment.log('== the end')
+  await clients.stop()
+  expect(requestProblems(day)).toEqual([])
+  await expect.poll(() => allProblems(day), { timeout: WAIT_MS, interval: 500 }).toEqual([])
+
+  // The broker counts the messages that a consumer holds only after that consumer has gone.
+  await deployment.signal('SIGTERM')
+  expect(await allProblems(day)).toEqual([])
+}
+
+/** Runs an event, waits for the recovery, and returns a line with the times. */
+async function goThrough(day: Day, event: DayEvent, random): Promise<string> {
+  const { clients, deployment, journal } = day
+  const start = performance.now()
+  const secondsUntil = (time: number) => `${((time - start) / 1_000).toFixed(1)} s`
+  const earlierFailures = journal.failures.length
+
+  deployment.log(`== ${event.name}`)
+  journal.period = event
+  clients.peak = 0
+  await event.run(day, random)
+  const end = performance.now()
+  await recovery(day)
+  journal.period = { name: `the time after ${event.name}`, isFailure: false }
+
+  const failures = journal.failures.length - earlierFailures
+  const failed =
+    failures === 0
+      ? 'no request failed'
+      : `${failures} requests failed, the last after ${secondsUntil(journal.lastFailureAt)}`
+  const line = `${event.name}: over after ${secondsUntil(end)}, recovered after ${secondsUntil(performance.now())}; up to ${clients.peak} clients at once; ${failed}`
+  deployment.log(`== ${line}`)
+  return line
+}
+
+/** Waits until 100 new orders have succeeded with no failed request in between, and every older request has its answer. */
+export function recovery({ clients, journal }: Day, timeoutMs = WAIT_MS): Promise<void> {
+  const start = performance.now()
+  const hasRecovered = (): boolean => {
+    const since = Math.max(start, journal.lastFailureAt)
+    const orders = [...journal.acknowledged.values()].filter(({ sentAt }) => sentAt > since)
+    if (orders.length + journal.pending.size < ORDERS_AFTER_EVENT) clients.rush()
+    return orders.length >= ORDERS_AFTER_EVENT && [...journal.pending].every(({ sentAt }) => sentAt > since)
+  }
+  return waitFor(`${ORDERS_AFTER_EVENT} orders after ${journal.period.name}`, hasRecovered, timeoutMs)
+}
+
+/** Waits for the spans too, because those of a worker that is killed would be lost. */
+async function placeTracedOrder(day: Day): Promise<void> {
+  const customer = day.clients.customer('traced')
+  await customer.logIn()
+  customer.headers['traceparent'] = `00-${TRACE.traceId}-${TRACE.spanId}-01`
+  await customer.order({ item: 'keyboard', quantity: 1 }, [201])
+  await expect.poll(() => traceProblems(day), { timeout: WAIT_MS }).toEqual([])
+}

@@ -1,0 +1,39 @@
+import type { ClientRequest } from 'node:http'
+
+/** A part of the day. Requests may fail only from the start of a failure until the application has recovered from it. */
+export interface Period {
+  readonly name: string
+  readonly isFailure: boolean
+}
+
+/** Everything that the clients have seen, for the checks. Times are those of `performance.now()`. */
+export class Journal {
+  period: Period = { name: 'the start', isFailure: false }
+  /** Each order that was answered with 201, by its id, with the time at which its request was first sent. */
+  readonly acknowledged = new Map<
+    string,
+    { customer: string; item: string; quantity: number; sentAt: number }
+  >()
+  /** The customers who have left before an answer, and so may have an order that they do not know of. */
+  readonly abandoned = new Set<string>()
+  /** The requests that are in flight, or wait for their retry. */
+  readonly pending = new Set<{ readonly sentAt: number }>()
+  /** The attempts whose connection is open. */
+  readonly connections = new Set<ClientRequest>()
+  /** Each attempt that got no answer, or a status from 500 on. */
+  readonly failures: { period: Period; at: number; description: string }[] = []
+  /** Each answer below 500 that the request should not have got. */
+  readonly wrongAnswers: string[] = []
+
+  acknowledge(customer: string, { id, item, quantity }, sentAt: number): void {
+    if (!this.acknowledged.has(id)) this.acknowledged.set(id, { customer, item, quantity, sentAt })
+  }
+
+  fail(description: string): void {
+    this.failures.push({ period: this.period, at: performance.now(), description })
+  }
+
+  get lastFailureAt(): number {
+    return this.failures.at(-1)?.at ?? 0
+  }
+}
