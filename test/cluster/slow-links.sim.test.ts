@@ -107,3 +107,17 @@ test('a leader whose data links are down loses its leadership, although its main
   expect(leader.problems).toEqual([])
   expect(leader.peers.status()).toMatchObject([{ connected: false }, { connected: false }])
 })
+
+test('a leader whose data links are open but deliver nothing is replaced before their idle timeout', async () => {
+  const cluster = await slowUplinks()
+  const [leader, ...followers] = cluster.nodes
+  for (const follower of followers) {
+    const [_main, ...dataLinks] = cluster.connections(leader, follower)
+    for (const link of dataLinks) link.swallow()
+  }
+  leader.large.propose(new Uint8Array(100_000)).catch(() => undefined)
+
+  await cluster.until(() => followers.some(({ large }) => large.status().role === 'leader'), 2_500)
+  const successor = followers.find(({ large }) => large.status().role === 'leader')
+  await expect(cluster.settled(successor.large.propose(Uint8Array.of(1)), 200)).resolves.toBeDefined()
+})

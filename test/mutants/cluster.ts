@@ -292,11 +292,20 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     id: 'cluster: heartbeats are sent while the data link is down',
     file: 'src/cluster/peers/connection/member-links.ts',
-    find: '!this.link(dataLink)?.isOpen || ',
+    find: '!this.link(dataLink)?.isDelivering || ',
     replace: '',
     why: 'A leader that cannot replicate would never be replaced.',
     tests: SLOW_LINKS,
     title: 'loses its leadership',
+  },
+  {
+    id: 'cluster: heartbeats are sent while the data link is stalled',
+    file: 'src/cluster/peers/connection/peer-link.ts',
+    find: ' && !this.#outbound!.isStalled',
+    replace: '',
+    why: 'A leader whose data links open but deliver no entries would never be replaced.',
+    tests: SLOW_LINKS,
+    title: 'open but deliver nothing',
   },
   {
     id: 'cluster: the disconnect of a peer is not reported',

@@ -83,11 +83,11 @@ export class MemberLinks {
   }
 
   /**
-   * Sends over the main link, but only while the data link is open too. Otherwise the heartbeats of a leader that cannot
+   * Sends over the main link, but only while the data link delivers too. Otherwise the heartbeats of a leader that cannot
    * replicate would keep its followers from replacing it.
    */
   sendAhead(dataLink: string | undefined, group: string, payload: Uint8Array): void {
-    if (!this.link(dataLink)?.isOpen || !this.main.send(group, payload)) this.#dropped++
+    if (!this.link(dataLink)?.isDelivering || !this.main.send(group, payload)) this.#dropped++
   }
 
   /** Opens the data links that are needed, and closes the others. */

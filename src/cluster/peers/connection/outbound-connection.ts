@@ -97,6 +97,11 @@ export class OutboundConnection implements ConnectionHandler {
     return this.#state === 'open'
   }
 
+  /** True while a paced connection gets no pongs. */
+  get isStalled(): boolean {
+    return this.#paced?.isStalled ?? false
+  }
+
   get queuedBytes(): number {
     return this.#connection.unsentBytes + (this.#paced?.waitingBytes ?? 0)
   }

@@ -38,6 +38,10 @@ export class PacedWriter {
     return this.#waitingBytes
   }
 
+  get isStalled(): boolean {
+    return this.#window.isStalled
+  }
+
   write(frame: PeerFrameOf<'message'> | PeerFrameOf<'request'>): void {
     const bytes = HEADER_BYTES + frame.group.length + frame.payload.length
     if (this.#waiting.length === 0 && bytes <= this.#window.freeBytes) {

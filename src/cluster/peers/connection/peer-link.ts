@@ -71,6 +71,11 @@ export class PeerLink {
     return this.#outbound?.isOpen ?? false
   }
 
+  /** True while the link is open and not stalled. */
+  get isDelivering(): boolean {
+    return this.isOpen && !this.#outbound!.isStalled
+  }
+
   /** Returns false if the message was dropped. The replicated log retransmits. */
   send(group: string, payload: Uint8Array): boolean {
     const outbound = this.#withCapacityFor(payload.length)

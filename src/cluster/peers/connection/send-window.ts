@@ -6,6 +6,8 @@ const WINDOW_BYTES_MIN = 64 * 1024
 const QUEUE_DELAY_MS_MAX = 80
 /** Rise of the base round trip with each ping of an idle connection, so that it follows a route that has become longer. */
 const BASE_RISE_MS = 5
+/** Wait for the next pong after which a connection is stalled. An election fits between this and the idle timeout. */
+const STALLED_AFTER_MS = 1_000
 
 interface PendingPing {
   readonly sentMs: number
@@ -29,6 +31,7 @@ export class SendWindow {
   #bytesSincePing = 0
   /** The round trip without queueing. */
   #baseMs = Number.POSITIVE_INFINITY
+  #lastPongMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -48,6 +51,13 @@ export class SendWindow {
     return this.#bytesSincePing >= this.bytesPerPing
   }
 
+  /** True while the peer acknowledges nothing. A connection that is only slow keeps receiving pongs. */
+  get isStalled(): boolean {
+    const oldest = this.#pings[0]
+    if (oldest === undefined) return false
+    return this.#clock.monotonicMs() - Math.max(oldest.sentMs, this.#lastPongMs) >= STALLED_AFTER_MS
+  }
+
   sent(bytes: number): void {
     this.#inflightBytes += bytes
     this.#bytesSincePing += bytes
@@ -65,7 +75,8 @@ export class SendWindow {
     if (ping === undefined) return
     this.#inflightBytes -= ping.bytes
 
-    const roundTripMs = this.#clock.monotonicMs() - ping.sentMs
+    this.#lastPongMs = this.#clock.monotonicMs()
+    const roundTripMs = this.#lastPongMs - ping.sentMs
     this.#baseMs = Math.min(roundTripMs, this.#baseMs + (ping.wasIdle ? BASE_RISE_MS : 0))
 
     // The window changes by half in each round trip. It also shrinks while it is unused, since the link may change.
