@@ -38,7 +38,13 @@ it.each([
     60,
     30,
   ],
-  ['a fenbu cluster behind one address', { fenbu_replicas: 3, [FREQUENT_HEARTBEATS]: true }, '', 10, 5],
+  [
+    'a fenbu cluster of which it knows one host',
+    { fenbu_replicas: 3, [FREQUENT_HEARTBEATS]: true },
+    '',
+    10,
+    20,
+  ],
   ['a cluster without frequent heartbeats', { fenbu_replicas: 3 }, TWO_HOSTS, 10, 20],
 ])('the client leaves a frozen member of %s', async (_, properties, hosts, heartbeatSeconds, seconds) => {
   const broker = new VirtualBroker('frozen')

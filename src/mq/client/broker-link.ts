@@ -194,7 +194,7 @@ export class BrokerLink implements ConnectionHandler {
     if (name === 'connection.start') {
       this.product = productOf(fields.serverProperties)
       this.replicas = replicasOf(fields.serverProperties)
-      this.#failsOverEarly = failsOverEarly(fields.serverProperties)
+      this.#failsOverEarly = failsOverEarly(fields.serverProperties, handshake)
       this.#send('connection.start-ok', startOk(fields, handshake))
       this.#expected = 'connection.tune'
     } else if (name === 'connection.tune') {

@@ -382,6 +382,7 @@ function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): Connecti
       hasCertificate: tls?.cert !== undefined,
       mechanisms,
       heartbeatSeconds,
+      hasOtherHosts: url.hosts.length > 1,
       channelMax,
       frameMax,
     },

@@ -23,6 +23,8 @@ export interface HandshakeSettings {
   /** Acceptable SASL mechanisms in order of preference; empty to choose by the credentials. */
   readonly mechanisms: readonly AuthMechanism[]
   readonly heartbeatSeconds: number
+  /** True if the URL names several hosts, so that leaving a silent one can help. */
+  readonly hasOtherHosts: boolean
   /** Limits to negotiate; 0 for the client's own. */
   readonly channelMax: number
   readonly frameMax: number
@@ -62,7 +64,7 @@ export function startOk(
     ['platform', 'Node.js'],
     [
       'capabilities',
-      failsOverEarly(serverProperties)
+      failsOverEarly(serverProperties, settings)
         ? new Map([...CAPABILITIES, [FREQUENT_HEARTBEATS, true]])
         : CAPABILITIES,
     ],
@@ -113,9 +115,12 @@ export function replicasOf(properties: FieldTable = EMPTY_TABLE): number | undef
   return properties.has('fenbu') ? 1 : undefined
 }
 
-/** True for a fenbu cluster that can send frequent heartbeats. A new connection may reach another member. */
-export function failsOverEarly(properties: FieldTable): boolean {
-  return properties.get(FREQUENT_HEARTBEATS) === true && (replicasOf(properties) ?? 1) > 1
+/**
+ * True for a fenbu cluster that can send frequent heartbeats, if the client knows another member. Leaving requeues the
+ * unacknowledged messages, which would be in vain if a single address led to the same member again.
+ */
+export function failsOverEarly(properties: FieldTable, { hasOtherHosts }: HandshakeSettings): boolean {
+  return hasOtherHosts && properties.get(FREQUENT_HEARTBEATS) === true && (replicasOf(properties) ?? 1) > 1
 }
 
 /** Time without input after which the broker counts as dead, in ms; 0 is unlimited. */

@@ -32,7 +32,7 @@ export interface MqClientOptions {
   readonly drainTimeoutMs?: number
   /**
    * Heartbeat timeout to negotiate, in seconds; the broker may lower it. The connection is dropped after twice this
-   * time without traffic; with a fenbu cluster after half of it, but at least 5 s. Default 10; 0 accepts
+   * time without traffic; with several hosts of a fenbu cluster after half of it, but at least 5 s. Default 10; 0 accepts
    * the broker's value. If too small, a busy broker is taken for a dead one.
    */
   readonly heartbeatSeconds?: number
