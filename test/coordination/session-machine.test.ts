@@ -18,6 +18,7 @@ const out: SessionOutput = {
   ping: () => told.push('ping'),
   closeSession: () => told.push('close-session'),
   disconnect: () => told.push('hang-up'),
+  abandon: (sentMs) => told.push(`abandon ${sentMs}`),
   established: (fresh) => told.push(fresh ? 'fresh' : 'resumed'),
   state: (state) => told.push(state),
 }
@@ -132,11 +133,29 @@ describe('the session of a client', () => {
       machine.opened(dialMs, out)
       expect(machine.wakeAtMs(dialMs)).toBe(limitMs)
       machine.tick(limitMs, undefined, out)
-      expect(since()).toEqual(['dial', 'handshake 1', 'hang-up'])
+      expect(since()).toEqual(['dial', 'handshake 1', `abandon ${dialMs}`])
     }
     machine.tick(8_675, undefined, out)
     connectAt(8_700, first)
     expect(since()).toEqual(['dial', 'handshake 1', 'authenticate', 'resumed', 'connected'])
+  })
+
+  it.each([
+    ['is renewed by a late answer for it', first, 'connected'],
+    ['is not renewed by a late answer for another session', second, 'lost'],
+  ])('%s', (_, answered, state) => {
+    connectAt(0, first)
+    machine.tick(6_000, 3_000, out)
+    machine.tick(6_100, undefined, out)
+    machine.opened(6_100, out)
+    passUntil(7_750, 6_100)
+    machine.opened(7_750, out)
+    // The server takes 2 000 ms for each request.
+    machine.resumedLate(answered.id, 6_100, 8_100)
+    passUntil(9_750, 8_100)
+    machine.accepted(first, out)
+    machine.authenticated(9_750, out)
+    expect(machine.state).toBe(state)
   })
 
   it('waits for a resumption as long as a slow link needs', () => {

@@ -4,7 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { connect as connectTcp, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { SessionMachine } from '../../src/coordination/client/session/session-machine.ts'
 import { connect as connectTree } from '../../src/coordination/index.ts'
 import { surveyCluster } from '../../src/inspect/cluster/index.ts'
 import { listQueues } from '../../src/inspect/queues/index.ts'
@@ -62,7 +64,7 @@ async function balancer(ports: number[], host = '127.0.0.1', port = 0) {
     for (const socket of sockets) socket.destroy()
     server.close()
   })
-  return { address: `${host}:${server.address().port}`, port: server.address().port, sockets }
+  return { address: `${host}:${server.address().port}`, port: server.address().port, sockets, server }
 }
 
 const USES = {
@@ -151,4 +153,27 @@ describe('behind one address', () => {
 it('fenbu cluster shows a server that is no member if no other answers', async () => {
   const [report] = await surveyCluster([`127.0.0.1:${newcomer.port}`], { ask: 'report' }, admin)
   expect(report.groups).toEqual([])
+})
+
+it('a server that has not resumed a session in time may still answer, which renews the session', async () => {
+  const { address, sockets, server } = await balancer([member.port])
+  await using tree = connectTree(`fenbu://${address}`, { sessionTimeoutMs: 8_000 })
+  await tree.ready({ timeoutMs })
+  const resumedLate = vi.spyOn(SessionMachine.prototype, 'resumedLate')
+  onTestFinished(() => resumedLate.mockRestore())
+
+  // Only a lease that is partly used shortens an attempt.
+  await sleep(1_000)
+
+  // All answers are held back until the client has left its first attempt for a second.
+  server.on('connection', (near) => near.cork())
+  for (const socket of sockets) socket.destroy()
+  const [first] = await once(server, 'connection')
+  const [second] = await once(server, 'connection')
+  first.uncork()
+
+  await vi.waitFor(() => expect(resumedLate).toHaveBeenCalledOnce(), timeoutMs)
+  second.uncork()
+  await tree.ready({ timeoutMs })
+  expect(resumedLate.mock.contexts[0].count).toBe(1)
 })

@@ -63,6 +63,8 @@ export class ClientSession {
   readonly #closed: Promise<void>
   #resolveClosed: () => void = () => {}
   #link: ServerLink | undefined
+  /** Connections that may still answer a request to resume the session. */
+  readonly #abandoned: ServerLink[] = []
   #connections = 0
   #nextXid = 1
   #lastZxid = 0n
@@ -237,6 +239,7 @@ export class ClientSession {
       ping: () => this.#control((link, nowMs) => link.ping(nowMs)),
       closeSession: () => this.#control((link) => link.closeSession(this.#takeXid())),
       disconnect: (reason) => this.#disconnect(reason),
+      abandon: (sentMs) => this.#abandon(sentMs),
       established: (fresh) => this.#established(fresh),
       state: (state) => this.#enter(state),
     }
@@ -384,6 +387,7 @@ export class ClientSession {
 
   #enter(state: ClientState): void {
     this.#states.push(state)
+    for (const link of this.#abandoned.splice(0)) link.drop(`the session is ${state}`)
     if (state === 'lost')
       for (const call of this.#calls.takeWaiting()) call.fail(callErrors.sessionLost(call, this.#lastFailure))
     if (state !== 'closed') return
@@ -396,6 +400,13 @@ export class ClientSession {
     if (this.#connector.cancel())
       this.#lastFailure = coordinationError('COORDINATION_CONNECTION_LOSS', reason)
     if (this.#link) this.#linkEnded(this.#link.drop(reason))
+  }
+
+  #abandon(sentMs: number): void {
+    const link = this.#link!
+    const resumed = (id: bigint): void => this.#step((nowMs) => this.#machine.resumedLate(id, sentMs, nowMs))
+    this.#abandoned.push(link)
+    this.#linkEnded(link.abandon('the server did not answer in time', resumed))
   }
 
   #linkEnded(reason: unknown): void {

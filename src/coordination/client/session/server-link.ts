@@ -43,6 +43,8 @@ export class ServerLink {
   readonly #reader = new ByteReader(new Uint8Array(0))
   #handshaken = false
   #dropped = false
+  /** Set by `abandon`. */
+  #resumedLate: ((sessionId: bigint) => void) | undefined
   /** Send times of the unanswered pings. */
   readonly #pingsSentMs: number[] = []
   /** The unanswered setWatches requests. */
@@ -106,17 +108,29 @@ export class ServerLink {
 
   /** Destroys the connection without notifying the session. Returns an error that carries the reason. */
   drop(reason: string): Error {
-    this.#dropped = true
+    const error = this.#leave(reason)
+    this.#resumedLate = undefined
     this.#connection.destroy()
+    return error
+  }
+
+  /** Like `drop`, but the connection stays open until the handshake is answered. A granted session goes to `resumed`. */
+  abandon(reason: string, resumed: (sessionId: bigint) => void): Error {
+    this.#resumedLate = resumed
+    return this.#leave(reason)
+  }
+
+  #leave(reason: string): Error {
+    this.#dropped = true
     return coordinationError('COORDINATION_CONNECTION_LOSS', `${this.#connection.remoteAddress}: ${reason}`)
   }
 
   #handler(): ConnectionHandler {
     return {
       frame: (bytes, start, end) => {
-        if (this.#dropped) return
         this.#reader.reset(bytes, start + 4, end)
-        this.#packet(this.#reader)
+        if (!this.#dropped) this.#packet(this.#reader)
+        else if (this.#resumedLate) this.#answeredLate(this.#resumedLate)
       },
       closed: (reason) => {
         if (!this.#dropped) this.#out.closed(reason)
@@ -155,6 +169,12 @@ export class ServerLink {
     this.#connection.established()
     if (timeoutMs <= 0) this.#out.refused()
     else this.#out.accepted({ id: sessionId, password: new Uint8Array(password ?? []), timeoutMs })
+  }
+
+  #answeredLate(resumed: (sessionId: bigint) => void): void {
+    const { sessionId, timeoutMs } = readConnectResponse(this.#reader)
+    this.drop('the handshake was answered too late')
+    if (timeoutMs > 0) resumed(sessionId)
   }
 
   #ponged(): void {

@@ -27,6 +27,8 @@ export interface SessionOutput {
   closeSession(): void
   /** Destroys the connection. No `disconnected` follows. */
   disconnect(reason: string): void
+  /** Like `disconnect`, but the driver still reports an answer to the ConnectRequest of `sentMs`, with `resumedLate`. */
+  abandon(sentMs: number): void
   /** Signals that requests may be sent. `fresh` is true for a new session. */
   established(fresh: boolean): void
   state(state: ClientState): void
@@ -86,7 +88,7 @@ export class SessionMachine {
   /** The end of the lease before the present connection resumed the session. */
   #formerLeaseEndsMs = 0
   #handshakeSentMs = 0
-  /** Shortest round trip of the last established connection. */
+  /** Shortest round trip of the last established connection, or the duration of a late resumption after it. */
   #roundTripMs = 0
   #attemptEndsMs = 0
   #lastSentMs = 0
@@ -128,9 +130,19 @@ export class SessionMachine {
   opened(nowMs: number, out: SessionOutput): void {
     this.#phase = 'handshaking'
     this.#handshakeSentMs = nowMs
-    if (this.session !== undefined)
-      this.#phaseEndsMs = Math.min(this.#attemptEndsMs, nowMs + this.#resumeTimeoutMs(nowMs))
+    if (this.session !== undefined) this.#limitResumption()
     out.handshake(this.#session)
+  }
+
+  /**
+   * Called when an abandoned connection has resumed the session after all. Its server was only slow, so the lease is
+   * renewed and the next attempt gets more time. The connection is useless, because that attempt takes the session from it.
+   */
+  resumedLate(id: bigint, sentMs: number, nowMs: number): void {
+    if (this.session?.id !== id) return
+    this.#leaseEndsMs = Math.max(this.#leaseEndsMs, sentMs + this.session.timeoutMs)
+    this.#roundTripMs = nowMs - sentMs
+    if (this.#phase === 'handshaking') this.#limitResumption()
   }
 
   accepted(session: SessionIdentity, out: SessionOutput): void {
@@ -291,14 +303,18 @@ export class SessionMachine {
    * A session is presented to one server at a time, because a second server would take it from the first. So a silent
    * server may use only half of the remaining lease, unless the link is too slow for that.
    */
-  #resumeTimeoutMs(nowMs: number): number {
-    return Math.max((this.#leaseEndsMs - nowMs) / 2, 1.5 * this.#roundTripMs, RESUME_TIMEOUT_MS_MIN)
+  #limitResumption(): void {
+    const sentMs = this.#handshakeSentMs
+    const limitMs = Math.max((this.#leaseEndsMs - sentMs) / 2, 1.5 * this.#roundTripMs, RESUME_TIMEOUT_MS_MIN)
+    this.#phaseEndsMs = Math.min(this.#attemptEndsMs, sentMs + limitMs)
   }
 
   #phaseTimedOut(nowMs: number, out: SessionOutput): void {
     if (this.#phase === 'waiting') this.#dial(nowMs, out)
     else {
-      out.disconnect('the server did not answer in time')
+      const wasCutShort = this.session !== undefined && this.#phaseEndsMs < this.#attemptEndsMs
+      if (wasCutShort) out.abandon(this.#handshakeSentMs)
+      else out.disconnect('the server did not answer in time')
       this.#retry(nowMs)
     }
   }
