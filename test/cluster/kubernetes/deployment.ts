@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
-import { execFileSync, execSync } from 'node:child_process'
+import { exec, execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
 import { type AdminRequest, askServer } from '../../../src/cluster/peers/index.ts'
 import { BridgedNetwork } from '../processes/bridged-network.ts'
 import { Balancer } from './balancer.ts'
@@ -52,14 +53,16 @@ export class Deployment {
     Object.assign(process.env, links)
     for (const name of podNames) this.pods.push(new Pod(name, this.#manifests, this.network, FOLDER, links))
     for (const command of [...documentedCommands('npx'), ...documentedCommands('openssl')])
-      this.shell(command)
+      await this.shell(command)
     this.applySecrets()
   }
 
   /** Runs an operator's command in the directory that has the files of the secrets. */
-  shell(command: string): void {
+  async shell(command: string): Promise<void> {
     const local = command.replace('npx fenbu', `"${process.execPath}" "${resolve('dist/cli/main.js')}"`)
-    execSync(local, { cwd: FOLDER, input: PASSWORD, stdio: 'pipe' })
+    const running = promisify(exec)(local, { cwd: FOLDER })
+    if (command.includes('user add')) running.child.stdin!.end(PASSWORD)
+    await running
   }
 
   /** Reads one of the operator's files. */

@@ -136,8 +136,8 @@ async function outlastPartition(workload: Workload, isolated: Pod): Promise<void
 
 /** Renews the certificate and adds a user. Each member must use both without a signal or a restart. */
 async function replaceSecrets(): Promise<void> {
-  deployment.shell(documentedCommands('openssl').at(-1)!)
-  deployment.shell(documentedCommands('npx fenbu user add')[0].replace('shop', 'billing'))
+  await deployment.shell(documentedCommands('openssl').at(-1)!)
+  await deployment.shell(documentedCommands('npx fenbu user add')[0].replace('shop', 'billing'))
   deployment.applySecrets()
 
   const { serialNumber } = new X509Certificate(deployment.read('tls.crt'))
