@@ -2,6 +2,7 @@ interface Request {
   readonly url?: string
   readonly headers?: { readonly upgrade?: unknown }
   readonly session?: unknown
+  readonly sessionID?: unknown
   readonly sessionStore?: unknown
 }
 
@@ -15,8 +16,13 @@ const ENGINE_IO = /[?&]EIO=\d/
 export function requestOf(session: object): Request | undefined {
   const properties = session as Record<string | symbol, Request | undefined>
   if (properties['req']?.sessionStore) return properties['req']
+  if (!isFastifySession(session)) return undefined
   const symbol = Object.getOwnPropertySymbols(session).find(({ description }) => description === 'request')
   return symbol && properties[symbol]
+}
+
+export function isFastifySession(session: object): boolean {
+  return 'encryptedSessionId' in session
 }
 
 /** True if the request opens a socket, which keeps its session object for as long as it is connected. */

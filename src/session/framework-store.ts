@@ -6,18 +6,17 @@ import {
   generationIn,
   generationOf,
   isLibraryRecord,
-  type Login,
   type OnLoss,
   parseBody,
   type Snapshot,
   serializeFields,
 } from './core/index.ts'
 import { restoreCookie, withCookie } from './framework-cookie.ts'
-import { opensSocket, requestOf } from './framework-request.ts'
+import { isFastifySession, opensSocket, requestOf } from './framework-request.ts'
 import type { Problems } from './problems.ts'
 import type { Repository } from './repository.ts'
 import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
-import { loginsOf, NO_LOGINS, seenBy, type View } from './view.ts'
+import { type EarlierLogin, loginsOf, NO_LOGINS, seenBy, type View } from './view.ts'
 
 /** The reserved property. It is enumerable, because @fastify/session copies only such keys into its session object. */
 const LOADED = '__fenbu'
@@ -146,7 +145,7 @@ export class SessionStore extends Emitter {
         const isExpected = view && (generationIn(view.stored!.record.body) ?? id) === expected
         if (isExpected && (await this.#save(repository, view, session))) return
       } else {
-        const view = repository.newView(id, this.#earlierLogins(session))
+        const view = repository.newView(id, this.#earlierLogins(id, session))
         if (await repository.replaceGeneration(view, expected, this.#snapshotOf(id, session)))
           return this.#remember(session, view)
       }
@@ -185,7 +184,7 @@ export class SessionStore extends Emitter {
   regenerate(request: Foreign, callback?: Callback): void {
     checkCallback('regenerate', callback)
     const oldId = request.sessionID
-    const old = this.#viewOfRequest(request) ?? Loaded.viewOf(request[this.#loaded])
+    const old = this.#viewOfRequest(request)
     let isGenerated = false
 
     const regenerating = this.#run(async (repository) => {
@@ -235,6 +234,12 @@ export class SessionStore extends Emitter {
     cookie.expires = typeof stored.expires === 'string' ? new Date(stored.expires) : (stored.expires ?? null)
     cookie.originalMaxAge = stored.originalMaxAge ?? null
     data.cookie = cookie
+
+    // `reload` replaces the session object, and the request keeps its logins.
+    const earlier = request.session && this.#viewOfRequest(request)
+    const view = earlier && Loaded.viewOf(data[LOADED])
+    if (view && view.id === earlier.id) data[LOADED] = new Loaded({ ...view, logins: loginsOf(earlier) })
+
     request.session = new this.#express.Session(request, data)
     request[this.#loaded] = data[LOADED]
     if (opensSocket(request)) watchAssignments(request.session, NOT_FIELDS)
@@ -305,18 +310,26 @@ export class SessionStore extends Emitter {
     )
       return known
     const isDerived = Object.values(session).some((value) => this.#loadedValues.get(value as object) === id)
-    return { ...repository.newView(id, this.#earlierLogins(session)), isDerived }
+    return { ...repository.newView(id, this.#earlierLogins(id, session)), isDerived }
   }
 
-  /** The logins of the request that saves a new session. While @fastify/session regenerates, that still has the old object. */
-  #earlierLogins(session: Foreign): readonly Login[] {
+  /**
+   * The logins of the request that saves a new session. While @fastify/session regenerates, that still has the old object. With
+   * express-session, the application has called `generate`.
+   */
+  #earlierLogins(id: string, session: Foreign): readonly EarlierLogin[] {
     const request = requestOf(session)
-    const view = request?.session === session ? undefined : this.#viewOfRequest(request)
+    if (request === undefined && isFastifySession(session)) this.#problems.report('request')
+
+    const isSecondId = request?.session === session && request?.sessionID !== id
+    const view = isSecondId ? undefined : this.#viewOfRequest(request)
     return view ? loginsOf(view) : NO_LOGINS
   }
 
   #viewOfRequest(request: Foreign): View | undefined {
-    return request?.session?.[this.#saved] ?? Loaded.viewOf(request?.session?.[LOADED])
+    return (
+      request?.session?.[this.#saved] ?? Loaded.viewOf(request?.session?.[LOADED] ?? request?.[this.#loaded])
+    )
   }
 
   #viewOf(id: string, session: Foreign): View | undefined {

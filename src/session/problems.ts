@@ -14,7 +14,9 @@ const MESSAGES = {
     'the id in `except` could not be looked up in connect-redis; a session that was not taken over ends with the others',
   userOf: 'userOf failed on a stored session, which is served without a new entry in the index of its user',
   revoked:
-    'a login was discarded, because its request had loaded a session of the same user that has since been revoked or has expired; to keep the current device logged in, pass its id to destroyAllOf as `except`',
+    'a login was discarded, because its request had loaded a session of the same user that has since been revoked or logged out; to keep the current device logged in, pass its id to destroyAllOf as `except`',
+  request:
+    'this version of @fastify/session hides its request from the store, so a request that has loaded a revoked session can log its user in again; use version 11.1 or 11.2',
   value: 'a session was saved without the content of a value',
 } as const
 

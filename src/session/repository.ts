@@ -7,8 +7,8 @@ import {
   generationIn,
   isLibraryRecord,
   isLive,
+  isLoggedOut,
   isSameSession,
-  type Login,
   loginOf,
   mayChangeUser,
   moveSession,
@@ -26,13 +26,13 @@ import { Devices } from './devices.ts'
 import { storeKey } from './keys.ts'
 import { mayLackOwner, type ResolvedSessionsOptions, type UserId } from './options.ts'
 import type { Problems } from './problems.ts'
-import type { Records, Versioned } from './records.ts'
+import { type Records, UNREADABLE, type Versioned } from './records.ts'
 import { rulesOf } from './rules.ts'
 import { LEGACY_LIFETIME_MS_MAX, type LegacyStore } from './take-over.ts'
 import { Touches } from './touches.ts'
 import { UnindexedSessions } from './unindexed.ts'
 import { Users } from './users.ts'
-import { loginsOf, NO_LOGINS, seenBy, type View, withLogin } from './view.ts'
+import { type EarlierLogin, loginsOf, NO_LOGINS, seenBy, type View, withLogin } from './view.ts'
 import { type Ended, type EndingOf, hasSameLogin, type Purpose, Writer } from './writer.ts'
 
 /** Loads, saves, regenerates and destroys sessions on any back end. It only orders the calls; `core` computes the records. */
@@ -76,8 +76,8 @@ export class Repository {
   }
 
   /** The view of a session that is not stored yet, for a request that has had `logins`. */
-  newView(id: string, logins: readonly Login[] = NO_LOGINS): View {
-    return { id, key: this.keyOf(id), stored: undefined, seen: undefined, logins }
+  newView(id: string, logins: readonly EarlierLogin[] = NO_LOGINS): View {
+    return { id, key: this.keyOf(id), openedAtMs: this.nowMs(), stored: undefined, seen: undefined, logins }
   }
 
   /** Reads a live session and counts that as activity, because @fastify/session never calls `touch`. */
@@ -88,18 +88,19 @@ export class Repository {
     const key = this.keyOf(id)
     let stored = await this.#records.read(key)
     if (stored === undefined && legacy) stored = await this.unindexed.takeOver(legacy, id, key)
-    if (this.#isLive(stored) && mayLackOwner(stored.record, this.#options))
+    if (stored && mayLackOwner(stored.record, this.#options) && this.#isLive(stored))
       stored = await this.unindexed.index(key, stored)
-    if (!this.#isLive(stored)) return undefined
+    const openedAtMs = this.nowMs()
+    if (stored === undefined || !isLive(stored.record, openedAtMs)) return undefined
 
-    if (updateRecord(stored.record, undefined, this.nowMs(), this.rules) !== stored.record) {
+    if (updateRecord(stored.record, undefined, openedAtMs, this.rules) !== stored.record) {
       const loaded = stored
       stored = await this.#touches.run(key, loaded, () =>
         this.#records.update(key, loaded, (current, nowMs) => touchSession(current, nowMs, this.rules)),
       )
       if (!this.#isLive(stored)) return undefined
     }
-    return { id, key, stored, seen: undefined, logins: NO_LOGINS }
+    return { id, key, openedAtMs, stored, seen: undefined, logins: NO_LOGINS }
   }
 
   /** Saves the request's fields. Returns false if the session has ended or its login was revoked, which no save can undo. */
@@ -188,21 +189,23 @@ export class Repository {
   }
 
   /** For the `regenerate` of express-session: ends the request's session, and returns the logins that its new one may continue. */
-  async destroyToRegenerate(id: string, view: View | undefined): Promise<readonly Login[]> {
+  async destroyToRegenerate(id: string, view: View | undefined): Promise<readonly EarlierLogin[]> {
     const replaced = await this.destroy(id, true)
     const logins = view ? loginsOf(view) : NO_LOGINS
+    if (replaced === undefined) return logins
+
+    // A request that has not logged out itself must not undo the logout of another one.
     const left = loginOf(this.keyOf(id), replaced)
     const loaded = view && loginOf(view.key, view.stored?.record)
-
-    // Passport logs out by removing the user, which leaves no device in the tombstone. This request must not undo that.
-    const isLoggedOut = loaded && left?.userKey !== loaded.userKey && endingOf(replaced).device === undefined
-    if (isLoggedOut) await this.#devices.markRevoked(loaded)
-    return left ? withLogin(logins, left) : logins
+    const hasLostUser = loaded && left?.userKey !== loaded.userKey && endingOf(replaced).device === undefined
+    if (hasLostUser && !view.logins.some(({ userKey }) => userKey === loaded.userKey))
+      await this.#devices.markRevoked(loaded)
+    return left && isLive(replaced, this.nowMs()) ? withLogin(logins, left) : logins
   }
 
   /** Ends a request's session, also if another request of the same user has regenerated it since the load. */
   async logOut({ id, key, stored }: View): Promise<void> {
-    const replaced = await this.destroy(id)
+    const { replaced } = await this.#end(id, 'logout', () => ({ device: undefined }))
     const owner = stored?.record.owner
     if (owner && endingOf(replaced).device !== undefined) await this.users.revokeDevice(owner.key, key)
   }
@@ -211,7 +214,12 @@ export class Repository {
   async completeLogout(view: View, after: Snapshot): Promise<void> {
     const before = seenBy(view)
     const userKey = before && userRemovedBy(changeOf(before, after), this.rules)
-    if (userKey !== undefined) await this.users.revokeDevice(userKey, view.key)
+    if (userKey === undefined) return
+
+    view.logins = loginsOf(view)
+    // A login that follows another request's logout stays, as after a double click.
+    const ended = await this.#records.read(view.key, UNREADABLE)
+    if (!isLoggedOut(ended?.record)) await this.users.revokeDevice(userKey, view.key)
   }
 
   async destroyAllOf(user: UserId, exceptId: string | undefined): Promise<number> {

@@ -88,8 +88,8 @@ export class Users {
   }
 
   /**
-   * True if `revokeAll` ran at or after `sinceMs`. Only sessions that are in no index, such as those of connect-redis, are
-   * checked with it.
+   * True if `revokeAll` ran at or after `sinceMs`. Only sessions that are in no index are checked with it: those of
+   * connect-redis, and those that have expired.
    */
   async wasRevokedSince(userKey: string | undefined, sinceMs: number): Promise<boolean> {
     const marker = userKey && (await this.#records.read(this.#markerKey(userKey)))

@@ -1,10 +1,9 @@
 import { isFenbuError } from '../base/index.ts'
 import {
   type Ending,
-  endingOf,
   endRecord,
   isLive,
-  isTombstone,
+  isLoggedOut,
   type Login,
   loginOf,
   type SessionRecord,
@@ -14,7 +13,7 @@ import type { Devices } from './devices.ts'
 import type { Problems } from './problems.ts'
 import { type Records, UNREADABLE, type Versioned } from './records.ts'
 import type { Users } from './users.ts'
-import { type View, withLogin } from './view.ts'
+import { type EarlierLogin, type View, withLogin } from './view.ts'
 
 /** A transition of `core`. */
 type PureTransition = (current: SessionRecord | undefined, nowMs: number) => SessionRecord | undefined
@@ -28,6 +27,12 @@ export type EndingOf = (
 
 /** A full store still takes a logout, but not a regeneration. */
 export type Purpose = 'logout' | 'regeneration'
+
+interface Departure {
+  readonly login: Login
+  /** False if another request has renewed the device record for the same session before. */
+  readonly isFirst: boolean
+}
 
 export interface Ended {
   readonly replaced: SessionRecord | undefined
@@ -57,15 +62,15 @@ export class Writer {
     expected: Versioned | undefined,
     transition: PureTransition,
   ): Promise<Versioned | undefined> {
-    let left: Login | undefined
+    let first: Departure | undefined
     return this.#records.update(view.key, expected, (current, nowMs) => {
       const next = transition(current, nowMs)
-      if (next === undefined) return left && this.#markIfEnded(left, current)
+      if (next === undefined) return first && this.#markIfEnded(first, current)
       if (hasSameLogin(current, next)) return next
 
-      return this.#leave(view.key, current, next.owner ? 'regeneration' : 'logout').then((login) => {
-        left = login
-        if (login) view.logins = withLogin(view.logins, login)
+      return this.#leave(view.key, current, next.owner ? 'regeneration' : 'logout').then((left) => {
+        first ??= left
+        if (left) view.logins = withLogin(view.logins, left.login)
         return this.#enter(view, current, next, nowMs)
       })
     })
@@ -75,12 +80,13 @@ export class Writer {
   end(key: string, purpose: Purpose, retainMs: number | undefined, ending: EndingOf): Promise<Ended> {
     return this.#records.inOrder(key, async () => {
       let replaced: SessionRecord | undefined
-      let left: Login | undefined
+      let first: Departure | undefined
       const end = async (current: SessionRecord | undefined, nowMs: number): Promise<SessionRecord> => {
-        if (left) await this.#markIfEnded(left, current)
+        if (first) await this.#markIfEnded(first, current)
         replaced = current
-        left = await this.#leave(key, current, purpose)
-        const body = { device: left?.device, ...(await ending(current, left, nowMs)) }
+        const left = await this.#leave(key, current, purpose)
+        first ??= left
+        const body = { device: left?.login.device, ...(await ending(current, left?.login, nowMs)) }
         return endRecord(current, nowMs + (retainMs ?? TOMBSTONE_MS), body)
       }
 
@@ -102,7 +108,8 @@ export class Writer {
   async confirm(view: View, record: SessionRecord): Promise<boolean> {
     const login = loginOf(view.key, record)
     const isContinued = login && earlierLogin(view, login.userKey)?.device === login.device
-    if (isContinued && !(await this.#isActive(login))) {
+    if (isContinued && !(await this.#devices.isActive(login))) {
+      this.#discardLogin()
       await this.#records.end(view.key)
       return false
     }
@@ -120,28 +127,29 @@ export class Writer {
     key: string,
     current: SessionRecord | undefined,
     purpose: Purpose,
-  ): Promise<Login | undefined> {
+  ): Promise<Departure | undefined> {
     const login = loginOf(key, current)
     if (!current || !login || !isLive(current, this.#records.environment.nowMs())) return undefined
 
     const handles = [key, this.#users.handleOf(key, current)]
     try {
-      await this.#devices.renew(login, handles, purpose === 'logout' ? 'force' : 'refuse')
+      const isFirst = await this.#devices.renew(login, handles, purpose === 'logout' ? 'force' : 'refuse')
+      return { login, isFirst }
     } catch (error) {
       // A full store must still end sessions. Without the record, the request merely cannot log in again.
       const isRefused = isFenbuError(error) && isFenbuError(error.cause) && isRefusal(error.cause)
       if (purpose !== 'logout' || !isRefused) throw error
+      return { login, isFirst: true }
     }
-    return login
   }
 
   /**
    * A request has renewed the device record, and then lost its write. If a revocation by release 0.2.0 has ended the session, which
-   * leaves neither a mark nor a device in the tombstone, that record came too late for it.
+   * leaves neither a mark nor a device in the tombstone, that record came too late for it. A logout by this version leaves the same
+   * tombstone, but has renewed the record first.
    */
-  async #markIfEnded(left: Login, current: SessionRecord | undefined): Promise<undefined> {
-    const hasEnded = current === undefined || (isTombstone(current) && endingOf(current).device === undefined)
-    if (hasEnded) await this.#devices.markRevoked(left)
+  async #markIfEnded({ login, isFirst }: Departure, current: SessionRecord | undefined): Promise<undefined> {
+    if (isFirst && (current === undefined || isLoggedOut(current))) await this.#devices.markRevoked(login)
   }
 
   /** Gives the user of `next` a device: that of the request's earlier login, unless it was revoked, or else a new one. */
@@ -155,7 +163,7 @@ export class Writer {
     if (owner === undefined) return next
 
     const earlier = earlierLogin(view, owner.key)
-    if (earlier && !(await this.#isActive(earlier))) return undefined
+    if (earlier && !(await this.#mayContinue(earlier, nowMs))) return this.#discardLogin()
 
     view.isUnconfirmed = true
     // A key that was in use may be the id of a revoked device, so a fresh login under it needs another one.
@@ -163,10 +171,22 @@ export class Writer {
     return { ...next, owner: { ...owner, device, sinceMs: await this.#users.loginTime(owner.key, nowMs) } }
   }
 
-  async #isActive(login: Login): Promise<boolean> {
-    const isActive = await this.#devices.isActive(login)
-    if (!isActive) this.#problems.report('revoked')
-    return isActive
+  /** False if the login was revoked. If no request has ended its session, the device record is written only here. */
+  async #mayContinue(login: EarlierLogin, nowMs: number): Promise<boolean> {
+    const { seenIn } = login
+    if (seenIn && isLive(seenIn.record, nowMs)) {
+      const current = (await this.#records.read(seenIn.key))?.record
+      if (current?.owner?.key === login.userKey) await this.#leave(seenIn.key, current, 'regeneration')
+    } else if (seenIn && nowMs - seenIn.atMs < TOMBSTONE_MS) {
+      // The session has just expired. A `destroyAllOf` may then have missed it, but lists again after it has stored its time.
+      await this.#devices.renew(login, [seenIn.key], 'refuse')
+      if (await this.#users.wasRevokedSince(login.userKey, seenIn.record.lastSeenAtMs)) return false
+    }
+    return this.#devices.isActive(login)
+  }
+
+  #discardLogin(): undefined {
+    this.#problems.report('revoked')
   }
 }
 
@@ -176,7 +196,7 @@ export function hasSameLogin(before: SessionRecord | undefined, after: SessionRe
   return after.owner === undefined || before?.createdAtMs === after.createdAtMs
 }
 
-function earlierLogin(view: View, userKey: string): Login | undefined {
+function earlierLogin(view: View, userKey: string): EarlierLogin | undefined {
   return view.logins.find((login) => login.userKey === userKey)
 }
 

@@ -215,7 +215,7 @@ export function describeContract(target) {
   describeRevocation(target)
 
   describe('bad input', () => {
-    test('a forged id finds nothing, and is never adopted', async () => {
+    test('a forged id finds nothing, and is never stored', async () => {
       const [sessions] = await two()
       const { id } = await sessions.create({ userId: 7 })
       for (const forged of [

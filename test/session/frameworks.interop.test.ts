@@ -1,8 +1,11 @@
 import { inspect } from 'node:util'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { resolveSessionsOptions } from '../../src/session/options.ts'
+import { Sessions } from '../../src/session/sessions.ts'
 import { sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { clientsOf, DAY, HOUR, MINUTE, stopClock, warnings } from './clients.ts'
+import { inMemory } from './memory-backend.ts'
 import { behindProxy } from './outage.ts'
 import { REVOCATIONS } from './revocation.ts'
 import { browser, startExpress, startFastify, startFastify112 } from './web-apps.ts'
@@ -232,17 +235,68 @@ test.each([
   },
 )
 
-test('express-session can destroy a session and start another of its user, unless that was revoked', async () => {
+test.each([
+  '/restart?',
+  '/generate?',
+  '/generate?login',
+  '/generate?destroy',
+  '/generate?destroy&login',
+  '/rotate-reload?',
+])('with %s, express-session starts another session of its user, unless that was revoked', async (path) => {
+  warnings()
   warnings()
   const sessions = await clientsOf(url)()
   const [web, user] = [await startExpress(sessions.store()), browser()]
   await user.get(web, '/login')
-  await user.get(web, '/restart')
+  await user.get(web, path)
   expect((await user.get(web)).user).toBe('ada')
-  const finish = await web.hold(() => user.get(web, '/restart?hold'))
+  const finish = await web.hold(() => user.get(web, `${path}&hold`))
   await sessions.destroyAllOf('ada')
   await finish()
   expect((await user.get(web)).user).toBeUndefined()
+})
+
+test.each([
+  ['/again', '/again', 'ada'],
+  ['/refresh', '/logout', undefined],
+])("Passport's %s that %s has overtaken leaves the user %s", async (slow, fast, expected) => {
+  warnings()
+  const [web, user] = [await startExpress((await clientsOf(url)()).store()), browser()]
+  await user.get(web, '/login')
+  const finish = await web.hold(() => user.get(web, `${slow}?hold`))
+  await user.get(web, fast)
+  await finish()
+  expect((await user.get(web)).user).toBe(expected)
+})
+
+describe.each([
+  ['express', startExpress],
+  ['@fastify/session 11.1', startFastify],
+])('%s: the session expires during a login of its user', (_, start) => {
+  test.each([
+    ['nothing else', () => {}, 'ada'],
+    ['destroyAllOf before the expiry', (sessions, isExpired) => isExpired || sessions.destroyAllOf('ada')],
+    ['destroyAllOf after the expiry', (sessions, isExpired) => isExpired && sessions.destroyAllOf('ada')],
+    ['destroyByHandle', (sessions, _, id) => sessions.destroyByHandle('ada', sessions.handleOf(id))],
+    ['a wait of two hours', (_, __, ___, advance) => advance(HOUR)],
+  ])('with %s', async (_, between, expected = undefined) => {
+    warnings()
+    const advance = stopClock()
+    const backend = inMemory()
+    const sessions = new Sessions(backend, undefined, resolveSessionsOptions({ absoluteTimeoutMs: MINUTE }))
+    const [web, user] = [await start(sessions.store()), browser()]
+    const { id } = await user.get(web, '/login')
+    const finish = await web.hold(() => user.get(web, '/login?hold'))
+    await between(sessions, false, id, advance)
+
+    advance(2 * MINUTE)
+    const row = await backend.read(sessions.handleOf(id))
+    // The store drops the expired record.
+    if (row.text.includes('ada')) backend.expire(sessions.handleOf(id))
+    await between(sessions, true, id, advance)
+    await finish()
+    expect((await user.get(web)).user).toBe(expected)
+  })
 })
 
 test("an application can store the request's session under a second id", async () => {

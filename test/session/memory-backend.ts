@@ -13,6 +13,8 @@ export function inMemory() {
       return version
     },
     keysOf: async (user) => [...(users.get(user) ?? [])],
+    /** Drops a record, as its TTL does. */
+    expire: (key) => rows.delete(key),
     close: async () => {},
   }
 }

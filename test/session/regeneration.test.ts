@@ -3,6 +3,7 @@ import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
 import { warnings } from './clients.ts'
 import { inMemory } from './memory-backend.ts'
+import { fastifySession } from './relogins.ts'
 
 const clientOn = (backend, options = {}) => new Sessions(backend, undefined, resolveSessionsOptions(options))
 
@@ -113,6 +114,26 @@ test('a revocation finds a device whose user is taken out between its listing an
   }
   await clientOn({ ...backend, keysOf }).destroyAllOf(7)
   expect(await Object.assign(device, { data: { userId: 7 } }).save()).toBe(false)
+})
+
+test('two requests that log out and in again, as after a double click, both succeed', async () => {
+  const sessions = clientOn(inMemory())
+  const device = await sessions.create({ userId: 7 })
+  await device.regenerate()
+  for (const click of [await sessions.load(device.id), await sessions.load(device.id)]) {
+    await click.destroy()
+    await Object.assign(click, { data: { userId: 7 } }).regenerate()
+    expect((await sessions.load(click.id)).data).toEqual({ userId: 7 })
+  }
+})
+
+test('a version of @fastify/session that hides its request causes a warning', async () => {
+  const messages = warnings()
+  const store = clientOn(inMemory()).store()
+  await store.set('known', fastifySession({}))
+  expect(messages).toEqual([])
+  await store.set('unknown', fastifySession({}, Symbol('renamed')))
+  expect(messages).toEqual([expect.stringContaining('hides its request')])
 })
 
 /** Each way to regenerate the session of user 7 returns the new id. */

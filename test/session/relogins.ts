@@ -4,7 +4,11 @@
 import { randomUUID } from 'node:crypto'
 
 const METADATA = '__fastifySessionMetadata'
-const REQUEST = Symbol('request')
+
+/** A new session object of @fastify/session. */
+export function fastifySession(request, symbol = Symbol('request')) {
+  return Object.assign(Object.create({ encryptedSessionId: '' }), { [symbol]: request })
+}
 
 async function login(sessions) {
   return (await sessions.create({ userId: 7 })).id
@@ -43,7 +47,7 @@ async function nextGeneration(sessions, generation, isFresh) {
   if (!isFresh && loaded.userId !== 7) return generation
 
   const next = `${id}:${randomUUID()}`
-  const session = { [METADATA]: { generation: next }, [REQUEST]: { session: loaded } }
+  const session = Object.assign(fastifySession({ session: loaded }), { [METADATA]: { generation: next } })
   let current = generation
   try {
     await store.compareAndSet(id, generation, session)
@@ -80,7 +84,7 @@ export const RELOGINS = [
     name: '@fastify/session 11.1',
     login,
     relogin: withStore(async (store, request) => {
-      const [id, session] = [randomUUID(), { [REQUEST]: request }]
+      const [id, session] = [randomUUID(), fastifySession(request)]
       await store.destroy(request.sessionID)
       await store.set(id, session)
       await store.set(id, Object.assign(session, { userId: 7 }))

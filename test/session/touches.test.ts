@@ -20,7 +20,7 @@ async function start() {
   })
   const backend = inMemory()
   const sessions = new Sessions(backend, undefined, resolveSessionsOptions({ idleTimeoutMs: IDLE_MS }))
-  const copies = [await sessions.create({ n: 1 }), await sessions.create({ n: 2 })]
+  const loaded = [await sessions.create({ n: 1 }), await sessions.create({ n: 2 })]
   await vi.advanceTimersByTimeAsync(IDLE_MS / 2)
   const { write } = backend
   let unblock: () => void
@@ -28,7 +28,7 @@ async function start() {
     unblock = resolve
   })
   backend.write = vi.fn((...args) => unblocked.then(() => write(...args)))
-  return { sessions, copies, backend, unblock }
+  return { sessions, loaded, backend, unblock }
 }
 
 async function resultAfter(ms, call) {
@@ -41,29 +41,29 @@ async function resultAfter(ms, call) {
 }
 
 test.each([
-  ['load', async (sessions, copy) => (await sessions.load(copy.id)) !== undefined],
-  ['save without a change', (_, copy) => copy.save()],
+  ['load', async (sessions, session) => (await sessions.load(session.id)) !== undefined],
+  ['save without a change', (_, session) => session.save()],
 ])(
   'while writes wait, only the first %s waits for its touch, and the touches still count',
   async (_, request) => {
-    const { sessions, copies, backend, unblock } = await start()
-    expect(await resultAfter(1_000, request(sessions, copies[0]))).toBe(true)
-    for (const copy of [...copies, ...copies])
-      expect(await resultAfter(0, request(sessions, copy))).toBe(true)
+    const { sessions, loaded, backend, unblock } = await start()
+    expect(await resultAfter(1_000, request(sessions, loaded[0]))).toBe(true)
+    for (const session of [...loaded, ...loaded])
+      expect(await resultAfter(0, request(sessions, session))).toBe(true)
     expect(backend.write).toHaveBeenCalledTimes(2)
     unblock()
     await vi.advanceTimersByTimeAsync(IDLE_MS * 0.75)
-    for (const copy of copies) expect(await sessions.load(copy.id)).toBeDefined()
+    for (const session of loaded) expect(await sessions.load(session.id)).toBeDefined()
     // Requests wait for their touches again.
     await vi.advanceTimersByTimeAsync(IDLE_MS / 2)
     backend.write.mockReturnValue(new Promise(() => {}))
-    expect(await resultAfter(0, sessions.load(copies[0].id))).toBe('pending')
+    expect(await resultAfter(0, sessions.load(loaded[0].id))).toBe('pending')
   },
 )
 
 test('a change waits for its write, and an overdue touch does not undo it', async () => {
-  const { sessions, copies, unblock } = await start()
-  const session = await resultAfter(1_000, sessions.load(copies[0].id))
+  const { sessions, loaded, unblock } = await start()
+  const session = await resultAfter(1_000, sessions.load(loaded[0].id))
   session.data.n = 3
   const saved = session.save()
   expect(await resultAfter(2_000, saved)).toBe('pending')

@@ -59,6 +59,20 @@ export async function startExpress(store, { between = () => {}, ...options } = {
       }),
     ),
   )
+  route('/generate', (request, done) => {
+    const start = () => {
+      request.sessionStore.generate(request)
+      if ('login' in request.query) return request.login({ id: 'ada' }, done)
+      request.session.passport = { user: 'ada' }
+      done()
+    }
+    return 'destroy' in request.query ? request.session.destroy(start) : start()
+  })
+  route('/rotate-reload', (request, done) =>
+    request.session.regenerate(() =>
+      request.session.save(() => request.session.reload(() => request.login({ id: 'ada' }, done))),
+    ),
+  )
   route('/share', ({ session, sessionStore }, done) => sessionStore.set('shared', session, done))
   route('/again', (request, done) => request.logout(() => request.login({ id: 'ada' }, done)))
   route('/rotate', (request, done) =>

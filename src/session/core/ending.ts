@@ -6,7 +6,7 @@ export const TOMBSTONE_MS = 3_600_000
 
 /** The body of a tombstone. */
 export interface Ending {
-  /** The device that the session belonged to, so that the handle of the session still names it. */
+  /** The device that may go on under another id, so that the handle of the session still names it. Absent after a logout. */
   readonly device?: string | undefined
   /** Key under which `Session.regenerate` has stored the fields. A repeated call recognizes its own work by it. */
   readonly movedTo?: string | undefined
@@ -33,6 +33,11 @@ export function tombstone(retainUntilMs: number, ending: Ending = {}): SessionRe
   }
 }
 
+/** True if the session has ended by a logout or a revocation, so that it was not regenerated. */
+export function isLoggedOut(record: SessionRecord | undefined): boolean {
+  return record !== undefined && isTombstone(record) && endingOf(record).device === undefined
+}
+
 export function isTombstone(record: SessionRecord): boolean {
   return record.expiresAtMs === 0
 }
@@ -55,7 +60,8 @@ export function endRecord(
   retainUntilMs: number,
   ending: Ending = {},
 ): SessionRecord {
-  const { device = ending.device ?? current?.owner?.device, movedTo = ending.movedTo } = endingOf(current)
+  const given = { device: current?.owner?.device, ...ending }
+  const { device = given.device, movedTo = given.movedTo } = endingOf(current)
   const untilMs = Math.max(current?.retainUntilMs ?? 0, retainUntilMs)
   return tombstone(untilMs, { device, movedTo, isReusable: ending.isReusable })
 }

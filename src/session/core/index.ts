@@ -4,6 +4,7 @@ export {
   endingOf,
   endRecord,
   isLibraryRecord,
+  isLoggedOut,
   isTombstone,
   TOMBSTONE_MS,
   tombstone,
