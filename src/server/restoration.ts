@@ -5,13 +5,14 @@ import { resolve, sep } from 'node:path'
 import { invalidOption, type World } from '../base/index.ts'
 import { type GroupRestoreSetup, restoreGroup } from '../cluster/index.ts'
 import { storedGroups } from '../cluster/peers/index.ts'
-import type { Member, NodeId } from '../consensus/index.ts'
+import type { Epoch, Member, NodeId } from '../consensus/index.ts'
 import { acceptedEntries } from '../consensus/multi-paxos/index.ts'
 import { openCoordinationGroup } from '../coordination/server/index.ts'
 import { formatAddress, nodeClock, nodeRandom, nodeTimers, parseAddress } from '../host/index.ts'
 import { openDataGroup, openMapGroup } from '../kv/server/index.ts'
 import { DATA_GROUP } from '../kv/server/internal.ts'
 import { MQ_STREAM, restoreBrokerGroup } from '../mq/server/internal.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
 import { encodeEpoch } from '../storage/internal.ts'
 import type { ConsensusName } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
@@ -114,12 +115,23 @@ async function restoreGroups(
     if (MQ_STREAM in (await storedGroups(world.files)))
       await restoreBrokerGroup({ world, folder: MQ_FOLDER, ...beginning })
     // The log of the AP data sets stays as it is: their replica id is the node id, which a restore renews.
-    if (isMember ? DATA_GROUP in (await storedGroups(world.files)) : wal.streamNames().includes(DATA_GROUP))
+    // A standalone server creates the group of the CP data sets for their first client, which may have come after the copy.
+    if (!isMember && !wal.streamNames().includes(DATA_GROUP)) await createStream(wal, DATA_GROUP)
+    if (!isMember || DATA_GROUP in (await storedGroups(world.files)))
       await restoreGroup({ ...(await openDataGroup(world)), ...beginning })
   } finally {
     await wal.close()
   }
   return Math.max(...epochs)
+}
+
+/** Recovery accepts a snapshot only if its stream has a hard state. */
+export function createStream(wal: WriteAheadLog, name: string): Promise<void> {
+  return new Promise((resolve, reject) =>
+    wal
+      .stream(name, 'consensus')
+      .write({ state: encodeEpoch(0 as Epoch) }, (error) => (error ? reject(error) : resolve())),
+  )
 }
 
 /** The starting epoch and hard state of a group that is restored at `wallMs`, with these voters. */

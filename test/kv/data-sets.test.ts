@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -231,6 +231,21 @@ describe('after the loss of data, a watch fails', () => {
 
     for (const afterVersion of [listed.version, 0])
       expect(await take(await set.watch({ afterVersion }), 1)).toMatchObject([{ key: 'later' }])
+  })
+
+  it('from a stored position, if a copied directory has no data set', async () => {
+    const { folder, port, server, data } = await serverAndClient()
+    await server.close()
+    await cp(join(folder, 'old'), join(folder, 'copy'), { recursive: true })
+    const resumed = await started({ data: join(folder, 'old'), port })
+    const set = data.open('newer')
+    const { version } = await set.put('lost', 1)
+    await resumed.close()
+
+    await restoreData(join(folder, 'copy'), undefined, join(folder, 'ledger'), { newLedger: true })
+    await started({ data: join(folder, 'copy'), port })
+    expect((await set.put('later', 1)).version).toBeGreaterThan(version)
+    await expect(take(await set.watch({ afterVersion: version }), 1)).rejects.toMatchObject(BEHIND)
   })
 
   it('although an empty server has passed its version', async () => {

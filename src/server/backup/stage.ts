@@ -4,7 +4,6 @@ import { posix } from 'node:path'
 import type { Files, OpenFile, World } from '../../base/index.ts'
 import { checkRestoredGroup, restoreGroup } from '../../cluster/index.ts'
 import { storedGroups, storeGroups } from '../../cluster/peers/index.ts'
-import type { Epoch } from '../../consensus/index.ts'
 import { openCoordinationGroup } from '../../coordination/server/index.ts'
 import { nodeFiles } from '../../host/disk/index.ts'
 import { nodeClock, nodeRandom, nodeTimers } from '../../host/index.ts'
@@ -12,12 +11,11 @@ import { checkApSnapshot, openDataGroup, openMapGroup } from '../../kv/server/in
 import { AP_STREAM, DATA_GROUP } from '../../kv/server/internal.ts'
 import { checkRestoredBroker, MQ_STREAM, restoreBrokerGroup } from '../../mq/server/internal.ts'
 import { WriteAheadLog } from '../../storage/index.ts'
-import { encodeEpoch } from '../../storage/internal.ts'
 import { COORDINATION_FOLDER, MQ_FOLDER } from '../data-folder.ts'
 import { serverError } from '../errors.ts'
 import { openIdentity, replaceIdentity, type ServerIdentity } from '../identity.ts'
 import { LOG_FOLDER } from '../open-log.ts'
-import type { restoredLog } from '../restoration.ts'
+import { createStream, type restoredLog } from '../restoration.ts'
 import { readBackupFile } from './backup-file.ts'
 import type { IdCounters } from './id-counters.ts'
 import type { BackupSummary, ProgressOptions } from './types.ts'
@@ -94,14 +92,7 @@ async function beginGroups(world: World, wal: WriteAheadLog, setup: StageSetup):
   const { backup, identity, log, counters } = setup
   const isMember = identity.founders !== undefined
   const beginning = { ...log, wal }
-  /** Recovery accepts a snapshot only if its stream has a hard state. */
-  const createStream = (name: string): Promise<void> =>
-    new Promise((resolve, reject) =>
-      wal
-        .stream(name, 'consensus')
-        .write({ state: encodeEpoch(0 as Epoch) }, (error) => (error ? reject(error) : resolve())),
-    )
-  for (const name of backup.groups) if (isMember || name !== 'kv') await createStream(name)
+  for (const name of backup.groups) if (isMember || name !== 'kv') await createStream(wal, name)
   if (isMember || backup.groups.includes('coordination')) {
     const group = await openCoordinationGroup(world, COORDINATION_FOLDER)
     await restoreGroup({ ...group, ...beginning, amend: (entry) => counters.advance(group.machine, entry) })
@@ -109,10 +100,10 @@ async function beginGroups(world: World, wal: WriteAheadLog, setup: StageSetup):
   if (isMember) await restoreGroup({ ...(await openMapGroup(world)), ...beginning })
   if (backup.groups.includes(MQ_STREAM)) await restoreBrokerGroup({ world, folder: MQ_FOLDER, ...beginning })
 
-  // A standalone server creates the group of its data sets for their first client, which may have come after the backup.
+  // The lost server may have begun to serve data sets after the backup. A cluster creates their group once all members serve them.
   const hasDataSets = backup.groups.includes(DATA_GROUP)
   if (!hasDataSets && isMember) return
-  if (!hasDataSets) await createStream(DATA_GROUP)
+  if (!hasDataSets) await createStream(wal, DATA_GROUP)
   await restoreGroup({ ...(await openDataGroup(world)), ...beginning })
 }
 
