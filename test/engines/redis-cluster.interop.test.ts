@@ -4,7 +4,9 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { openRedis, redisScript } from '../../src/engines/index.ts'
 import { slotOf } from '../../src/engines/redis/cluster.ts'
 import { govern, openLimitStore, openRuleStore, rulesFromUrl } from '../../src/governance/index.ts'
+import { listLocks } from '../../src/inspect/locks.ts'
 import { connect as connectLocks } from '../../src/lock/index.ts'
+import { openLockListing } from '../../src/lock/internal.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { connect as connectSessions } from '../../src/session/index.ts'
 import { command, startRealRedisCluster } from '../interop/real-redis-topologies.ts'
@@ -75,6 +77,22 @@ it('sends no script with the keys of several sessions', async () => {
   await Promise.all(NAMES.map((id) => sessions.load(id)))
   for (const port of cluster.ports)
     expect(await command(port, 'info', 'errorstats')).not.toContain('CROSSSLOT')
+})
+
+it('lists the locks of every shard, and only those of its namespace', async () => {
+  await using ours = connectLocks(`${url}&namespace=listed`)
+  await using others = connectLocks(url)
+  await Promise.all([...NAMES.map((name) => ours.lock(name)), others.lock('other')])
+  const listing = await openLockListing(`${url}&namespace=listed`, undefined, 30_000)
+  onTestFinished(() => listing.close())
+
+  const listed = async () => (await listLocks(listing)).map(({ name, holders }) => [name, holders.length])
+  const expected = NAMES.toSorted().map((name) => [name, 1])
+  expect(await listed()).toEqual(expected)
+
+  // The console keeps its listing, and must not lose a shard together with the connection to it.
+  await command(cluster.ports[1], 'client', 'kill', 'type', 'normal')
+  expect(await listed()).toEqual(expected)
 })
 
 describe('while one shard hangs', { concurrent: true }, () => {

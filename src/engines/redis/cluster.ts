@@ -18,7 +18,7 @@ interface Cluster {
   /** The addresses that serve each slot, the primary first. Empty until the client has connected. */
   readonly slots: readonly (readonly string[] | undefined)[]
   nodes(role: 'master'): readonly ClusterNode[]
-  refreshSlotsCache(): void
+  refreshSlotsCache(done: (error?: Error | null) => void): void
   once(event: 'ready', listener: () => void): unknown
 }
 
@@ -49,6 +49,14 @@ export async function answeringNode(client: RedisClient): Promise<ClusterNode> {
   return await firstSuccess(nodes.map((node) => node.ping().then(() => node)))
 }
 
+/** The connection to each primary of a Cluster. Any other client is its own only primary. */
+export async function primariesOf(client: RedisClient): Promise<readonly RedisClient[]> {
+  if (!client.isCluster) return [client]
+  // The driver forgets a node whose connection has closed, and learns of it again only from the slot map.
+  await reloadSlots(client)
+  return asCluster(client).nodes('master')
+}
+
 /**
  * The address from which a new client can load the slot map without waiting for a silent node. Undefined if no node answers in
  * time, or if the application gives each node its own password, which only its own list of nodes has.
@@ -77,10 +85,12 @@ export function primaryOf(client: RedisClient, key: string): string | undefined 
   return asCluster(client).slots[slotOf(key)]?.[0]
 }
 
-/** Starts to load the slot map anew. */
+/** Loads the slot map anew. */
 export async function reloadSlots(client: RedisClient): Promise<void> {
   await answeringNode(client)
-  asCluster(client).refreshSlotsCache()
+  await new Promise<void>((resolve, reject) =>
+    asCluster(client).refreshSlotsCache((error) => (error ? reject(error) : resolve())),
+  )
 }
 
 /** CRC16 (XMODEM) of the key, or of its hash tag if it has one, as the Redis Cluster specification defines the slot. */

@@ -55,7 +55,7 @@ export function bytesReceivedBy(client: RedisClient): number | undefined {
 /**
  * True for an application's client that fenbu only duplicates. A Sentinel client without the failover detector stays with the old
  * primary after a planned failover. A `Cluster` with auto-pipelining fails all commands of a pipeline together, those of the
- * application too, and ioredis 5 puts a script into the pipeline of a wrong shard.
+ * application too, and older versions of ioredis, such as 5.9, choose the shard of a script by its hash instead of its key.
  */
 export function needsSubstitute({ isCluster, options }: RedisClient): boolean {
   const { sentinels, failoverDetector, enableAutoPipelining } = (options ?? {}) as {

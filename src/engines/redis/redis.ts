@@ -4,7 +4,7 @@ import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from
 import { closedError } from '../errors.ts'
 import { idleTimers, TimeLimitError, withinTime } from '../time-limit.ts'
 import type { RedisClient } from './client.ts'
-import { answeringNode, findSeed, primaryOf, reloadSlots } from './cluster.ts'
+import { answeringNode, findSeed, primariesOf, primaryOf, reloadSlots } from './cluster.ts'
 import {
   bytesReceivedBy,
   clientOfNode,
@@ -26,6 +26,8 @@ import { checkRedisDatabase } from './url.ts'
 const CALL_TIMEOUT_MS = 5_000
 /** After a command on a Cluster has timed out, the nodes get this share of its timeout to answer a ping. */
 const NODE_CHECK_SHARE = 0.25
+/** Number of keys that one step of a scan examines. */
+const SCAN_KEYS = 1_000
 
 /** Replies of a server that is not the primary, or not any more. The command did not run. */
 const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
@@ -34,6 +36,10 @@ const NOT_CONNECTED = /enableOfflineQueue/
 const NOT_AUTHENTICATED = /\b(NOAUTH|WRONGPASS)\b/
 /** A `slotScript` has removed its keys on the old node of a migrating slot. */
 const KEY_NOT_LOCAL = /non local key/
+
+interface Scanning extends RedisClient {
+  scan(cursor: string, ...options: (string | number)[]): Promise<[cursor: string, keys: string[]]>
+}
 
 export interface RedisEngine extends Engine {
   /** True for a Redis Cluster, where all keys of a script must be in one slot. */
@@ -52,6 +58,11 @@ export interface RedisEngine extends Engine {
    * The channel gets the client's `keyPrefix`, as does one that a script derives from a key.
    */
   subscribe(channel: string, listener: () => void): Promise<() => void>
+  /**
+   * Yields the keys that match a glob pattern, in batches, from every shard. Neither the pattern nor the keys have the client's
+   * `keyPrefix`. A key may occur twice.
+   */
+  scan(pattern: string, options?: EngineCallOptions): AsyncIterable<readonly string[]>
   /** Reads a setting with `config get`. */
   config(name: string): Promise<string | undefined>
   /** Returns the output of `info`. */
@@ -194,6 +205,22 @@ class Redis implements RedisEngine {
       this.#subscribers.set(shard, subscriber)
     }
     return await subscriber.add(this.#keyPrefix + channel, listener)
+  }
+
+  async *scan(pattern: string, options?: EngineCallOptions): AsyncIterable<readonly string[]> {
+    const connection = this.#connectionFor()
+    const match = this.#keyPrefix.replace(/[*?[\\]/g, '\\$&') + pattern
+
+    // A cursor is valid only on the server that issued it.
+    for (const server of await this.#send(connection, primariesOf, options)) {
+      let cursor = '0'
+      do {
+        const step = () => (server as Scanning).scan(cursor, 'MATCH', match, 'COUNT', SCAN_KEYS)
+        const [next, keys] = await this.#send(connection, step, options)
+        yield keys.map((key) => key.slice(this.#keyPrefix.length))
+        cursor = next
+      } while (cursor !== '0')
+    }
   }
 
   async ready(options?: EngineCallOptions): Promise<void> {

@@ -12,11 +12,12 @@ import {
   type TlsOptions,
   type ZooKeeperEngine,
 } from '../../engines/index.ts'
-import { entryOf, type QueueEntry } from '../core/index.ts'
+import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
 import { lockSchemaOf } from './postgres/lock-tables.ts'
 import { checkSchemaName, schemaParameterOf } from './postgres/postgres-locks.ts'
 import { lockStatements } from './postgres/statements.ts'
+import { keysOf, entriesOf as redisEntriesOf } from './redis/redis-session.ts'
 import { entriesOf, ROOT } from './zookeeper/layout.ts'
 
 /** A holder or waiter, with what its engine records about it. */
@@ -40,21 +41,16 @@ export interface LockListing {
 /** Queues whose znodes are listed at a time. */
 const BATCH = 200
 
-/** Argument: cursor. Returns the next cursor, then each queue of one step as its key and its unexpired entries. */
-const SCAN_QUEUES = redisScript(`
+/** Keys: the places and the ends of a queue. Returns its unexpired entries. */
+const READ_QUEUE = redisScript(`
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local found = redis.call('SCAN', ARGV[1], 'MATCH', 'fenbu:{*}:places', 'COUNT', 1000)
-local reply = {found[1]}
-for _, places in ipairs(found[2]) do
-  local queue = {places}
-  for _, entry in ipairs(redis.call('ZRANGE', places, 0, -1)) do
-    local ends = redis.call('ZSCORE', string.sub(places, 1, -7) .. 'ends', entry)
-    if ends and tonumber(ends) > now then queue[#queue + 1] = entry end
-  end
-  reply[#reply + 1] = queue
+local entries = {}
+for _, entry in ipairs(redis.call('ZRANGE', KEYS[1], 0, -1)) do
+  local ends = redis.call('ZSCORE', KEYS[2], entry)
+  if ends and tonumber(ends) > now then entries[#entries + 1] = entry end
 end
-return reply`)
+return entries`)
 
 export function treeLockListing(engine: ZooKeeperEngine): LockListing {
   const childrenOf = async (path: string): Promise<readonly string[]> =>
@@ -143,19 +139,13 @@ async function redisListing(
   return {
     async queues() {
       const queues = new Map<string, readonly ListedEntry[]>()
-      let cursor = '0'
-      do {
-        const [next, ...found] = (await engine.run(SCAN_QUEUES, [], [cursor], { timeoutMs })) as [
-          string,
-          ...string[][],
-        ]
-        for (const [key, ...members] of found)
-          queues.set(
-            key!.slice('fenbu:{'.length, -'}:places'.length),
-            members.map((member) => entryOf(...(member.split(':') as [string, string]))),
-          )
-        cursor = next
-      } while (cursor !== '0')
+      const read = async (places: string): Promise<void> => {
+        const queue = places.slice('fenbu:{'.length, -'}:places'.length)
+        const keys = keysOf(queue).slice(0, 2)
+        queues.set(queue, redisEntriesOf(await engine.run(READ_QUEUE, keys, [], { timeoutMs })))
+      }
+      for await (const found of engine.scan('fenbu:{*}:places', { timeoutMs }))
+        await Promise.all(found.map(read))
       return queues
     },
     close: () => engine.close(),

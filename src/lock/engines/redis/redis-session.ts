@@ -100,7 +100,7 @@ export class RedisLockSession implements LockSession {
 }
 
 /** The hash tag puts the three keys of a queue into one Cluster slot. */
-function keysOf(queue: string): readonly string[] {
+export function keysOf(queue: string): readonly string[] {
   const prefix = `fenbu:{${queue}}:`
   return [`${prefix}places`, `${prefix}ends`, `${prefix}passed`]
 }
@@ -109,7 +109,7 @@ function memberOf(entry: QueueEntry): string {
   return `${entry.id}:${labelOf(entry)}`
 }
 
-function entriesOf(members: unknown): readonly QueueEntry[] {
+export function entriesOf(members: unknown): readonly QueueEntry[] {
   return (members as readonly string[]).map((member) => {
     const [id, label] = member.split(':') as [string, string]
     return entryOf(id, label)
