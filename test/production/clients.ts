@@ -9,7 +9,7 @@ import { visit } from './visits.ts'
 /** Ten times the ten connections that a pool of `pg` has by default. */
 const CLIENTS = 100
 /** The pauses leave CPU time for the events, which start processes. */
-const PAUSE_MS_MAX = 20_000
+const PAUSE_MS_MAX = 60_000
 /**
  * Visits that take longer than this reduce the number of concurrent visits, down to the size of a pool. Otherwise a busy
  * machine could not serve a rush within the 30 s of a transaction.

@@ -1,4 +1,4 @@
-// The short form: three events in a fixed order, on the RabbitMQ of the gate. Afterwards each check is shown to fail.
+// The short form: two events in a fixed order, on the RabbitMQ of the gate. Afterwards each check is shown to fail.
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -10,7 +10,7 @@ import { defaultBuild } from '../interop/conda.ts'
 import { allProblems, withChannel } from './checks.ts'
 import { Customer } from './customer.ts'
 import { DAY_MS, type Day, operate, recovery, startDay } from './day.ts'
-import { DEPLOY, FAILOVER, WORKER_KILL } from './events.ts'
+import { DEPLOY, FAILOVER } from './events.ts'
 import { buildReleases } from './releases.ts'
 import { waitFor } from './wait-for.ts'
 
@@ -27,11 +27,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-// The failures come first, so that the leases that they leave expire during the deploy.
-it(
-  'the reference application gets through kill -9, a failover and a rolling deploy',
-  { timeout: DAY_MS },
-  () => operate(day, firstSeed, [WORKER_KILL, FAILOVER, DEPLOY]),
+// The failover comes first, so that the leases that it leaves expire during the deploy.
+it('the reference application gets through a failover and a rolling deploy', { timeout: DAY_MS }, () =>
+  operate(day, firstSeed, [FAILOVER, DEPLOY]),
 )
 
 describe('after the workers have stopped, the checks report', () => {

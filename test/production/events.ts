@@ -70,7 +70,7 @@ export const FAILOVER: DayEvent = {
   },
 }
 
-export const WORKER_KILL: DayEvent = {
+const WORKER_KILL: DayEvent = {
   name: 'kill -9 of one worker of each service',
   isFailure: true,
   async run(day, random) {
