@@ -4,8 +4,15 @@ import { expect, it } from 'vitest'
 import { parseAst } from 'vitest/node'
 import { VERBS } from '../../src/cli/verbs.ts'
 
-/** Flags of Node and of bundlers. */
-const FOREIGN = ['--external', '--format', '--heap-growing-percent', '--input-type', '--max-old-space-size']
+/** Flags of Node, of bundlers and of etcdctl. */
+const FOREIGN = [
+  '--external',
+  '--format',
+  '--heap-growing-percent',
+  '--input-type',
+  '--max-old-space-size',
+  '--prefix',
+]
 /** A prefix such as `--tls-…` is not a flag. */
 const FLAG = /(?<![\w-])--[a-z]+(?:-[a-z]+)*(?![\w-])/g
 

@@ -51,7 +51,9 @@ describe('docs/reference/engines.md', () => {
   })
 
   it('names only errors that exist', () => {
+    const MYSQL_PRIVILEGE = '`XA_RECOVER_ADMIN`'
     const errors = readFileSync('docs/reference/errors.md', 'utf8')
-    expect(page.match(/`[A-Z]+_[A-Z_]+`/g)!.filter((code) => !errors.includes(code))).toEqual([])
+    const codes = page.match(/`[A-Z]+_[A-Z_]+`/g)!.filter((name) => name !== MYSQL_PRIVILEGE)
+    expect(codes.filter((code) => !errors.includes(code))).toEqual([])
   })
 })
