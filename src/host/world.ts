@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { connect, type LookupFunction } from 'node:net'
+import { connect } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { runDetached } from '../async-context/index.ts'
 import type { ByteStream, Clock, Random, TaskWorld, Timer, Timers } from '../base/index.ts'
@@ -16,6 +16,13 @@ export interface ConnectionWorld {
   /** Timers that keep neither the process alive nor the async context of the code that sets them. */
   readonly unrefTimers: Timers
 }
+
+/** The option `lookup` of `net.connect`. It is declared here, because the declarations must compile without `@types/node`. */
+export type LookupFunction = (
+  name: string,
+  options: { readonly all?: boolean | undefined },
+  done: (error: Error | null, found: string | { address: string; family: number }[], family?: number) => void,
+) => void
 
 /** The environment of a client that opens connections. */
 export interface DialWorld extends ConnectionWorld {

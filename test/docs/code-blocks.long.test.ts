@@ -97,8 +97,8 @@ describe('every command in the documentation', () => {
       expect(help).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(`Usage: fenbu ${first}`) })
       expect(unknown(help.stdout)).toEqual([])
     } else
-      expect('git cd cp echo mkdir curl apt-get node tsc sleep export prisma openssl'.split(' ')).toContain(
-        program,
-      )
+      expect(
+        'git cd cp echo mkdir curl apt-get node tsc sleep export prisma openssl kubectl'.split(' '),
+      ).toContain(program)
   })
 })

@@ -1,4 +1,4 @@
-import { isIP, type LookupFunction, Socket } from 'node:net'
+import { isIP, Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { runDetached } from '../../async-context/index.ts'
 import {
@@ -19,7 +19,7 @@ import type { TlsMaterial } from '../key-material.ts'
 import { countSocket } from '../listening/descriptors.ts'
 import type { Protocol } from '../protocol.ts'
 import { clientTlsMaterial, type TlsOptions } from '../tls.ts'
-import { type DialWorld, nodeDialWorld } from '../world.ts'
+import { type DialWorld, type LookupFunction, nodeDialWorld } from '../world.ts'
 import { describeConnectFailure, silentEndAdvice } from './connect-failure.ts'
 
 /** Checks of the server's certificate: chain of trust and host name, only the chain (no SNI is sent), or none. */

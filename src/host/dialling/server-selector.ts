@@ -1,6 +1,6 @@
 import dns from 'node:dns'
-import type { LookupFunction } from 'node:net'
 import { abortableWait, backoffMs, type Random, type Timer, type Timers } from '../../base/index.ts'
+import type { LookupFunction } from '../world.ts'
 
 /** Time that an attempt runs alone before the next one starts, in ms. It doubles with each round over the addresses. */
 const STAGGER_MS = 500

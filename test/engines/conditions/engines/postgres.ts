@@ -7,8 +7,10 @@ import { rightsOf } from '../rights.ts'
 import { behindRelay, commonConditions, type EngineTable } from '../suite.ts'
 
 /** Only processes are killed here, so what the server has written survives without a sync. */
-const start = async (own) =>
-  own(await startRealPostgres(['fsync=off', 'shared_buffers=16MB', 'max_prepared_transactions=20']))
+const start = async (own, settings = []) =>
+  own(await startRealPostgres(['fsync=off', 'shared_buffers=16MB', ...settings]))
+/** Only the scenarios with transactions set it, because a replica does not start with a lower value than its primary. */
+const PREPARED = ['max_prepared_transactions=20']
 
 export const POSTGRES: EngineTable = {
   name: 'PostgreSQL',
@@ -58,7 +60,7 @@ export const POSTGRES: EngineTable = {
     'documented rights': {
       also: ['transactions'],
       async start(own) {
-        const { url } = await start(own)
+        const { url } = await start(own, PREPARED)
         await firstValue(url, 'revoke all on schema public from public')
         const grant = async (module) => {
           await firstValue(url, `create role ${module} login`)
@@ -72,7 +74,7 @@ export const POSTGRES: EngineTable = {
     'private authority': {
       also: ['transactions'],
       async start(own) {
-        const { url, restart } = await start(own)
+        const { url, restart } = await start(own, PREPARED)
         await requireTls(url)
         await restart()
         return { url: `${url}?sslmode=verify-full&sslrootcert=${encodeURIComponent(SERVER_FILES.ca)}` }
