@@ -38,7 +38,7 @@ export interface FenbuServer {
 /** The PEM files that a running server can replace. */
 export type ServerCertificates = Certificates
 
-/** The methods with which `fenbu server` applies changed files. They work before the server is ready. @internal */
+/** The methods with which `fenbu server` applies changed files. They work before the server is ready. */
 export interface ReloadableServer extends Pick<FenbuServer, 'reloadTls'> {
   /**
    * Replaces the configured users of all protocols, and closes the connections of those that were removed. A protocol must
