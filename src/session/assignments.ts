@@ -21,26 +21,6 @@ export function watchAssignments(data: object, skipped: readonly string[] = []):
   }
 }
 
-/**
- * Watches `holder.data` from its next use. Most objects are not used after their save, and accessors for all their fields would
- * take half as long as the load and the save together.
- */
-export function watchFromNextUse(holder: { data: object }): void {
-  const { data } = holder
-  if (isWatched(data)) {
-    watchAssignments(data)
-    return
-  }
-  Object.defineProperty(holder, 'data', {
-    get() {
-      setPlain(holder, 'data', data)
-      watchAssignments(data)
-      return data
-    },
-    set: (assigned) => setPlain(holder, 'data', assigned),
-  })
-}
-
 /** The names, as JSON, of the fields that were assigned since `watchAssignments`. Undefined if `data` is not watched. */
 export function assignedIn(data: object, skipped: readonly string[] = []): string[] | undefined {
   if (!isWatched(data)) return undefined
@@ -49,7 +29,7 @@ export function assignedIn(data: object, skipped: readonly string[] = []): strin
     .map((name) => JSON.stringify(name))
 }
 
-function isWatched(data: object): boolean {
+export function isWatched(data: object): boolean {
   return (data as { [INSPECT]?: unknown })[INSPECT] === inspectValues
 }
 

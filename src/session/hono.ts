@@ -53,7 +53,7 @@ export function honoMiddleware(
       await next()
       // Visitors who store nothing get no session.
       if (loadedId !== undefined || session.isStored || Object.keys(session.data).length > 0)
-        await session.saveLast()
+        await session.save()
     } finally {
       // Also after a failure: once `regenerate` has destroyed the old id, the browser needs the new one.
       updateCookie(context, session, loadedId)

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { checkRecord, isFenbuError } from '../base/index.ts'
-import { assignedIn, watchFromNextUse } from './assignments.ts'
+import { assignedIn, isWatched, watchAssignments } from './assignments.ts'
 import {
   changedFields,
   changeOf,
@@ -27,7 +27,10 @@ export interface OwnCookie {
 /** A session, as one request or socket has loaded it. */
 export class Session<Data extends object = SessionData> {
   /** The fields. Change them in place, or assign a new object, and then call `save`. */
-  data: Partial<Data>
+  declare data: Partial<Data>
+  #data: object = {}
+  /** True from a save until the next use of `data`. */
+  #isUnusedSinceSave = false
   readonly #run: WithRepository
   readonly #cookie: OwnCookie | undefined
   #view: View
@@ -35,12 +38,36 @@ export class Session<Data extends object = SessionData> {
   /** The new session of a regeneration that the store failed. */
   #pending: View | undefined
 
+  /**
+   * The property `data`. It watches assignments only from its first use after a save: most objects are not used again, and accessors
+   * for all their fields would take half as long as the load and the save together. All objects share it, which keeps them fast.
+   */
+  static readonly #DATA: PropertyDescriptor & ThisType<Session> = {
+    enumerable: true,
+    configurable: true,
+    get() {
+      if (this.#isUnusedSinceSave) watchAssignments(this.#data)
+      this.#isUnusedSinceSave = false
+      return this.#data
+    },
+    set(data: object) {
+      this.#isUnusedSinceSave = false
+      this.#data = data
+    },
+  }
+
   /** @internal */
   constructor(run: WithRepository, view: View, cookie?: OwnCookie) {
     this.#run = run
     this.#cookie = cookie
     this.#view = view
-    this.data = (view.stored ? parseBody(view.stored.record.body) : {}) as Partial<Data>
+    if (view.stored) this.#data = parseBody(view.stored.record.body)
+    Object.defineProperty(this, 'data', Session.#DATA)
+  }
+
+  /** Makes `console.log` show the fields instead of an accessor. @internal */
+  [Symbol.for('nodejs.util.inspect.custom')](): object {
+    return { data: this.#data }
   }
 
   /** The secret that the client presents, in a cookie or a header. `regenerate` changes it. */
@@ -68,16 +95,6 @@ export class Session<Data extends object = SessionData> {
    * `SESSION_STORE_UNAVAILABLE` it repeats that call, so that a login is never stored under the old id.
    */
   async save(): Promise<boolean> {
-    const isSaved = await this.saveLast()
-    if (isSaved) watchFromNextUse(this)
-    return isSaved
-  }
-
-  /**
-   * Like `save`, for an object that is not used afterwards.
-   * @internal
-   */
-  async saveLast(): Promise<boolean> {
     if (this.isDestroyed) return false
     if (this.#hasEnded) {
       await this.#run((repository) => repository.completeLogout(this.#view, this.#snapshot()))
@@ -89,6 +106,10 @@ export class Session<Data extends object = SessionData> {
     const snapshot = this.#snapshot()
     const isSaved = await this.#run((repository) => repository.save(view, snapshot))
     if (!isSaved && view === this.#view) this.#hasEnded = true
+
+    // The application may have kept a reference to fields that are watched already, and assign through that.
+    if (isSaved && isWatched(this.#data)) watchAssignments(this.#data)
+    else if (isSaved) this.#isUnusedSinceSave = true
     return isSaved
   }
 
