@@ -82,7 +82,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     file: 'src/session/core/transitions.ts',
     find: 'isSameUser ? EMPTY_BODY : body',
     replace: 'body',
-    why: 'A token refresh would undo a revocation.',
+    why: 'A token refresh would undo a logout.',
     tests: ON_SQLITE,
     title: 'a change inside the user field',
   },

@@ -102,10 +102,14 @@ export function describeRevocation(target) {
       expect(await sessions.load(device.id)).toBeUndefined()
     })
 
-    test('does not get a revoked user back from a change inside the user field', async () => {
+    // A plain `destroy` writes no revocation mark, so there only the comparison of the users prevents the login.
+    test.each([
+      ['revoked', (sessions) => sessions.destroyAllOf(7)],
+      ['destroyed', (sessions, id) => sessions.destroy(id)],
+    ])('does not get the user of a %s session back from a change inside the user field', async (_, end) => {
       const sessions = await clientsOf(target())()
       const device = await sessions.create({ user: { id: 7, token: 'old' } })
-      await sessions.destroyAllOf(7)
+      await end(sessions, device.id)
       device.data.user.token = 'new'
       await device.regenerate()
       expect([device.data, await sessions.listOf(7)]).toEqual([{}, []])
