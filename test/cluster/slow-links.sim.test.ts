@@ -102,6 +102,8 @@ test('a leader whose data links are down loses its leadership, although its main
     const [_main, ...dataLinks] = cluster.connections(leader, follower)
     for (const link of dataLinks) link.reset()
   }
+  // The leader repeats a heartbeat on the main link only while entries are in flight.
+  leader.large.propose(Uint8Array.of(1)).catch(() => undefined)
 
   await cluster.until(() => leader.large.status().role !== 'leader', 2_000)
   expect(leader.problems).toEqual([])
