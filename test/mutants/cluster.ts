@@ -285,9 +285,9 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     file: 'src/consensus/raft/replication.ts',
     find: 'isLargeProbe ? [] : pending',
     replace: 'pending',
-    why: 'The answer to a heartbeat that overtakes the probe would make the leader send the entry again.',
-    tests: SLOW_LINKS,
-    title: 'do not repeat a large entry',
+    why: 'After each rejected probe, the entry would cross the link again.',
+    tests: ['test/consensus/raft/scenarios.golden.test.ts'],
+    title: 'a probe leaves out a large entry',
   },
   {
     id: 'cluster: heartbeats are sent while the data link is down',
