@@ -38,6 +38,7 @@ export {
   type Target,
   targetsOf,
 } from './ddl-effect.ts'
+export type { EngineName, EngineRules } from './engine-rules.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
@@ -56,6 +57,7 @@ export { hiddenName, type MergePlan } from './merge-plan.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
 export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
+export { rulesOf } from './rules-by-engine.ts'
 export { Analysis } from './scopes.ts'
 export type { DefaultCollation, RawRow, RawValue, ValueType } from './sort-keys.ts'
 export { parseMs } from './time.ts'

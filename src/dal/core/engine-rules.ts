@@ -1,0 +1,84 @@
+import type { Flavor } from './catalog.ts'
+
+/** The name of an engine, which is also the scheme of its URLs. */
+export type EngineName = Flavor | 'mssql'
+
+/**
+ * The ways in which the engines differ. Code asks these rules what an engine does, and never compares its name. `rulesOf` in
+ * rules-by-engine.ts returns them.
+ *
+ * The name of a member says what the engine does, and its comment gives a statement that shows it. A boolean is false unless
+ * the object of an engine sets it.
+ */
+export interface EngineRules {
+  // Conditions and keys
+
+  /** `||` is OR, and binds as loosely: `select 'a' || 1` is 1. */
+  readonly readsPipesAsOr: boolean
+  /** A text that is compared with a number is converted to a number: `select '04' = 4` is true. */
+  readonly comparesTextAsNumber: boolean
+  /** Times are stored and compared as text: `select '2026-02-01' < '2026-02-01T00:00:00.000Z'` is true. */
+  readonly comparesTimesAsText: boolean
+  /** The columns that every table has, and whose values depend on how a row is stored: `select ctid from t`. */
+  readonly systemColumns: readonly string[]
+  /** After `create table t (id integer primary key)`, `select rowid from t` returns `id`. */
+  readonly usesIntegerKeyAsRowId: boolean
+
+  // Sorting, grouping and aggregates
+
+  /** `select x from t order by x` returns NULL last. */
+  readonly sortsNullAsLargest: boolean
+  /**
+   * `order by e` sorts an enum by its number, `e + 0`, but a result and a UNION have only its text. `min(e)` compares the texts.
+   */
+  readonly sortsEnumsByNumber: boolean
+  /** `select 1 limit null` has no limit. */
+  readonly acceptsNullAsLimit: boolean
+  /** HAVING can use the aliases of the select list: `select count(*) as n from t having n > 1`. */
+  readonly resolvesAliasesInHaving: boolean
+  /** A quotient has more digits within a statement than in a result: `select 1 / 3, 1 / 3 * 3` gives 0.3333 and 1.0000. */
+  readonly keepsHiddenDigitsOfQuotients: boolean
+  /**
+   * Each value has a type of its own, and a column or a cast only has an affinity: `select typeof(x) from t` may give `integer`
+   * for one row and `real` for the next.
+   */
+  readonly hasDynamicTypes: boolean
+  /** The result of `min` and `max` lacks the collation of the argument: `select min('a' collate nocase) = 'A'` is false. */
+  readonly dropsCollationOfExtremes: boolean
+  /** The aggregate that adds as `avg` does. On SQLite, `sum(x)` fails on an integer overflow, but `avg(x)` and `total(x)` do not. */
+  readonly sumOfAverage: 'sum' | 'total'
+  /**
+   * The digits of the average of exact numbers. `select avg(x)` over 1 and 2 gives 1.5000000000000000 with `significant-digits`,
+   * and 1.5000 with `fixed-scale`.
+   */
+  readonly averageDigits: 'significant-digits' | 'fixed-scale'
+  /**
+   * The way in which a client learns the order of texts under a collation.
+   * - `ranks`: `pg_collation_for(x)` names the collation, but only the server can sort by it. The same holds for enums.
+   * - `weights`: `weight_string(x)` gives bytes that sort as the text does.
+   * - `folding`: there are only BINARY, NOCASE and RTRIM, which `x = lower(x)` and `x = x || ' '` tell apart.
+   */
+  readonly textOrder: 'ranks' | 'weights' | 'folding'
+  /** The form of a table of given rows: `unnest($1::text[], …)`, `(values (…), (…))` or `(select … union all select …)`. */
+  readonly tableOfRows: 'unnest' | 'values' | 'union'
+
+  // Column types
+
+  /** The type for text of any length, which is compared byte by byte. */
+  readonly longTextType: string
+  /**
+   * The place of the mark on a `uuid` column that is text to the engine: `id char(36) comment 'lower-case uuid'` or `id Uuid`.
+   * Undefined if the engine has a type for UUIDs.
+   */
+  readonly uuidMark: 'comment' | 'type-name' | undefined
+  /** After `set time zone 'Asia/Shanghai'`, a column `timestamp default now()` is filled with the time in Shanghai. */
+  readonly fillsTimestampsInSessionZone: boolean
+
+  // Syntax
+
+  // Sessions and transactions
+
+  // Catalog and schema changes
+
+  // Moving rows
+}

@@ -1,0 +1,135 @@
+// One rules object for each engine. engine-rules.ts explains the members, in the same sections.
+import type { EngineName, EngineRules } from './engine-rules.ts'
+
+/** The rules of an engine, as in `rulesOf(session.engine.name)`. */
+export function rulesOf(engine: EngineName): EngineRules {
+  return RULES[engine]
+}
+
+/** The values that hold unless an engine sets its own. */
+const DEFAULTS: EngineRules = {
+  // Conditions and keys
+  readsPipesAsOr: false,
+  comparesTextAsNumber: false,
+  comparesTimesAsText: false,
+  systemColumns: [],
+  usesIntegerKeyAsRowId: false,
+
+  // Sorting, grouping and aggregates
+  sortsNullAsLargest: false,
+  sortsEnumsByNumber: false,
+  acceptsNullAsLimit: false,
+  resolvesAliasesInHaving: false,
+  keepsHiddenDigitsOfQuotients: false,
+  hasDynamicTypes: false,
+  dropsCollationOfExtremes: false,
+  sumOfAverage: 'sum',
+  averageDigits: 'fixed-scale',
+  textOrder: 'ranks',
+  tableOfRows: 'values',
+
+  // Column types
+  longTextType: 'text',
+  uuidMark: undefined,
+  fillsTimestampsInSessionZone: false,
+
+  // Syntax
+
+  // Sessions and transactions
+
+  // Catalog and schema changes
+
+  // Moving rows
+}
+
+const POSTGRES: EngineRules = {
+  ...DEFAULTS,
+
+  // Conditions and keys
+  systemColumns: ['xmin', 'xmax', 'cmin', 'cmax', 'ctid', 'tableoid'],
+
+  // Sorting, grouping and aggregates
+  sortsNullAsLargest: true,
+  acceptsNullAsLimit: true,
+  averageDigits: 'significant-digits',
+  textOrder: 'ranks',
+  tableOfRows: 'unnest',
+
+  // Column types
+  fillsTimestampsInSessionZone: true,
+
+  // Syntax
+
+  // Sessions and transactions
+
+  // Catalog and schema changes
+
+  // Moving rows
+}
+
+/** MySQL and MariaDB. */
+const MYSQL: EngineRules = {
+  ...DEFAULTS,
+
+  // Conditions and keys
+  readsPipesAsOr: true,
+  comparesTextAsNumber: true,
+
+  // Sorting, grouping and aggregates
+  sortsEnumsByNumber: true,
+  resolvesAliasesInHaving: true,
+  keepsHiddenDigitsOfQuotients: true,
+  textOrder: 'weights',
+  tableOfRows: 'union',
+
+  // Column types
+  longTextType: 'longtext character set utf8mb4 collate utf8mb4_bin',
+  uuidMark: 'comment',
+
+  // Syntax
+
+  // Sessions and transactions
+
+  // Catalog and schema changes
+
+  // Moving rows
+}
+
+const SQLITE: EngineRules = {
+  ...DEFAULTS,
+
+  // Conditions and keys
+  comparesTimesAsText: true,
+  systemColumns: ['rowid', '_rowid_', 'oid'],
+  usesIntegerKeyAsRowId: true,
+
+  // Sorting, grouping and aggregates
+  resolvesAliasesInHaving: true,
+  hasDynamicTypes: true,
+  dropsCollationOfExtremes: true,
+  sumOfAverage: 'total',
+  textOrder: 'folding',
+
+  // Column types
+  uuidMark: 'type-name',
+
+  // Syntax
+
+  // Sessions and transactions
+
+  // Catalog and schema changes
+
+  // Moving rows
+}
+
+/** SQL Server cannot be sharded, so nothing reads its rules for routing, merging or moving rows. */
+const MSSQL: EngineRules = {
+  ...DEFAULTS,
+}
+
+const RULES: Readonly<Record<EngineName, EngineRules>> = {
+  postgres: POSTGRES,
+  mysql: MYSQL,
+  sqlite: SQLITE,
+  mssql: MSSQL,
+}
