@@ -244,8 +244,9 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
 
   /** Closes the main port and the ZooKeeper port. */
   protected async closePorts(drainTimeoutMs: number): Promise<void> {
-    const listeners = [this.listener, this.#zookeeperListener]
-    await Promise.all(listeners.map((listener) => listener?.close({ drainTimeoutMs })))
+    // The clients of both ports need the connections of the other members, which arrive at the main port.
+    const zookeeperClosed = this.#zookeeperListener?.close({ drainTimeoutMs })
+    await Promise.all([zookeeperClosed, this.listener?.close({ drainTimeoutMs }, zookeeperClosed)])
   }
 
   protected get isClosing(): boolean {

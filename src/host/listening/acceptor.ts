@@ -31,11 +31,14 @@ export class Acceptor {
   readonly #options: ResolvedListenerOptions
   readonly #admission: Admission
   readonly #pending = new Map<string, PendingConnection>()
+  /** The connections of services with `drainsLast`. */
+  readonly #drainedLast = new Set<Connection>()
   readonly #ended = new Map<string, number>()
   readonly #tls: TlsServer | undefined
   #accepted = 0
   #draining = false
-  #onEmpty: (() => void) | undefined
+  /** Called whenever a socket has closed. */
+  #onClose: (() => void) | undefined
 
   constructor(options: ResolvedListenerOptions) {
     this.#options = options
@@ -70,7 +73,7 @@ export class Acceptor {
     this.#pending.set(key, pending)
     socket.once('close', () => {
       this.#pending.delete(key)
-      this.#checkEmpty()
+      this.#onClose?.()
     })
     if (this.#tls) this.#tls.emit('connection', socket)
     else this.#recognise(socket, pending)
@@ -89,20 +92,24 @@ export class Acceptor {
     return theirs
   }
 
-  /** Refuses pending connections, and asks the established ones to finish their work. */
-  drain(): void {
+  /**
+   * Refuses pending connections, and asks the established ones to finish their work. Services with `drainsLast` are asked
+   * once the others have finished and `dependents` has settled. Resolves when all sockets have closed and all handlers were
+   * notified.
+   */
+  async drain(dependents?: Promise<unknown>): Promise<void> {
     this.#draining = true
     this.#admission.reserve.close()
     for (const pending of this.#pending.values()) pending.refuse('HOST_CONNECTION_CLOSED')
-    for (const connection of this.connections) connection.drain()
-  }
 
-  /** Resolves once all sockets have closed and all handlers were notified. */
-  empty(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#onEmpty = resolve
-      this.#checkEmpty()
-    })
+    for (const connection of this.connections) if (!this.#drainedLast.has(connection)) connection.drain()
+    await Promise.allSettled([
+      dependents,
+      this.#until(() => this.connections.size === this.#drainedLast.size),
+    ])
+
+    for (const connection of this.#drainedLast) connection.drain()
+    await this.#until(() => this.#admission.sockets.size === 0 && this.connections.size === 0)
   }
 
   abort(): void {
@@ -147,12 +154,12 @@ export class Acceptor {
           }
           return
         }
-        const { protocol, acceptReserved: accept } = service
+        const accept = service.acceptReserved
         if (!reserve.has(pending.socket)) {
           if (pending.promote()) this.#connect(socket, service, firstBytes)
         } else if (accept === undefined) pending.refuse('HOST_TOO_MANY_CONNECTIONS')
         else if (pending.promote()) {
-          const connection = this.#connect(socket, { protocol, accept }, firstBytes)
+          const connection = this.#connect(socket, { ...service, accept }, firstBytes)
           reserve.protect(pending.socket, () => connection.isAuthenticated)
         }
       },
@@ -167,10 +174,12 @@ export class Acceptor {
     const connection = new Connection(socket, service.protocol, this.#options.connection)
     connection.awaitAuthentication()
     this.connections.add(connection)
+    if (service.drainsLast) this.#drainedLast.add(connection)
     socket.once('close', () => {
       this.connections.delete(connection)
+      this.#drainedLast.delete(connection)
       this.#count(connection.closeReason?.code ?? 'HOST_INTERNAL')
-      this.#checkEmpty()
+      this.#onClose?.()
     })
     try {
       connection.start(service.accept(connection), firstBytes)
@@ -180,8 +189,14 @@ export class Acceptor {
     return connection
   }
 
-  #checkEmpty(): void {
-    if (this.#admission.sockets.size === 0 && this.connections.size === 0) this.#onEmpty?.()
+  /** Resolves once enough sockets have closed for `condition` to hold. */
+  #until(condition: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onClose = () => {
+        if (condition()) resolve()
+      }
+      this.#onClose()
+    })
   }
 
   #count(code: string): void {

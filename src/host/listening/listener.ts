@@ -70,12 +70,13 @@ export class Listener {
 
   /**
    * Stops accepting, lets each connection finish its work in flight, and aborts those that exceed `drainTimeoutMs`.
-   * Pending connections are closed at once. Resolves when all have closed.
+   * Pending connections are closed at once. Resolves when all have closed. `dependents` is the drain of other listeners
+   * whose work needs this listener's services with `drainsLast`.
    */
-  close(options: ListenerCloseOptions = {}): Promise<void> {
+  close(options: ListenerCloseOptions = {}, dependents?: Promise<unknown>): Promise<void> {
     const { drainTimeoutMs } = options
     const limitMs = wholeNumberOption('close', 'drainTimeoutMs', drainTimeoutMs, DRAIN_TIMEOUT_MS_DEFAULT, 0)
-    this.#closing ??= this.#drain(limitMs)
+    this.#closing ??= this.#drain(limitMs, dependents)
     return this.#closing
   }
 
@@ -83,13 +84,11 @@ export class Listener {
     return this.close()
   }
 
-  async #drain(limitMs: number): Promise<void> {
+  async #drain(limitMs: number, dependents: Promise<unknown> | undefined): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#acceptor.drain()
     const cut = nodeTimers.after(limitMs, () => this.#acceptor.abort())
     try {
-      await closed
-      await this.#acceptor.empty()
+      await Promise.all([closed, this.#acceptor.drain(dependents)])
     } finally {
       cut.cancel()
     }

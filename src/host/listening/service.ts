@@ -16,6 +16,8 @@ export interface Service {
    * which share a small reserve. Until the handler calls `established`, a newer socket may displace the connection.
    */
   acceptReserved?(connection: Connection): ConnectionHandler
+  /** True if the other services need these connections to finish their work. A closing listener drains them last. */
+  readonly drainsLast?: boolean
 }
 
 /** A protocol whose server reads the socket itself, such as HTTP. The listener's limits and drain timeout still apply. */

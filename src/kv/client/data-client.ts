@@ -30,6 +30,7 @@ const DATA_REQUESTS: RequestProtocol<DataFrame> = {
   framing: dataProtocol,
   heartbeat: { type: 'ping', id: 0 },
   write: writeDataFrame,
+  answersAll: (frame) => frame.type === 'failed',
   failureOf: (answer) => (answer.type === 'failed' ? failureOf(answer) : undefined),
   read(bytes, start, end) {
     const frame = readDataFrame(bytes, start, end)

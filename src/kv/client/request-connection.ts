@@ -23,6 +23,8 @@ export interface RequestProtocol<Frame> {
   read(bytes: Uint8Array, start: number, end: number): Frame
   /** Receives the frames with id 0, which no request waits for. */
   unasked?(frame: Frame): void
+  /** True for a frame with id 0 that answers all waiting requests, and after which the server reads no more. */
+  answersAll?(frame: Frame): boolean
   /** The error that an answer carries, if any. */
   failureOf(answer: Frame): FenbuError | undefined
 }
@@ -114,11 +116,12 @@ export class RequestConnection<Frame extends { readonly id: number }> implements
 
   frame(bytes: Uint8Array, start: number, end: number): void {
     const frame = this.#protocol.read(bytes, start, end)
-    if (frame.id === 0) this.#protocol.unasked?.(frame)
-    const waiting = this.#waiting.get(frame.id)
-    this.#waiting.delete(frame.id)
-    waiting?.timer.cancel()
-    waiting?.resolve(frame)
+    if (frame.id !== 0) this.#answer(frame.id, frame)
+    else if (this.#protocol.answersAll?.(frame)) {
+      this.#isDraining = true
+      for (const id of this.#waiting.keys()) this.#answer(id, frame)
+    } else this.#protocol.unasked?.(frame)
+
     if (this.#isDraining) this.drain()
   }
 
@@ -130,6 +133,13 @@ export class RequestConnection<Frame extends { readonly id: number }> implements
       timer.cancel()
       reject(kvError('KV_UNKNOWN', cause.message, { cause }))
     }
+  }
+
+  #answer(id: number, frame: Frame): void {
+    const waiting = this.#waiting.get(id)
+    this.#waiting.delete(id)
+    waiting?.timer.cancel()
+    waiting?.resolve(frame)
   }
 
   /**

@@ -50,6 +50,10 @@ export interface DataFrames {
    * connection. Clients that do not know it ignore an answer to no request.
    */
   readonly report: Identified & { readonly json: string }
+  /**
+   * With id 0 it is the last frame of a server that shuts down, and answers every request that has no answer yet. Clients
+   * that do not know it ignore it, and take the outcome of those requests for unknown.
+   */
   readonly failed: Identified & { readonly code: string; readonly outcome: string; readonly message: string }
 }
 

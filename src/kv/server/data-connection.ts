@@ -1,4 +1,4 @@
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { type FenbuError, isFenbuError, shownError } from '../../base/index.ts'
 import type { Connection, ConnectionHandler } from '../../host/index.ts'
 import { log } from '../../telemetry/index.ts'
 import {
@@ -96,7 +96,7 @@ export class DataConnection implements ConnectionHandler {
     const { id } = request
     if (request.type === 'changes') this.#polls.add(id)
     try {
-      if (this.#isDraining) throw kvError('KV_UNAVAILABLE', 'the server is shutting down')
+      if (this.#isDraining) throw shuttingDown()
       const answer = await this.#execute(request)
       if ('type' in answer) this.#answer(answer)
       else if (!this.#connection.closed) {
@@ -122,14 +122,7 @@ export class DataConnection implements ConnectionHandler {
   }
 
   #fail(id: number, cause: unknown): void {
-    const { code, outcome, message } = isFenbuError(cause) ? cause : kvError('KV_UNKNOWN', shownError(cause))
-    this.#answer({
-      type: 'failed',
-      id,
-      code: code.startsWith('BYTES_') ? 'KV_PROTOCOL_VIOLATION' : code,
-      outcome,
-      message,
-    })
+    this.#answer(failureFrame(id, cause))
   }
 
   #answer(frame: DataFrame): void {
@@ -139,7 +132,25 @@ export class DataConnection implements ConnectionHandler {
     this.#endIfDrained()
   }
 
+  /** A write may be on its way. The last frame tells the client that it was not executed, so the client can repeat it. */
   #endIfDrained(): void {
-    if (this.#isDraining && this.#waiting <= this.#polls.size) this.#connection.end()
+    if (!this.#isDraining || this.#waiting > this.#polls.size || this.#connection.closed) return
+    writeDataFrame(this.#connection.writer, failureFrame(0, shuttingDown()))
+    this.#connection.end()
+  }
+}
+
+function shuttingDown(): FenbuError {
+  return kvError('KV_UNAVAILABLE', 'the server is shutting down')
+}
+
+function failureFrame(id: number, cause: unknown): DataFrame {
+  const { code, outcome, message } = isFenbuError(cause) ? cause : kvError('KV_UNKNOWN', shownError(cause))
+  return {
+    type: 'failed',
+    id,
+    code: code.startsWith('BYTES_') ? 'KV_PROTOCOL_VIOLATION' : code,
+    outcome,
+    message,
   }
 }

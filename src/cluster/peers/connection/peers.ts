@@ -167,7 +167,14 @@ export class Peers implements AsyncClosable {
     }
     const accept: Service['accept'] = (connection) =>
       new InboundConnection(connection, this.#local, handler, this.#options.idleTimeoutMs)
-    return { protocol: peerProtocol, recognises: peerProtocol.recognises, accept, acceptReserved: accept }
+    return {
+      protocol: peerProtocol,
+      recognises: peerProtocol.recognises,
+      accept,
+      acceptReserved: accept,
+      // A member answers a write when it has applied the entry, which the leader sends over these connections.
+      drainsLast: true,
+    }
   }
 
   /**
