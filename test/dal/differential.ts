@@ -20,6 +20,8 @@ const REFUSALS = ['DAL_CROSS_SHARD_QUERY', 'DAL_MERGE_UNSUPPORTED', 'DAL_KEY_UPD
 const ROUND = 125
 /** The mutant runner's default of 20 s is too short for 1,000 statements on a busy machine. */
 const TIMEOUT_MS = 240_000
+/** The deep run has 100,000 statements, in one file for each database, so that they run in parallel and resume singly. */
+export const DEEP_TIMEOUT_MS = 3_600_000
 /** The schema changes this often, in statements. */
 const CHANGE_EVERY = 40
 
