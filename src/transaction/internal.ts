@@ -12,6 +12,7 @@ export {
 } from './resource/definitions.ts'
 export { classify } from './resource/proxy/transaction-control.ts'
 export type { TableDatabase } from './resource/resource-manager.ts'
+export { type SharedPool, sharePool } from './resource/shared-pool.ts'
 export { DATABASE_GROUP } from './run/database-group.ts'
 export type { OpenTransaction } from './run/open-transaction.ts'
 

@@ -18,6 +18,8 @@ export interface AdmissionOptions {
   refusal(label: string, size: number): Error
   /** Present if `size` is only a lower bound. Called repeatedly while requests wait, so that the owner can `grow` it. */
   readonly onWait?: (() => void) | undefined
+  /** True if chains do not nest, so that the margin only serves work without a permit. A small pool then keeps none. */
+  readonly skipsCostlyMargin?: boolean
 }
 
 /** A depth above 2 falls by one after this many requests without a chain that reaches it. */
@@ -99,6 +101,7 @@ export class PoolAdmission implements PoolState {
   }
 
   get hasMargin(): boolean {
+    if (this.#options.skipsCostlyMargin) return !this.#isCostly(this.depth)
     return this.#samplesAlone < SAMPLES || this.#hasRemoteCallers || !this.#isCostly(this.depth)
   }
 

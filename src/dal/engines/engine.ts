@@ -16,6 +16,8 @@ export interface PoolOptions {
 export interface Pool {
   /** Rejects with the driver's error if no connection is free or can be made within `connectTimeoutMs`. */
   acquire(): Promise<Session>
+  /** The driver's pool, if `fenbu/transaction` can take its connections from it too. */
+  readonly handle?: DatabaseHandle
   close(): Promise<void>
 }
 
@@ -46,7 +48,8 @@ export interface Engine extends BaseEngine {
 export type Engines<Kind extends BaseEngine> = ReadonlyMap<string, Kind>
 
 export interface ShardingSupport {
-  openParticipant(url: string, options: PoolOptions): Promise<Participant>
+  /** Only for an engine whose pools have no `handle`. */
+  openParticipant?(url: string): Promise<Participant>
   /** Wraps what `tx.use` returned. `control` is a pool of the same database. */
   adopt(lent: unknown, label: string, control: Pool): Session
   /** The columns of a table in their order; empty if it does not exist. */

@@ -95,7 +95,7 @@ export class MssqlSession extends Session {
     return code === 'DAL_DEADLOCK'
   }
 
-  release(): void {
+  protected returnConnection(): void {
     void this.#driver.releaseConnection(this.#connection as never)
   }
 

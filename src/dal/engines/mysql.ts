@@ -160,7 +160,7 @@ class MysqlSession extends Session {
       )
   }
 
-  release(): void {
+  protected returnConnection(): void {
     if (this.isLost || this.isInTransaction || this.isOnReadOnlyServer) this.#connection.destroy()
     else this.#connection.release()
     this.#onRelease()
@@ -306,6 +306,7 @@ export const mysql: BaseEngine = {
           throw error
         }
       },
+      handle: pool,
       close: () => pool.end(),
     }
   },
@@ -316,10 +317,6 @@ export const mysql: BaseEngine = {
   },
 
   sharding: {
-    async openParticipant(url, options) {
-      const pool = await openDriverPool(url, options)
-      return { handle: pool, close: () => pool.end() }
-    },
     adopt: (lent, label) => new MysqlSession(lent as Connection, label),
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, table))

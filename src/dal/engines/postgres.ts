@@ -177,7 +177,7 @@ class PostgresSession extends Session {
     await this.#locks.acquire(lock, lock === 'migration' ? options.lockTimeoutMs : undefined)
   }
 
-  release(): void {
+  protected returnConnection(): void {
     this.#locks?.close().catch(() => {})
     const isSpent = this.#locks?.isHeld === true || this.#state?.prepared?.isExhausted === true
     this.#client.release(this.isLost || this.isInTransaction || this.isOnReadOnlyServer || isSpent)
@@ -255,6 +255,7 @@ export const postgres: BaseEngine = {
         const state = states.get(client)
         return state ? new PostgresSession(client, options.label, state) : startSession(client, url, options)
       },
+      handle: pool,
       close: () => pool.end(),
     }
   },
@@ -265,10 +266,6 @@ export const postgres: BaseEngine = {
   },
 
   sharding: {
-    async openParticipant(url, options) {
-      const pool = await openDriverPool(url, options)
-      return { handle: pool, close: () => pool.end() }
-    },
     adopt: (lent, label) => new PostgresSession(lent as Client, label),
     async columnsOf(session, table) {
       const { rows } = await session.query(statementOf(COLUMNS, quoted('postgres', table)))

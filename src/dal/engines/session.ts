@@ -41,6 +41,10 @@ export abstract class Session {
   isLost = false
   /** Each transaction, and each statement outside one, may run on another server connection. */
   isBehindPooler = false
+  /** Counts the statements in flight on all sessions of the pool. */
+  load: { busy: number } | undefined
+  /** Called once, after the connection has returned to its pool. */
+  onRelease: (() => void) | undefined
   /** The server has refused a write, as a demoted primary does. The connection does not return to its pool. */
   protected isOnReadOnlyServer = false
   #hasAskedReadOnly = false
@@ -55,7 +59,8 @@ export abstract class Session {
   protected abstract runStream(statement: Statement, rows: number): AsyncIterable<RawResult>
   /** True if the failure of a statement has aborted the whole transaction. */
   protected abstract abortsTransaction(error: unknown, code: DalErrorCode | undefined): boolean
-  abstract release(): void
+  /** Returns the connection to the driver's pool, or destroys it. */
+  protected abstract returnConnection(): void
   /** Takes or releases a lock, by default `migration`. It ends with the process. */
   setMigrationLock?(isHeld: boolean, lock?: SchemaLock): Promise<void>
   /** The statement with which another session cancels the running statement, or ends this session. */
@@ -63,6 +68,8 @@ export abstract class Session {
 
   /** With `schemaVersion`, the statement only reads, and is worth preparing if it recurs until that number changes. */
   async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {
+    const { load } = this
+    if (load) load.busy++
     try {
       const result = await this.run(statement, schemaVersion)
       // PostgreSQL accepts a statement again only after a rollback to a savepoint.
@@ -70,7 +77,16 @@ export abstract class Session {
       return result
     } catch (error) {
       throw this.failure(error)
+    } finally {
+      if (load) load.busy--
     }
+  }
+
+  release(): void {
+    const { onRelease } = this
+    this.onRelease = undefined
+    this.returnConnection()
+    onRelease?.()
   }
 
   async *stream(statement: Statement, rows: number): AsyncGenerator<RawResult> {

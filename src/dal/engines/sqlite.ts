@@ -149,7 +149,7 @@ class OwnSession extends SqliteSession {
     while (!tryBegin(file)) await sleep(nodeTimers, 10 * POLL_MS)
   }
 
-  release(): void {
+  protected returnConnection(): void {
     for (const file of this.#lockFiles?.values() ?? []) file.close()
     this.#unlock()
     this.#pool.release(this.#connection)
@@ -230,7 +230,7 @@ class LentSession extends SqliteSession {
     return false
   }
 
-  release(): void {}
+  protected returnConnection(): void {}
 }
 
 class SqlitePool implements Pool {

@@ -46,6 +46,7 @@ export class Cluster<Kind extends BaseEngine = Engine> {
     this.sources = options.sources.map(
       ({ name, primary }) => new Source(engine, primary, { ...poolOptions, label: name }, checkOpen),
     )
+    for (const { connections } of this.sources) connections.link(this.sources[0]!.connections)
     this.replicas = options.sources.map(({ replicas, maxLagMs }, index) => {
       const pools = replicas.map((url) => {
         const label = withoutCredentials(url)

@@ -1,5 +1,5 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
-import { invalidOption, isFenbuError } from '../../base/index.ts'
+import { ConnectionHolder, invalidOption, isFenbuError } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError, type Flavor } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
@@ -53,6 +53,9 @@ export class Connection implements DatabaseConnection, Lender {
   #active: (readonly [number, Session])[] = []
   /** Raw SQL has begun a transaction, which covers the first source only. */
   #isInRawTransaction = false
+  /** The number of open streams. */
+  #streams = 0
+  #holder: ConnectionHolder | undefined
 
   constructor(cluster: Cluster, router: Router) {
     this.#cluster = cluster
@@ -73,8 +76,13 @@ export class Connection implements DatabaseConnection, Lender {
     const results = isSelect
       ? this.#router.stream(this, (await this.#typed(query)) ?? query, chunkSize)
       : [await this.#execute(query)]
-    for await (const result of results)
-      if (result.rows.length > 0) yield decoded(result, this.#cluster.columns)
+    this.#streams++
+    try {
+      for await (const result of results)
+        if (result.rows.length > 0) yield decoded(result, this.#cluster.columns)
+    } finally {
+      this.#streams--
+    }
   }
 
   /** Kysely 0.29 calls these two when the signal of a statement aborts. */
@@ -113,7 +121,9 @@ export class Connection implements DatabaseConnection, Lender {
       freshness && !transaction && !this.#sticky[source] ? this.#cluster.replicas[source] : undefined
     if (replicas) await this.#cluster.checkLayout(source)
     const replica = replicas && (await replicas.acquire(freshness!))
-    const session = replica ?? (await (transaction ? transaction.session(source) : this.borrow(source)))
+    const isKept = isSticky === true || this.#streams > 0
+    const session =
+      replica ?? (await (transaction ? transaction.session(source) : this.borrow(source, isKept)))
     // A rebalance waits for every open transaction only on PostgreSQL. There, a check would also need a second server
     // connection of a pooler, which open transactions may have exhausted.
     const check =
@@ -172,8 +182,13 @@ export class Connection implements DatabaseConnection, Lender {
     this.transaction = undefined
   }
 
-  async borrow(source: number): Promise<Session> {
-    const session = this.#sticky[source] ?? (await this.#cluster.sources[source]!.pool.acquire())
+  async borrow(source: number, isKept: boolean): Promise<Session> {
+    const { sources } = this.#cluster
+    // A caller that keeps its session beyond one statement may wait for another source meanwhile, so it needs admission.
+    const needsAdmission = isKept && sources.length > 1
+    if (needsAdmission) this.#holder ??= new ConnectionHolder()
+    const holder = needsAdmission ? this.#holder : undefined
+    const session = this.#sticky[source] ?? (await sources[source]!.connections.acquire(holder))
     // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.
     const check = this.#cluster.checkLayout(source)
     if (check)

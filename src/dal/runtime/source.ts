@@ -4,6 +4,7 @@ import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
+import { SourceConnections } from './source-connections.ts'
 
 /** Time for the statements of a check, in ms. Its deadline also includes `connectTimeoutMs`. */
 export const CHECK_STATEMENTS_MS = 5_000
@@ -70,7 +71,10 @@ export class LazyPool {
 export class Source {
   readonly name: string
   readonly url: string
+  /** The driver's pool. Only commands take connections from it directly. */
   readonly pool: LazyPool
+  /** The connections of `pool` for the application's statements and transactions. */
+  readonly connections: SourceConnections
   /** For the layout, the catalog and health checks, which must not wait for connections that transactions hold. */
   readonly control: LazyPool
   /** Counts the writes that this process has committed. */
@@ -82,12 +86,15 @@ export class Source {
   constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
     this.name = options.label
     this.url = url
-    this.pool = new LazyPool(engine, url, options, checkOpen)
+    // `connections` enforces `poolSize`, and may raise it to twice as many for a pool that it shares with a coordinator.
+    const size = engine.sharding ? 2 * options.size : options.size
+    this.pool = new LazyPool(engine, url, { ...options, size }, checkOpen)
+    this.connections = new SourceConnections(this.pool, options)
     this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)
     this.#checkTimeoutMs = Math.min(options.connectTimeoutMs + CHECK_STATEMENTS_MS, TIMER_MS_MAX)
     this.#openParticipant = async () => {
       checkOpen()
-      return await engine.sharding!.openParticipant(url, options)
+      return (await engine.sharding!.openParticipant?.(url)) ?? this.#sharePool()
     }
   }
 
@@ -105,7 +112,7 @@ export class Source {
     return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) => this.control.use(read, signal))
   }
 
-  /** The database for `fenbu/transaction`, with connections of its own. */
+  /** The database for `fenbu/transaction`. */
   async handle(): Promise<DatabaseHandle> {
     this.#participant ??= this.#openParticipant().catch((error) => {
       this.#participant = undefined
@@ -118,6 +125,14 @@ export class Source {
     const participant = await this.#participant?.catch(() => undefined)
     this.#participant = undefined
     await Promise.all([this.pool.close(), this.control.close(), participant?.close()])
+  }
+
+  async #sharePool(): Promise<Participant> {
+    // `shards()` and the commands load this file too, and need no coordinator.
+    const { sharePool } = await import('../../transaction/internal.ts')
+    const handle = (await this.pool.open()).handle!
+    sharePool(handle, this.connections.share)
+    return { handle, close: async () => {} }
   }
 }
 

@@ -143,7 +143,8 @@ export abstract class Transaction {
 
 /** The supplier of connections for a local transaction. */
 export interface Lender {
-  borrow(source: number): Promise<Session>
+  /** `isKept`: the caller keeps the session beyond one statement. */
+  borrow(source: number, isKept: boolean): Promise<Session>
   giveBack(source: number, session: Session): void
 }
 
@@ -167,7 +168,7 @@ export class LocalTransaction extends Transaction {
   }
 
   protected async join(source: number): Promise<Session> {
-    const session = await this.#lender.borrow(source)
+    const session = await this.#lender.borrow(source, true)
     try {
       await session.begin(this.settings)
       return session
@@ -270,13 +271,14 @@ export class JoinedTransaction extends Transaction {
 
   protected async join(index: number): Promise<Session> {
     const { cluster } = this
-    const { name, control } = cluster.sources[index]!
+    const { name, control, connections } = cluster.sources[index]!
     await cluster.checkLayout(index)
     const lent = await this.#tx
       .use(await cluster.handleOf(index))
       .catch((cause) => Promise.reject(unavailable(name, cause)))
     const session = cluster.engine.sharding!.adopt(lent, name, await control.open())
     session.isInTransaction = true
+    connections.observe(session)
     return session
   }
 

@@ -47,5 +47,5 @@ class ClientSession extends Session {
     return false
   }
 
-  release(): void {}
+  protected returnConnection(): void {}
 }

@@ -4,6 +4,7 @@ import type { Method } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
+import { shareOf } from './shared-pool.ts'
 
 /** By the driver's pool, or by the client that hides it. Managers, inboxes and database names that share a pool share this. */
 const pools = new WeakMap<object, ApplicationPool>()
@@ -24,8 +25,16 @@ export class ApplicationPool {
   /** `checkout` is the method by which the client takes a connection. `occupy` is used if the pool's size cannot be read. */
   static of(client: object, checkout: Method | undefined, occupy: Occupy): ApplicationPool {
     const pool = checkout ? driverPoolOf(checkout[0]) : client
-    if (!pools.has(pool)) pools.set(pool, new ApplicationPool(settingsOf(pool), occupy))
-    return pools.get(pool)!
+    const known = pools.get(pool)
+    if (known) return known
+
+    const settings = settingsOf(pool)
+    const share = shareOf(client)
+    const created = new ApplicationPool(share ? { ...settings, size: share.size } : settings, occupy)
+    // The other user of a shared pool needs no margin, because the share leaves room for it.
+    if (share) created.admission.seesOtherWork = true
+    pools.set(pool, created)
+    return created
   }
 
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */

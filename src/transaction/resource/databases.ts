@@ -24,6 +24,7 @@ import { postgresDialect } from './postgres/dialect.ts'
 import { type PoolClient, postgresSession } from './postgres/session.ts'
 import type { ResourceManager } from './resource-manager.ts'
 import type { Session } from './session.ts'
+import { withinShare } from './shared-pool.ts'
 import { sqliteMarkers } from './sqlite/commit-markers.ts'
 import { SqliteDialect } from './sqlite/dialect.ts'
 import { sqliteSession } from './sqlite/session.ts'
@@ -76,8 +77,9 @@ export function databasesOf(
     const pool = database.file
       ? undefined
       : ApplicationPool.of(handle, database.checkout, (work) => withSession(database, work))
+    const open = withinShare(handle, database.open)
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
-    databases.set(handle, { ...database, pool, open: () => inContext(OWN_CHECKOUT, database.open) })
+    databases.set(handle, { ...database, pool, open: () => inContext(OWN_CHECKOUT, open) })
   }
   return databases
 }
