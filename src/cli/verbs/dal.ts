@@ -56,7 +56,7 @@ export function dalCommand(): Command {
     )
     .addCommand(
       subcommand('rebalance', 'Move rows to the shards that the configuration adds. Run it again to resume.')
-        .option('--dry-run', 'only run the checks and count the rows')
+        .option('--dry-run', 'only run the checks, print the warnings and count the rows')
         .addOption(
           new Option('--abort', 'undo an interrupted rebalance whose cleanup has not begun').conflicts(
             'dryRun',
@@ -128,13 +128,15 @@ async function verifyShards({ config, json }: Flags): Promise<void> {
 
 async function rebalanceShards({ config, json, dryRun, timeoutMs }: Flags): Promise<void> {
   const { rebalance } = await import('../../dal/internal.ts')
+  const warnings: string[] = []
   const result = await rebalance(await readConfig(config), {
+    onWarning: (warning) => (json ? warnings.push(warning) : print(`warning: ${warning}`)),
     dryRun: dryRun === true,
     onProgress: progressBar(),
     onWait: waitMessages(),
     timeoutMs,
   }).finally(() => showStatusLine(''))
-  if (json) return printJson(result)
+  if (json) return printJson({ ...result, warnings })
   if (!result.hasChanged) return void print('The databases already have this layout.')
   print(
     ...result.tables.flatMap(({ name, rows, newShards }) =>

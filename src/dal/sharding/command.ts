@@ -1,4 +1,5 @@
-// The start that the commands `rebalance` and `verify` share.
+// The start that the commands `adopt`, `rebalance` and `verify` share.
+import { isFenbuError } from '../../base/index.ts'
 import type { Layout } from '../core/index.ts'
 import { BASE_ENGINES } from '../engines/base-engines.ts'
 import type { BaseEngine } from '../engines/engine.ts'
@@ -33,4 +34,14 @@ export function configuredBy(options: CommandOptions, first: LayoutRecord): Conf
   if (first.version === PLAIN_VERSION) return resolveShardsOptions(options as ShardsOptions)
   if ('client' in options) throw otherPlacement(first.source, first)
   return { layout: resolveShardedOptions(options as ShardedOptions, BASE_ENGINES).layout, local: new Set() }
+}
+
+/** The message for a first source that has no record. */
+export function noLayoutIn(source: string): string {
+  return `${source} has no recorded layout; correct its URL, or start the application once with the old configuration. An existing database of a Kysely application needs fenbu dal adopt first`
+}
+
+/** A driver's error has a code. A command gives it one of its own, and lets the error of a callback pass unchanged. */
+export function isDriverError(error: unknown): boolean {
+  return !isFenbuError(error) && Boolean((error as { readonly code?: unknown } | null)?.code)
 }

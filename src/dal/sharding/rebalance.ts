@@ -1,31 +1,31 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
 import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
-import { actualName, ast, dalError, type Layout } from '../core/index.ts'
+import { actualName, dalError, type Layout } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { tryFileLock } from '../shards/file-lock.ts'
-import { type CommandOptions, type Configured, clusterOf, configuredBy } from './command.ts'
-import { applyChange, createSteps, type Entry, incomplete, readEntries, stepOf } from './ddl-journal.ts'
+import type { CommandOptions } from './command.ts'
+import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
 import {
   describeLayout,
   type LayoutRecord,
-  mismatch,
   type Placement,
   RECHECK_MS,
   readRecord,
   writeRecord,
 } from './layout-record.ts'
+import { cleanUp } from './move/cleanup.ts'
 import { failed, rehearse } from './move/engine.ts'
 import { withDeferredKeys } from './move/plain-engines.ts'
 import { checkPlainSources } from './move/plain-sources.ts'
 import { ancestorsOf, checkRelations } from './move/relations.ts'
-import { MoveSources, type Waiting } from './move/sources.ts'
-import { MoveSteps, once, shardsIn } from './move/steps.ts'
-import { forgetMoveSteps, onTables, undoMove } from './move/undo.ts'
-import { run, tableExists } from './own-tables.ts'
+import type { MoveSources, Waiting } from './move/sources.ts'
+import { checkChange, type Start, withLock } from './move/start.ts'
+import { MoveSteps, shardsIn } from './move/steps.ts'
+import { undoMove } from './move/undo.ts'
+import { warningsAbout } from './move/warnings.ts'
+import { tableExists } from './own-tables.ts'
 import { TableMove } from './table-move.ts'
-
-const TIMEOUT_MS = 30_000
 
 export interface RebalanceProgress {
   readonly phase: 'copy' | 'verify' | 'clean'
@@ -50,6 +50,8 @@ export interface RebalanceOptions extends Partial<Waiting> {
   readonly dryRun?: boolean
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
+  /** Called before the checks, for each counter, unique index without the shard key, and missing index. */
+  readonly onWarning?: (warning: string) => void
 }
 
 export interface AbortResult {
@@ -59,20 +61,12 @@ export interface AbortResult {
   readonly skippedSources: readonly string[]
 }
 
-/** The recorded state when a command starts. */
-interface Start extends Configured {
-  readonly sources: MoveSources
-  /** By source. The first is changed first and becomes ready last. */
-  readonly records: readonly [LayoutRecord, ...(LayoutRecord | undefined)[]]
-  readonly entries: readonly Entry[]
-}
-
 /** Changes the recorded layout to the configured one. After a crash, the same call resumes. */
 export function rebalance(
   options: CommandOptions,
-  { dryRun = false, onProgress = () => {}, ...waiting }: RebalanceOptions = {},
+  { dryRun = false, onProgress = () => {}, onWarning = () => {}, ...waiting }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
-  return withLock(options, waiting, (start) => new Rebalance(start, onProgress).run(dryRun))
+  return withLock(options, waiting, (start) => new Rebalance(start, onProgress).run(dryRun, onWarning))
 }
 
 /** Returns to the old layout, unless the cleanup has begun. It takes the new configuration, or the old one if a new source is lost. */
@@ -91,59 +85,6 @@ export function abortRebalance(
       skippedSources: records[0].target?.sources.slice(records.length) ?? [],
     }
   })
-}
-
-async function withLock<Result>(
-  options: CommandOptions,
-  { timeoutMs = TIMEOUT_MS, onWait = () => {} }: Partial<Waiting>,
-  action: (start: Start) => Promise<Result>,
-): Promise<Result> {
-  const cluster = clusterOf(options)
-  const sources = new MoveSources(cluster, { timeoutMs, onWait })
-  try {
-    return await cluster.sources[0]!.pool.use(async (session) => {
-      // Closing the pool releases it.
-      await session.setMigrationLock!(true)
-      const records = await readRecords(sources)
-      const { layout, local } = configuredBy(options, records[0])
-      return action({ sources, layout, local, records, entries: await sources.use(0, readEntries) })
-    })
-  } catch (error) {
-    // A driver's error has a code, and a callback's error passes unchanged.
-    if (isFenbuError(error) || !(error as { readonly code?: unknown } | null)?.code) throw error
-    throw failed(shownError(error), error)
-  } finally {
-    await cluster.close()
-  }
-}
-
-/** Fails unless each URL leads to its own source, or to a new one. */
-async function readRecords(sources: MoveSources): Promise<Start['records']> {
-  const { names } = sources
-  const [old, ...others] = await Promise.all(names.map((_, source) => sources.use(source, readRecord)))
-  if (!old || old.state === 'creating')
-    throw failed(`${names[0]} has no recorded layout; start the application once with the old configuration`)
-  if (old.sources.some((name, at) => names[at] !== name))
-    throw failed(
-      `the recorded sources are ${old.sources.join(', ')}; keep them in that order, and add new ones at the end`,
-    )
-  for (const [source, record] of [old, ...others].entries()) {
-    const [name, isNew] = [names[source], source >= old.sources.length]
-    if (record ? record.id !== old.id || record.source !== name : !isNew)
-      throw mismatch(
-        `${name} ${record ? `has the layout of ${record.source}, or of another set of shards` : 'has no recorded layout'}; correct its URL`,
-      )
-    // Its rows may be the only ones.
-    if (
-      record &&
-      old.state !== 'cleaning' &&
-      (record.state === 'cleaning' || (isNew && record.state === 'ready'))
-    )
-      throw mismatch(
-        `${name} has a later layout than ${names[0]}; restore all sources from backups of the same time`,
-      )
-  }
-  return [old, ...others]
 }
 
 class Rebalance {
@@ -184,20 +125,28 @@ class Rebalance {
     checkChange(old, this.#target)
   }
 
-  async run(isDryRun: boolean): Promise<RebalanceResult> {
+  async run(isDryRun: boolean, onWarning: (warning: string) => void): Promise<RebalanceResult> {
     const { state, sources, tables, target } = this.#old
     const isSame =
       sources.length === this.#target.sources.length &&
       Object.keys(tables).every(
         (name) => JSON.stringify(tables[name]) === JSON.stringify(this.#target.tables[name]),
       )
-    if (state === 'ready' && isSame) return { hasChanged: false, tables: [] }
+    const isDone = state === 'ready' && isSame
+
+    if (isDryRun || !isDone) {
+      const recorded = Object.keys(tables).map((name) => this.#layout.tables.get(name)!)
+      for (const warning of await warningsAbout(this.#sources, this.#old, recorded)) onWarning(warning)
+    }
+    if (isDone) return { hasChanged: false, tables: [] }
+
     const unfinished = this.#entries.find((entry) => entry.state === 'started')
     if (unfinished) throw incomplete(unfinished, '')
     for (const source of this.#sources.names.keys())
       await this.#sources.use(source, (session) =>
         this.#sources.engine.checkPrivileges(session, this.#fencedIn(source)),
       )
+
     const isResumed = state === 'cleaning' || target?.run === 'forward'
     if (!isDryRun && !isResumed) {
       // Copies that were made without a fence, or were partly discarded, cannot be trusted.
@@ -209,6 +158,7 @@ class Rebalance {
       await this.#plan(state === 'cleaning', isDryRun)
     }
     if (isDryRun) return this.#result()
+
     const unlock = await this.#excludeClients()
     try {
       if (state === 'cleaning') {
@@ -225,7 +175,7 @@ class Rebalance {
 
   /** On SQLite, `shards()` compares the layout only when it starts, and holds a lock until it is closed. */
   async #excludeClients(): Promise<(() => void) | undefined> {
-    if (!this.#layout.isPlain || this.#sources.flavor !== 'sqlite') return undefined
+    if (!this.#layout.isPlain || !this.#sources.engine.hasClientLock) return undefined
     const { names, firstUrl } = this.#sources
     return this.#sources.until(`a process has ${names[0]} open with shards()`, 'stop the application', () =>
       tryFileLock(firstUrl, 'exclusive'),
@@ -237,6 +187,7 @@ class Rebalance {
     const { isPlain } = this.#layout
     if (isPlain && !isCleaning)
       await checkPlainSources(this.#sources, this.#old, { layout: this.#layout, local: this.#local })
+
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(
       (name) =>
@@ -250,10 +201,12 @@ class Rebalance {
     )
     for (const move of moves) await move.survey(isCleaning)
     if (!isCleaning) for (const move of moves) await move.planTables((source) => this.#started.has(source))
+
     this.#parents = await checkRelations(this.#sources, moves, isPlain)
     // A table has more ancestors than its parent, unless they are in a cycle.
     const depths = new Map(moves.map((move) => [move, ancestorsOf(move, this.#parents).add(move).size]))
     this.#moves = moves.toSorted((a, b) => depths.get(a)! - depths.get(b)!)
+
     for (const source of this.#sources.names.keys()) if (!isCleaning) await this.#rehearse(source, isDryRun)
   }
 
@@ -268,7 +221,7 @@ class Rebalance {
     await this.#sources.write(source, (session) =>
       rehearse(session, async () => {
         // MySQL would commit it, and has no types.
-        if (this.#sources.flavor !== 'mysql') await this.#createTypes(source, session)
+        if (this.#sources.engine.hasTransactionalDdl) await this.#createTypes(source, session)
         const tried = []
         for (const move of this.#moves) tried.push(...(await move.tryTables(source, session, withRows)))
         for (const table of tried) await table.tryComplete(session)
@@ -313,14 +266,17 @@ class Rebalance {
     await this.#record('copying')
     await this.#fence()
     await this.#plan(false)
+
     for (const source of this.#sources.names.keys())
       await this.#sources.write(source, (session) => this.#createTypes(source, session))
     const tables = this.#moves.flatMap((move) => move.newTables)
     for (const table of tables) await table.create()
+
     await this.#copyRows(this.#progress('copy', this.#moves))
     if (this.#layout.isPlain) for (const move of this.#moves) await move.raiseCounters()
     for (const table of tables) await table.finish('complete')
     for (const table of tables) await table.finish('foreignKeys')
+
     const verified = this.#progress('verify', this.#moves)
     for (const move of this.#moves) await move.verify(verified)
   }
@@ -330,7 +286,7 @@ class Rebalance {
     const cyclic = this.#moves.flatMap((move) =>
       ancestorsOf(move, this.#parents).has(move) ? [move.table.name] : [],
     )
-    if (!this.#layout.isPlain || this.#sources.flavor !== 'postgres' || cyclic.length === 0) {
+    if (!this.#layout.isPlain || !this.#sources.engine.alwaysChecksForeignKeys || cyclic.length === 0) {
       for (const move of this.#moves) await move.copy(step)
       return
     }
@@ -363,34 +319,8 @@ class Rebalance {
       'clean',
       this.#moves.filter(({ table }) => table.type === 'sharded'),
     )
-    for (const [at, move] of [...this.#moves.entries()].reverse()) {
-      const referrers = this.#moves
-        .slice(0, at)
-        .filter((other) => ancestorsOf(other, this.#parents).has(move))
-      await move.clean(referrers, step)
-    }
-    for (const source of this.#sources.names.keys())
-      await this.#sources.write(source, (session) => this.#finish(source, session))
+    await cleanUp(this.#sources, { moves: this.#moves, parents: this.#parents, entries: this.#entries }, step)
     await this.#record('ready')
-  }
-
-  /** Drops the emptied tables, makes the journal of schema changes match the new layout, and removes the fence. */
-  async #finish(source: number, session: Session): Promise<void> {
-    await createSteps(session)
-    const dropped = []
-    for (const { table, added, removed } of this.#moves) {
-      const changes = this.#entries.filter(({ change }) => change.table === table.name)
-      for (const shard of added.filter((each) => each.source === source))
-        for (const { seq } of changes) await once(session, stepOf(seq, shard), async () => {})
-      for (const shard of removed.filter((each) => each.source === source)) {
-        dropped.push(actualName(table.name, shard))
-        for (const { seq } of changes)
-          await run(session, ast.raw`delete from fenbu_step where step = ${ast.value(stepOf(seq, shard))}`)
-      }
-    }
-    await onTables(session, 'drop', dropped)
-    await forgetMoveSteps(session)
-    await this.#sources.engine.unfence(session)
   }
 
   async #record(state: 'copying' | 'cleaning' | 'ready'): Promise<void> {
@@ -430,21 +360,5 @@ class Rebalance {
     }
     step(0)
     return step
-  }
-}
-
-function checkChange(old: LayoutRecord, target: Placement): void {
-  const interrupted = old.target && JSON.stringify({ ...old.target, run: undefined })
-  if (interrupted && interrupted !== JSON.stringify(target))
-    throw failed(
-      `an interrupted rebalance leads to ${interrupted}; finish it with that configuration${old.state === 'copying' ? ', or run the command with --abort' : ' first'}`,
-    )
-  for (const [name, spec] of Object.entries(old.tables)) {
-    const withoutAlgorithm = (each: object | undefined): string =>
-      JSON.stringify({ ...each, algorithm: undefined })
-    if (withoutAlgorithm(spec) !== withoutAlgorithm(target.tables[name]))
-      throw failed(
-        `${name} is recorded as ${withoutAlgorithm(spec)}, which a rebalance cannot change; configure it like that`,
-      )
   }
 }

@@ -14,7 +14,7 @@ import {
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { stateOfStep } from './ddl-journal.ts'
-import { failed, PROBE, runAll } from './move/engine.ts'
+import { failed, isInEveryUnique, PROBE, runAll } from './move/engine.ts'
 import { duplicateIn, type Model, NewTable } from './move/new-table.ts'
 import { PLAIN_ENGINES } from './move/plain-engines.ts'
 import type { MoveSources } from './move/sources.ts'
@@ -160,10 +160,11 @@ export class TableMove {
   async tryRows(source: number, session: Session): Promise<void> {
     const transfers = this.#transfers.filter(({ to }) => to.source === source)
     if (transfers.length < 2) return
-    const { uniques } = await this.#sources.engine.definitionOf(session, this.table.name)
-    if (uniques.every((columns) => columns.includes(this.#key!.name))) return
-    // PostgreSQL cannot switch the foreign keys of the table off.
-    const hasProbe = this.#sources.flavor === 'postgres'
+    const { engine } = this.#sources
+    if (isInEveryUnique(await engine.indexesOf(session, this.table.name), this.#key!.name)) return
+
+    // A copy of the table has no foreign keys, whose parents would be missing.
+    const hasProbe = engine.alwaysChecksForeignKeys
     if (hasProbe)
       await runAll(session, [`create table ${PROBE} (like ${this.#nameOf(transfers[0]!.to)} including all)`])
     for (const transfer of transfers)
@@ -274,15 +275,18 @@ export class TableMove {
 
   async #modelOf(shard: Shard): Promise<Model> {
     const { table } = this
-    const definition = await this.#use(shard, (session) =>
-      this.#sources.engine.definitionOf(session, actualName(table.name, shard)),
-    )
+    const { engine } = this.#sources
+    const actual = actualName(table.name, shard)
+    const definition = await this.#use(shard, (session) => engine.definitionOf(session, actual))
+    const indexes = await this.#use(shard, (session) => engine.indexesOf(session, actual))
+
     const bound = [...this.#layout.tables.values()].flatMap((other) =>
       other.type === 'sharded' && table.type === 'sharded' && other.algorithm === table.algorithm
         ? [other.name]
         : [],
     )
-    return { table: table.name, shard, definition, bound, columns: this.#columns.map(({ name }) => name) }
+    const columns = this.#columns.map(({ name }) => name)
+    return { table: table.name, shard, definition, indexes, bound, columns }
   }
 
   async #eachMovedKey(
@@ -364,10 +368,9 @@ export class TableMove {
 
   /** Leaves out the hidden key that MySQL can give a table without one, because each shard counts it from 1. */
   async #columnsOf(shard: Shard): Promise<ColumnInfo[]> {
-    const hasHiddenKey = this.#sources.flavor === 'mysql' && this.table.type === 'sharded'
-    return (await this.#sources.columnsOf(this.table.name, shard)).filter(
-      ({ name, hasVolatileDefault }) => !(hasHiddenKey && name === 'my_row_id' && hasVolatileDefault),
-    )
+    const columns = await this.#sources.columnsOf(this.table.name, shard)
+    if (this.table.type !== 'sharded') return columns
+    return columns.filter((column) => !this.#sources.engine.isHiddenKey?.(column))
   }
 
   /** All columns, then the key. */

@@ -1,4 +1,4 @@
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { shownError } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
@@ -8,7 +8,7 @@ import {
   type ShardedTable,
   shardOfStored,
 } from '../core/index.ts'
-import { type CommandOptions, clusterOf, configuredBy } from './command.ts'
+import { type CommandOptions, clusterOf, configuredBy, isDriverError, noLayoutIn } from './command.ts'
 import { LayoutGuard, mismatch, readRecord } from './layout-record.ts'
 import { MoveSources } from './move/sources.ts'
 import { isSameShard } from './move/steps.ts'
@@ -48,13 +48,11 @@ export async function verify(
   onProgress: (done: number, total: number) => void = () => {},
 ): Promise<VerifiedTable[]> {
   const cluster = clusterOf(options)
-  const sources = new MoveSources(cluster, { timeoutMs: 0, onWait: () => {} })
+  const sources = new MoveSources(cluster, { timeoutMs: 0 })
   try {
     const first = await sources.use(0, readRecord)
-    if (!first)
-      throw mismatch(
-        `${sources.names[0]} has no recorded layout; correct its URL, or start the application once`,
-      )
+    if (!first) throw mismatch(noLayoutIn(sources.names[0]!))
+
     const { layout } = configuredBy(options, first)
     const guard = new LayoutGuard(cluster, layout)
     await guard.checkAll()
@@ -62,6 +60,7 @@ export async function verify(
       throw mismatch(
         `the configuration lacks the recorded tables ${[...guard.unconfigured].join(', ')}; add them`,
       )
+
     const planned = new Map<ShardedTable, Scan[]>()
     let [done, total] = [0, 0]
     for (const table of layout.tables.values()) {
@@ -73,6 +72,7 @@ export async function verify(
         total += Number(await sources.use(shard.source, (session) => session.scalar(sql)))
       }
     }
+
     onProgress(done, total)
     const step = (rows: number): void => {
       done += rows
@@ -84,8 +84,7 @@ export async function verify(
     await guard.checkAll()
     return tables
   } catch (cause) {
-    // A driver's error has a code.
-    if (isFenbuError(cause) || !(cause as { readonly code?: unknown } | null)?.code) throw cause
+    if (!isDriverError(cause)) throw cause
     throw dalError('DAL_VERIFY_FAILED', `the shards could not be verified: ${shownError(cause)}`, { cause })
   } finally {
     await cluster.close()

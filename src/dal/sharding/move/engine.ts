@@ -14,6 +14,19 @@ export const LOCK_ATTEMPT_SECONDS = 2
 
 /** Everything in which a rebalance differs between engines. Its sessions serve no application. */
 export interface MoveEngine {
+  /** A rollback undoes `create table` and `alter table`. */
+  readonly hasTransactionalDdl: boolean
+  /** Foreign keys cannot be switched off for a session. They are checked for each row, at the end of its statement. */
+  readonly alwaysChecksForeignKeys: boolean
+  /** `preparedTransactions` also lists those of the server's other databases. */
+  readonly listsPreparedOfServer: boolean
+  /** `shards()` compares the layout only when it starts, and holds a file lock until it is closed. */
+  readonly hasClientLock: boolean
+  /** The type to which a cast makes values comparable byte by byte. */
+  readonly exactTextType: string
+  /** The statement that removes all rows of a table, without the table's name. */
+  readonly emptySql: string
+
   /** Runs `action` with settings under which values are read and written exactly, and lock waits are limited. */
   withSettings<Result>(session: Session, action: () => Promise<Result>): Promise<Result>
   /** The open transactions of other sessions in this database: a description of each, by an id that lasts as long as it. */
@@ -36,6 +49,13 @@ export interface MoveEngine {
   /** Descriptions of the views and other objects that need the table. */
   dependentsOf(session: Session, table: string): Promise<string[]>
   definitionOf(session: Session, table: string): Promise<Definition>
+  /** Includes the primary key. Empty if the table does not exist. */
+  indexesOf(session: Session, table: string): Promise<Index[]>
+  /** A column in `create index`, for an engine that needs more than its name. */
+  indexPart?(column: ColumnInfo): string
+  dropIndexSql(table: string, index: string): string
+  /** True for a primary key that the engine has added to a table without one. */
+  isHiddenKey?(column: ColumnInfo): boolean
   /** Gives a new source the enum types of the first. */
   copyTypes?(first: Session, session: Session): Promise<void>
   /** An expression whose result holds the column's value exactly. */
@@ -67,6 +87,16 @@ export interface ForeignKey {
   readonly targets: readonly string[]
 }
 
+export interface Index {
+  readonly name: string
+  /** Also true for an exclusion constraint. */
+  readonly isUnique: boolean
+  /** The columns in their order. A part that is not a whole column, or is not compared for equality, has a description. */
+  readonly columns: readonly string[]
+  /** The columns by which the index finds every row, in their order. A part that serves no such lookup is empty. */
+  readonly lookupColumns: readonly string[]
+}
+
 export interface Trigger {
   readonly table: string
   readonly name: string
@@ -83,8 +113,6 @@ export interface Definition {
   readonly foreignKeys: readonly string[]
   /** For an engine that cannot roll DDL back: the statement that creates such a table with the name `PROBE`. */
   readonly probe?: string
-  /** For each unique index, its columns without expressions and prefixes. */
-  readonly uniques: readonly (readonly string[])[]
   /** The names of its indexes, constraints and triggers. */
   readonly names: readonly string[]
   /** A property that the statements would not reproduce. */
@@ -143,11 +171,22 @@ export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
   return [...keys.values()]
 }
 
-/** Joins rows of index and column. */
-export function uniquesOf(rows: readonly string[][]): string[][] {
-  const indexes = new Map<string, string[]>()
-  for (const [name, column] of rows) indexes.set(name!, [...(indexes.get(name!) ?? []), column!])
-  return [...indexes.values()]
+/** Joins rows of index, `1` if it is unique, column, and lookup column or the empty text. */
+export function indexesOf(rows: readonly string[][]): Index[] {
+  return [...new Set(rows.map(([name]) => name!))].map((name) => {
+    const parts = rows.filter(([index]) => index === name)
+    return {
+      name,
+      isUnique: parts[0]![1] === '1',
+      columns: parts.map(([, , column]) => column!),
+      lookupColumns: parts.map(([, , , lookup]) => lookup!),
+    }
+  })
+}
+
+/** True if no unique index can be violated by rows that differ in this column. */
+export function isInEveryUnique(indexes: readonly Index[], column: string): boolean {
+  return indexes.every(({ isUnique, columns }) => !isUnique || columns.includes(column))
 }
 
 /** Converts rows of table, name and event. */

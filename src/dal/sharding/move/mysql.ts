@@ -1,6 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { sleep } from '../../../base/index.ts'
 import { nodeTimers } from '../../../engines/index.ts'
+import { statementOf } from '../../compile/template.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import {
   checkPrivilege,
@@ -9,13 +10,14 @@ import {
   FENCED,
   failed,
   foreignKeysOf,
+  type Index,
+  indexesOf,
   LOCK_ATTEMPT_SECONDS,
   type MoveEngine,
   PROBE,
   runAll,
   textRows,
   triggersOf,
-  uniquesOf,
 } from './engine.ts'
 import { createStatementOf, literalOf } from './mysql-create-table.ts'
 
@@ -52,13 +54,23 @@ const NAMES = `select constraint_name from information_schema.table_constraints
 where table_schema = database() and table_name = ? and constraint_name <> 'PRIMARY'
 union select index_name from information_schema.statistics where table_schema = database() and table_name = ? and index_name <> 'PRIMARY'`
 
-const UNIQUES = `select index_name, if(sub_part is null, column_name, null) from information_schema.statistics
-where table_schema = database() and table_name = ? and non_unique = 0`
+/** All columns, because MySQL and MariaDB have different ones for an index that the optimizer must not use. */
+const INDEXES = `select * from information_schema.statistics where table_schema = database() and table_name = ?
+order by index_name, seq_in_index`
+/** The longest prefix that every row format can index, in characters of utf8mb4. */
+const PREFIX_LENGTH_MAX = 191
 
 const quote = (name: string): string => quoted('mysql', name)
 const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE)
 
 export const mysqlMoves: MoveEngine = {
+  hasTransactionalDdl: false,
+  alwaysChecksForeignKeys: false,
+  listsPreparedOfServer: true,
+  hasClientLock: false,
+  exactTextType: 'binary',
+  emptySql: 'truncate table',
+
   definitionOf,
   selectedKey: ({ name }) => quote(name),
   keyOf: (selected) => selected,
@@ -153,6 +165,16 @@ export const mysqlMoves: MoveEngine = {
   foreignKeys: async (session) => foreignKeysOf(await textRows(session, FOREIGN_KEYS)),
   triggers: async (session) => triggersOf((await textRows(session, TRIGGERS)).filter((row) => !isFence(row))),
 
+  indexesOf: readIndexes,
+  dropIndexSql: (table, index) => `drop index ${quote(index)} on ${quote(table)}`,
+  // The server adds it under `sql_generate_invisible_primary_key`.
+  isHiddenKey: ({ name, hasVolatileDefault }) => name === 'my_row_id' && hasVolatileDefault,
+
+  indexPart({ name, type }) {
+    const length = /text\b/.test(type) ? Infinity : Number(/char\((\d+)\)/.exec(type)?.[1] ?? 0)
+    return length > PREFIX_LENGTH_MAX ? `${quote(name)}(${PREFIX_LENGTH_MAX})` : quote(name)
+  },
+
   async dependentsOf(session, table) {
     const sql = `select concat('view ', table_name) from information_schema.views
       where table_schema = database() and instr(view_definition, ?) > 0`
@@ -182,6 +204,21 @@ export const mysqlMoves: MoveEngine = {
       ...variables.map((variable) => `set ${variable} = null`),
     ])
   },
+}
+
+async function readIndexes(session: Session, table: string): Promise<Index[]> {
+  const { columns, rows } = await session.query(statementOf(INDEXES, table))
+  const parts = rows.map((row) => {
+    const field = (name: string): string =>
+      String(row[columns.findIndex((column) => column.name.toLowerCase() === name)] ?? '')
+
+    const column = field('column_name')
+    const whole = field('sub_part') ? `${column}(${field('sub_part')})` : column || field('expression')
+    const isUsed =
+      field('index_type') === 'BTREE' && field('is_visible') !== 'NO' && field('ignored') !== 'YES'
+    return [field('index_name'), field('non_unique') === '0' ? '1' : '0', whole, isUsed ? column : '']
+  })
+  return indexesOf(parts)
 }
 
 async function assign(session: Session, variable: string, bytes: Buffer): Promise<void> {
@@ -214,7 +251,6 @@ async function definitionOf(session: Session, table: string): Promise<Definition
     complete,
     foreignKeys: [],
     probe,
-    uniques: uniquesOf(await textRows(session, UNIQUES, table)),
     names: [...(await textRows(session, NAMES, table, table)).flat(), ...triggers.map(([, name]) => name!)],
     obstacle: /^CREATE TABLE/.test(create) ? undefined : 'is no plain table',
     refusedRows: [

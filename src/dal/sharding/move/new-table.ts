@@ -2,7 +2,7 @@ import { isFenbuError, mapSql, shownError } from '../../../base/index.ts'
 import { actualName, type Shard } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
-import { type Definition, failed, PROBE, runAll } from './engine.ts'
+import { type Definition, failed, type Index, isInEveryUnique, PROBE, runAll } from './engine.ts'
 import type { MoveSources } from './sources.ts'
 import { type MoveSteps, once } from './steps.ts'
 
@@ -15,6 +15,7 @@ export interface Model {
   readonly shard: Shard
   readonly definition: Definition
   readonly columns: readonly string[]
+  readonly indexes: readonly Index[]
   /** The logical tables whose actual tables have the same suffixes, including this one. */
   readonly bound: readonly string[]
 }
@@ -38,7 +39,7 @@ export class NewTable {
 
   /** True if every unique index has this column. */
   hasInEveryUnique(column: string): boolean {
-    return this.#model.definition.uniques.every((columns) => columns.includes(column))
+    return isInEveryUnique(this.#model.indexes, column)
   }
 
   /** Tries the definition, in a transaction that the caller rolls back. `fill` may insert rows into the table that it is given. */

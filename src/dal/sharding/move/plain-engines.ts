@@ -7,6 +7,10 @@ import { runAll, textRows } from './engine.ts'
 export interface PlainEngine {
   /** Selects the names of the tables of the source, without views, partitions and the tables of the engine and its extensions. */
   readonly tablesSql: string
+  /** Selects the schema and name of the readable tables of other schemas, except those of the engine, of extensions, of fenbu and of other sources. */
+  readonly otherTablesSql?: string
+  /** Selects the qualified names of the tables of migrations that an ORM keeps in a schema of its own. */
+  readonly otherHistoriesSql?: string
   /** A line for each column, index and constraint, without the state of counters. Triggers are left out: a move may need some dropped. */
   partsOf(session: Session, table: string): Promise<string[]>
   /** Moves the counters of the table in `to` past those in `from`. A counter keeps its step, and never goes back. */
@@ -38,6 +42,12 @@ from (select refobjid, refobjsubid, objid from pg_depend
   join pg_sequence on seqrelid = seq join pg_attribute on (attrelid, attnum) = (rel, num)
 where rel = to_regclass($1) order by seqrelid::regclass::text`
 
+const PG_OTHER_TABLES = `select nspname, c.oid::regclass from pg_class c join pg_namespace n on n.oid = relnamespace
+where relkind in ('r', 'p') and not relispartition and nspname !~ '^(pg_|information_schema$)' and relname !~ '^(fenbu_|__drizzle_migrations$)'
+  and has_schema_privilege(n.oid, 'usage') and has_table_privilege(c.oid, 'select')
+  and not exists (select from pg_class where relnamespace = n.oid and relname = 'fenbu_layout')
+  and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`
+
 /** No pragma reports check constraints. */
 const SQLITE_PARTS = `select 'column ' || name || ' ' || lower(type) || iif("notnull", ' not null', '') || coalesce(' default ' || dflt_value, '')
   || iif(pk, ' primary key ' || pk, '') as part from pragma_table_xinfo(?)
@@ -55,6 +65,9 @@ export const PLAIN_ENGINES: Readonly<Record<Flavor, PlainEngine>> = {
     tablesSql: `select relname from pg_class c join pg_namespace n on n.oid = relnamespace
       where nspname = current_schema() and relkind in ('r', 'p') and not relispartition
       and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`,
+    otherTablesSql: PG_OTHER_TABLES,
+    otherHistoriesSql: `select schemaname || '.' || tablename from pg_tables
+      where (schemaname, tablename) = ('drizzle', '__drizzle_migrations')`,
     partsOf: async (session, table) =>
       (await textRows(session, PG_PARTS, quoted('postgres', table))).map(([part]) =>
         part!.replace(PG_LIST_CAST, ''),

@@ -2,7 +2,7 @@ import { quoted, type Session } from '../../engines/session.ts'
 import type { Configured } from '../command.ts'
 import type { Placement } from '../layout-record.ts'
 import { failed, textRows } from './engine.ts'
-import { PLAIN_ENGINES } from './plain-engines.ts'
+import { PLAIN_ENGINES, type PlainEngine } from './plain-engines.ts'
 import { listOf, type MoveSources } from './sources.ts'
 
 /** The tables in which Prisma, Drizzle and TypeORM record migrations, with a query for the applied ones. They are never copied. */
@@ -15,13 +15,6 @@ const HISTORIES: ReadonlyMap<string, string> = new Map([
   ['drizzle.__drizzle_migrations', 'select created_at from drizzle.__drizzle_migrations'],
   ['migrations', 'select name from migrations'],
 ])
-
-/** The readable tables of other schemas, except those of the engine, of extensions, of fenbu and of other sources. */
-const PG_OTHER_TABLES = `select nspname, c.oid::regclass from pg_class c join pg_namespace n on n.oid = relnamespace
-where relkind in ('r', 'p') and not relispartition and nspname !~ '^(pg_|information_schema$)' and relname !~ '^(fenbu_|__drizzle_migrations$)'
-  and has_schema_privilege(n.oid, 'usage') and has_table_privilege(c.oid, 'select')
-  and not exists (select from pg_class where relnamespace = n.oid and relname = 'fenbu_layout')
-  and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`
 
 interface Schema {
   readonly tables: readonly string[]
@@ -60,12 +53,15 @@ export async function checkPlainSources(
         `${name}.${table} has rows but no recorded placement, so they would stay behind; ${advice}`,
       )
     }
-  for (const source of sources.flavor === 'postgres' ? old.sources.keys() : [])
-    await sources.use(source, (session) => checkOtherSchemas(session, configured))
+
+  const { otherTablesSql } = PLAIN_ENGINES[sources.flavor]
+  if (!otherTablesSql) return
+  for (const source of old.sources.keys())
+    await sources.use(source, (session) => checkOtherSchemas(session, otherTablesSql, configured))
 }
 
-async function checkOtherSchemas(session: Session, { local }: Configured): Promise<void> {
-  for (const [schema, table] of await textRows(session, PG_OTHER_TABLES))
+async function checkOtherSchemas(session: Session, sql: string, { local }: Configured): Promise<void> {
+  for (const [schema, table] of await textRows(session, sql))
     if (!local.has(`${schema}.*`) && (await session.scalar(`select 1 from ${table} limit 1`)))
       throw failed(
         `${table} in ${session.label} has rows, which would stay behind, because only the first schema of the search_path is sharded; move the table there, or configure '${schema}.*' as 'local'`,
@@ -75,19 +71,13 @@ async function checkOtherSchemas(session: Session, { local }: Configured): Promi
 function schemaOf(sources: MoveSources, source: number, { layout, local }: Configured): Promise<Schema> {
   const engine = PLAIN_ENGINES[sources.flavor]
   return sources.use(source, async (session) => {
-    const names = [
-      ...(await textRows(session, engine.tablesSql)).flat(),
-      ...(await drizzleHistoryOf(session)),
-    ]
-    const [tables, migrations, parts] = [[] as string[], [] as string[], [] as string[]]
-    for (const table of names.sort()) {
+    const tables: string[] = []
+    const migrations: string[] = []
+    const parts: string[] = []
+    for (const table of await tablesOf(engine, session)) {
       if (local.has(table) || table.startsWith('fenbu_') || table === 'typeorm_metadata') continue
       const own = await engine.partsOf(session, table)
-      // An application may also have a table named `migrations`.
-      const isOther =
-        layout.tables.has(table) ||
-        (table === 'migrations' && !own.some((part) => /^(?:column )?\W?timestamp\W? bigint/.test(part)))
-      const history = isOther ? undefined : HISTORIES.get(table)
+      const history = layout.tables.has(table) ? undefined : historyQueryOf(table, own)
       if (history)
         migrations.push(
           ...(await textRows(session, history)).map(([name]) => `the migration ${name} in ${table}`),
@@ -104,9 +94,16 @@ function schemaOf(sources: MoveSources, source: number, { layout, local }: Confi
   })
 }
 
-/** On PostgreSQL, Drizzle keeps that table in a schema of its own. */
-async function drizzleHistoryOf(session: Session): Promise<string[]> {
-  if (session.engine.name !== 'postgres') return []
-  const sql = `select schemaname || '.' || tablename from pg_tables where (schemaname, tablename) = ('drizzle', '__drizzle_migrations')`
-  return (await textRows(session, sql)).flat()
+/** The sorted names of the tables of a source, with the tables of migrations that are in another schema. */
+export async function tablesOf(engine: PlainEngine, session: Session): Promise<string[]> {
+  const own = await textRows(session, engine.tablesSql)
+  const others = engine.otherHistoriesSql ? await textRows(session, engine.otherHistoriesSql) : []
+  return [...own, ...others].flat().sort()
+}
+
+/** The query for the applied migrations, if an ORM records them in this table. `parts` are those of `PlainEngine.partsOf`. */
+export function historyQueryOf(table: string, parts: readonly string[]): string | undefined {
+  // An application may also have a table named `migrations`.
+  const hasTimestamp = parts.some((part) => /^(?:column )?\W?timestamp\W? bigint/.test(part))
+  return table === 'migrations' && !hasTimestamp ? undefined : HISTORIES.get(table)
 }

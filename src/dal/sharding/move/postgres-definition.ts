@@ -1,7 +1,7 @@
 // PostgreSQL has no SHOW CREATE TABLE, so the statements are assembled from its catalog. Deparsing in "pretty" form leaves
 // out the schema, which may differ between sources.
 import { quoted, type Session } from '../../engines/session.ts'
-import { type Definition, FENCE, runAll, textRows, uniquesOf } from './engine.ts'
+import { type Definition, FENCE, runAll, textRows } from './engine.ts'
 
 const TABLE = `select case relpersistence when 'u' then 'unlogged ' end, ' with (' || array_to_string(reloptions, ', ') || ')',
   case when relkind = 'p' then 'is partitioned' when relkind <> 'r' then 'is no plain table'
@@ -48,11 +48,6 @@ union all select relname, format('alter table %s replica identity using index %I
 from pg_index join pg_class c on c.oid = indexrelid where indrelid = to_regclass($1) and indisreplident
 union all select null, format('alter table %s replica identity full', $1), 3 from pg_class
 where oid = to_regclass($1) and relreplident = 'f' order by 3`
-
-/** An exclusion constraint may compare a column with any operator. */
-const UNIQUES = `select indexrelid, case when indisunique then attname end
-from pg_index cross join unnest(indkey[0:indnkeyatts - 1]) number left join pg_attribute on (attrelid, attnum) = (indrelid, number)
-where indrelid = to_regclass($1) and (indisunique or indisexclusion)`
 
 /**
  * Statements that create the extensions and functions which the table and its parts name, where they are missing. A function
@@ -123,7 +118,6 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
     ],
     complete: [...added(false), ...objects.map(([, sql]) => sql!), ...counters, ...access.map(ifRoleExists)],
     foreignKeys: added(true),
-    uniques: uniquesOf(await read(UNIQUES)),
     names: [...constraints, ...objects].flatMap(([each]) => each || []),
     obstacle: obstacle || undefined,
     refusedRows: [

@@ -5,6 +5,7 @@ import {
   FENCED,
   failed,
   foreignKeysOf,
+  indexesOf,
   LOCK_ATTEMPT_SECONDS,
   type MoveEngine,
   PROBE,
@@ -70,6 +71,22 @@ from pg_class c join pg_depend d on (d.refclassid, d.refobjid) in (('pg_class'::
 where c.oid = to_regclass($1) and d.deptype = 'n' and d.classid <> 'pg_constraint'::regclass and not exists (select from pg_depend o
   where (o.classid, o.objid, o.refobjid) = (d.classid, d.objid, c.oid) and o.deptype in ('a', 'i'))`
 
+/** An exclusion constraint counts as unique in the columns that it compares with `=`. */
+const INDEXES = `select relname, (indisunique or indisexclusion)::int,
+  coalesce(attname, pg_get_indexdef(indexrelid, at::int, true)) || coalesce((select ' with ' || oprname from pg_constraint
+    join pg_operator o on o.oid = conexclop[at] where conindid = indexrelid and oprname <> '='), ''),
+  case when indisvalid and indpred is null and amname in ('btree', 'hash') and indcollation[at - 1] = attcollation then attname end
+from pg_index join pg_class c on c.oid = indexrelid join pg_am m on m.oid = relam
+  cross join unnest(indkey[0:indnkeyatts - 1]) with ordinality k (number, at)
+  left join pg_attribute on (attrelid, attnum) = (indrelid, number)
+where indrelid = to_regclass($1) order by relname, at`
+
+/**
+ * For a table without statistics, the planner expects a batch of keys to match most rows, and would read the whole table for
+ * each batch. A scan that remains has a huge cost then, which would start the JIT compiler.
+ */
+const USE_INDEXES = 'set local enable_seqscan = off; set local jit = off'
+
 const FENCE_FUNCTION = `create or replace function ${FENCE}() returns trigger language plpgsql as $$ begin
   if current_setting('fenbu.rebalance', true) = 'on' then return null; end if;
   raise exception '${FENCED}';
@@ -78,6 +95,13 @@ end $$`
 const quote = (name: string): string => quoted('postgres', name)
 
 export const postgresMoves: MoveEngine = {
+  hasTransactionalDdl: true,
+  alwaysChecksForeignKeys: true,
+  listsPreparedOfServer: false,
+  hasClientLock: false,
+  exactTextType: 'text',
+  emptySql: 'truncate table',
+
   definitionOf,
   copyTypes: copyEnums,
   selected: ({ name }) => quote(name),
@@ -140,6 +164,8 @@ export const postgresMoves: MoveEngine = {
       const cast = key.kind === column.kind ? '' : '::text'
       return `fenbu_${at} as (delete from ${quote(other)} where ${quote(key.name)}${cast} in (select ${quote(column.name)}${cast} ${rows}))`
     })
+
+    await runAll(session, [USE_INDEXES])
     await session.query({
       sql: `${others.length > 0 ? `with ${others.join(', ')} ` : ''}delete ${rows}`,
       parameters: keys,
@@ -147,6 +173,8 @@ export const postgresMoves: MoveEngine = {
   },
 
   foreignKeys: async (session) => foreignKeysOf(await textRows(session, FOREIGN_KEYS)),
+  indexesOf: async (session, table) => indexesOf(await textRows(session, INDEXES, quote(table))),
+  dropIndexSql: (_, index) => `drop index ${quote(index)}`,
   triggers: async (session) => triggersOf(await textRows(session, TRIGGERS)),
   dependentsOf: async (session, table) => (await textRows(session, DEPENDENTS, quote(table))).flat(),
 

@@ -36,7 +36,7 @@ export async function checkRelations(
           await checkSameParents(sources, session, key)
         if (canMove(key, child, parent)) continue
         if (isPlain && from?.type === 'sharded' && to?.type === 'sharded')
-          await checkSameKeys(session, key, from, to)
+          await checkSameKeys(sources, session, key, from, to)
         else
           throw failed(
             `the foreign key from ${name}.${key.table} to ${key.parent} would cross shards after the move; ${isPlain ? "give both tables a key, make the parent 'broadcast', or " : ''}drop it`,
@@ -56,7 +56,7 @@ export async function checkRelations(
     })
   }
   // Only a table that the rebalance creates gets its foreign keys after its rows. Those of a plain layout are deferred.
-  for (const move of sources.flavor === 'postgres' && !isPlain ? moves : [])
+  for (const move of engine.alwaysChecksForeignKeys && !isPlain ? moves : [])
     if (move.prepared.length > 0 && ancestorsOf(move, parents).has(move))
       throw failed(
         `${sources.labelOf(move.table.name, move.prepared[0]!)} exists already, and its foreign keys form a cycle; drop it, so that the rebalance creates it`,
@@ -95,7 +95,7 @@ function canMove(
 /** A new source gets the broadcast rows of the first. The application writes each copy, and may have given them other ids. */
 async function checkSameParents(sources: MoveSources, session: Session, key: ForeignKey): Promise<void> {
   const [child, parent] = [key.table, key.parent].map((name) => quoted(sources.flavor, name))
-  const all = `select ${key.targets.map((target) => textOf(session, 'p', target)).join(', ')} from ${parent} p`
+  const all = `select ${key.targets.map((target) => textOf(sources, 'p', target)).join(', ')} from ${parent} p`
   const copied = await sources.use(0, (first) => textRows(first, all))
   const known = new Set(copied.map((row) => JSON.stringify(row)))
   const used = await textRows(
@@ -109,8 +109,8 @@ async function checkSameParents(sources: MoveSources, session: Session, key: For
     )
 }
 
-function textOf({ engine: { name } }: Session, alias: string, column: string): string {
-  return `cast(${alias}.${quoted(name, column)} as ${name === 'mysql' ? 'binary' : 'text'})`
+function textOf({ engine, flavor }: MoveSources, alias: string, column: string): string {
+  return `cast(${alias}.${quoted(flavor, column)} as ${engine.exactTextType})`
 }
 
 /** The condition that joins the child `c` with the parent `p`. */
@@ -122,13 +122,15 @@ function joinOf({ engine: { name } }: Session, { columns, targets }: ForeignKey)
 
 /** The foreign keys of an ORM seldom include the shard key, so the rows themselves must show that they stay together. */
 async function checkSameKeys(
+  sources: MoveSources,
   session: Session,
   key: ForeignKey,
   child: ShardedTable,
   parent: ShardedTable,
 ): Promise<void> {
   const quote = (name: string): string => quoted(session.engine.name, name)
-  const [own, other] = [textOf(session, 'c', child.key), textOf(session, 'p', parent.key)]
+  const own = textOf(sources, 'c', child.key)
+  const other = textOf(sources, 'p', parent.key)
   const sql = `select ${own} as own, ${other} as other from ${quote(child.name)} c join ${quote(parent.name)} p on ${joinOf(session, key)} where ${own} <> ${other} limit 1`
   const [row] = await textRows(session, sql)
   if (row)

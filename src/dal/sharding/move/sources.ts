@@ -10,6 +10,7 @@ import { postgresMoves } from './postgres.ts'
 import { sqliteMoves } from './sqlite.ts'
 
 const ENGINES = { postgres: postgresMoves, mysql: mysqlMoves, sqlite: sqliteMoves }
+const TIMEOUT_MS = 30_000
 const POLL_MS = 200
 /** Transactions or differences that a message names. */
 const NAMED_MAX = 5
@@ -30,13 +31,13 @@ export class MoveSources {
   readonly #cluster: Cluster<BaseEngine>
   readonly #waiting: Waiting
 
-  constructor(cluster: Cluster<BaseEngine>, waiting: Waiting) {
+  constructor(cluster: Cluster<BaseEngine>, { timeoutMs = TIMEOUT_MS, onWait = () => {} }: Partial<Waiting>) {
     this.flavor = cluster.engine.name as Flavor
     this.engine = ENGINES[this.flavor]
     this.names = cluster.sources.map(({ name }) => name)
     this.firstUrl = cluster.sources[0]!.url
     this.#cluster = cluster
-    this.#waiting = waiting
+    this.#waiting = { timeoutMs, onWait }
   }
 
   use<Result>(source: number, action: (session: Session) => Promise<Result>): Promise<Result> {
@@ -77,7 +78,7 @@ export class MoveSources {
     sources: readonly number[],
     deadlineMs: number = performance.now() + this.#waiting.timeoutMs,
   ): Promise<void> {
-    const advice = `finish them with fenbu tx resolve${this.flavor === 'mysql' ? ' (they may belong to any database of the server)' : ''}`
+    const advice = `finish them with fenbu tx resolve${this.engine.listsPreparedOfServer ? ' (they may belong to any database of the server)' : ''}`
     for (const source of sources) await this.#outlast(source, 'prepared', advice, deadlineMs)
   }
 
@@ -96,9 +97,12 @@ export class MoveSources {
 
   /** Empty if the actual table does not exist. */
   columnsOf(table: string, shard: Shard): Promise<ColumnInfo[]> {
-    return this.use(shard.source, (session) =>
-      this.#cluster.engine.sharding!.columnsOf(session, actualName(table, shard)),
-    )
+    return this.use(shard.source, (session) => this.columnsIn(session, actualName(table, shard)))
+  }
+
+  /** The same for a session that the caller holds, and the name of an actual table. */
+  columnsIn(session: Session, table: string): Promise<ColumnInfo[]> {
+    return this.#cluster.engine.sharding!.columnsOf(session, table)
   }
 
   labelOf(table: string, shard: Shard): string {

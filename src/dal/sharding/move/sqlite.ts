@@ -8,11 +8,11 @@ import {
   FENCED,
   failed,
   foreignKeysOf,
+  indexesOf,
   type MoveEngine,
   runAll,
   textRows,
   triggersOf,
-  uniquesOf,
 } from './engine.ts'
 
 /** A step that exists only inside the transactions of the cleanup, which no other connection can see. */
@@ -26,13 +26,23 @@ const FOREIGN_KEYS = `select t.name, k.id, k."from", k."table",
   coalesce(k."to", (select name from pragma_table_info(k."table") where pk = k.seq + 1))
 from sqlite_schema t, pragma_foreign_key_list(t.name) k where t.type = 'table'`
 
-/** An INTEGER PRIMARY KEY has no index. */
-const UNIQUES = `select l.name, i.name from pragma_index_list(?) l, pragma_index_info(l.name) i where l."unique"
-union all select '', name from pragma_table_info(?) where pk`
+/** An INTEGER PRIMARY KEY has no index of its own. */
+const INDEXES = `select l.name as index_name, cast(l."unique" as text) as is_unique, coalesce(i.name, 'expression') as part,
+  iif(l.partial, null, i.name) as lookup
+from pragma_index_list(?) l, pragma_index_info(l.name) i
+union all select '', '1', name, name from pragma_table_info(?)
+where pk and not exists (select 1 from pragma_index_list(?) where origin = 'pk')`
 
 const quote = (name: string): string => quoted('sqlite', name)
 
 export const sqliteMoves: MoveEngine = {
+  hasTransactionalDdl: true,
+  alwaysChecksForeignKeys: false,
+  listsPreparedOfServer: false,
+  hasClientLock: true,
+  exactTextType: 'text',
+  emptySql: 'delete from',
+
   selected,
   selectedKey: selected,
   canonical,
@@ -87,6 +97,8 @@ export const sqliteMoves: MoveEngine = {
     }),
 
   foreignKeys: async (session) => foreignKeysOf(await textRows(session, FOREIGN_KEYS)),
+  indexesOf: async (session, table) => indexesOf(await textRows(session, INDEXES, table, table, table)),
+  dropIndexSql: (_, index) => `drop index ${quote(index)}`,
 
   async triggers(session) {
     const triggers = (await textRows(session, OBJECTS)).filter(([, , type]) => type === 'trigger')
@@ -110,7 +122,6 @@ export const sqliteMoves: MoveEngine = {
       create: [own![3]!],
       complete: [...objects.map(([, , , sql]) => sql!), ...(await counterOf(session, table))],
       foreignKeys: [],
-      uniques: uniquesOf(await textRows(session, UNIQUES, table, table)),
       names: objects.map(([, name]) => name!),
       obstacle: /^CREATE TABLE/.test(own![3]!) ? undefined : 'is no plain table',
       refusedRows: [],

@@ -5,6 +5,7 @@ import { type Entry, stepOf } from '../ddl-journal.ts'
 import { type LayoutRecord, PLAIN_VERSION, readRecord, writeRecord } from '../layout-record.ts'
 import { run, tableExists } from '../own-tables.ts'
 import { runAll, textRows } from './engine.ts'
+import { createMissingIndex, dropCreatedIndexes } from './indexes.ts'
 import type { MoveSources } from './sources.ts'
 import { MoveSteps, shardsIn, without } from './steps.ts'
 
@@ -23,7 +24,7 @@ export async function undoMove(sources: MoveSources, entries: readonly Entry[]):
     await sources.write(source, async (session) => {
       const record = await readRecord(session)
       if (record?.state !== 'copying') return
-      await discardCopies(session, source, record, entries)
+      await discardCopies(sources, session, source, record, entries)
       await sources.engine.unfence(session)
       if (source >= record.sources.length) await runAll(session, ['delete from fenbu_layout'])
       else await writeRecord(session, record, { ...record, state: 'ready', target: undefined })
@@ -32,6 +33,7 @@ export async function undoMove(sources: MoveSources, entries: readonly Entry[]):
 
 /** Drops the tables that the rebalance created, and empties those that it only filled. */
 async function discardCopies(
+  sources: MoveSources,
   session: Session,
   source: number,
   record: LayoutRecord,
@@ -62,38 +64,49 @@ async function discardCopies(
         filled.push(actualName(table, shard))
     }
   }
-  await onTables(session, 'drop', created)
+
+  await onTables(sources, session, 'drop table if exists', created)
   // In a plain layout, tables that were not filled may refer to these, and the application may have set their counters.
-  await (record.version === PLAIN_VERSION ? deleteRows(session, filled) : onTables(session, 'empty', filled))
+  if (record.version === PLAIN_VERSION) await deleteRows(sources, session, filled)
+  else await onTables(sources, session, sources.engine.emptySql, filled)
+
   for (const step of replayed)
     await run(session, ast.raw`delete from fenbu_step where step = ${ast.value(step)}`)
   await forgetMoveSteps(session)
 }
 
-/** PostgreSQL checks foreign keys at the end of a statement. */
-function deleteRows(session: Session, tables: readonly string[]): Promise<void> {
-  const deletes = tables.map((table) => `delete from ${quoted(session.engine.name, table)}`)
-  if (session.engine.name !== 'postgres' || deletes.length === 0) return runAll(session, deletes)
-  return runAll(session, [`with ${deletes.map((sql, at) => `fenbu_${at} as (${sql})`).join(', ')} select`])
+async function deleteRows(sources: MoveSources, session: Session, tables: readonly string[]): Promise<void> {
+  const deletes = tables.map((table) => `delete from ${quoted(sources.flavor, table)}`)
+  if (!sources.engine.alwaysChecksForeignKeys || deletes.length === 0) return runAll(session, deletes)
+
+  // The children of each deleted row are looked up, also if the same statement deletes them.
+  for (const key of await sources.engine.foreignKeys(session))
+    if (tables.includes(key.table) && tables.includes(key.parent))
+      await createMissingIndex(sources, session, key)
+
+  // One statement, so that the order of the tables does not matter. A deferred check would block `drop index`.
+  await runAll(session, [
+    'set constraints all immediate',
+    `with ${deletes.map((sql, at) => `fenbu_${at} as (${sql})`).join(', ')} select`,
+  ])
+  await dropCreatedIndexes(sources, session, tables)
 }
 
 export async function forgetMoveSteps(session: Session): Promise<void> {
   await session.query(statementOf(`delete from fenbu_step where step like 'move/%'`))
 }
 
-/** PostgreSQL needs one statement for tables that refer to each other. On the other engines, foreign keys are switched off. */
+/** Runs a statement that ends in the name of a table. Where foreign keys are checked, tables that refer to each other need one statement. */
 export function onTables(
+  { engine, flavor }: MoveSources,
   session: Session,
-  action: 'drop' | 'empty',
+  statement: string,
   tables: readonly string[],
 ): Promise<void> {
-  const { name: engine } = session.engine
-  const verb =
-    action === 'drop' ? 'drop table if exists' : engine === 'sqlite' ? 'delete from' : 'truncate table'
-  const names = tables.map((table) => quoted(engine, table))
-  const lists = engine === 'postgres' && names.length > 0 ? [names.join(', ')] : names
+  const names = tables.map((table) => quoted(flavor, table))
+  const lists = engine.alwaysChecksForeignKeys && names.length > 0 ? [names.join(', ')] : names
   return runAll(
     session,
-    lists.map((list) => `${verb} ${list}`),
+    lists.map((list) => `${statement} ${list}`),
   )
 }

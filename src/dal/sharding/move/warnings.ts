@@ -1,0 +1,112 @@
+// Finds the parts of a schema that work on one database, and behave differently or slowly on several. `createTable` and
+// `fenbu dal adopt` refuse most of them, but an ORM or raw SQL can create them, and an application may allow for them. So a
+// rebalance names them and continues.
+import { actualName, type ColumnInfo, type Table } from '../../core/index.ts'
+import type { Session } from '../../engines/session.ts'
+import type { Placement } from '../layout-record.ts'
+import type { ForeignKey, Index } from './engine.ts'
+import { isIndexed } from './indexes.ts'
+import type { MoveSources } from './sources.ts'
+import { shardsIn } from './steps.ts'
+
+/** A configured table as the catalog describes one of its actual tables. */
+export interface CatalogTable {
+  readonly table: Table
+  readonly columns: readonly ColumnInfo[]
+  readonly indexes: readonly Index[]
+  readonly foreignKeys: readonly ForeignKey[]
+}
+
+/** The warnings about all actual tables of the recorded layout. Equal ones are given once. */
+export async function warningsAbout(
+  sources: MoveSources,
+  old: Placement,
+  tables: readonly Table[],
+): Promise<string[]> {
+  const warnings: string[] = []
+  for (const source of old.sources.keys())
+    await sources.use(source, async (session) => {
+      const foreignKeys = await sources.engine.foreignKeys(session)
+      for (const table of tables)
+        for (const shard of shardsIn(old, table.name).filter((each) => each.source === source)) {
+          const actual = actualName(table.name, shard)
+          const found = await readCatalogTable(sources, session, { table, actual, foreignKeys })
+          if (found.columns.length === 0) continue
+          warnings.push(...defaultWarnings(found), ...uniqueWarnings(found), ...indexWarnings(found))
+        }
+    })
+  return [...new Set(warnings)]
+}
+
+/** `foreignKeys` are those of the whole source. The result has no columns if the actual table does not exist. */
+export async function readCatalogTable(
+  sources: MoveSources,
+  session: Session,
+  { table, actual, foreignKeys }: { table: Table; actual: string; foreignKeys: readonly ForeignKey[] },
+): Promise<CatalogTable> {
+  const { engine } = sources
+  const all = await sources.columnsIn(session, actual)
+  const hidden = all.find((column) => engine.isHiddenKey?.(column))
+  const indexes = await engine.indexesOf(session, actual)
+
+  return {
+    table,
+    columns: all.filter((column) => column !== hidden),
+    indexes: indexes.filter(({ columns }) => !hidden || !columns.includes(hidden.name)),
+    foreignKeys: foreignKeys.filter((key) => key.table === actual),
+  }
+}
+
+/** True for a serial, identity or auto-increment column, and for one whose default is the next value of a sequence. */
+export function isCounter(column: ColumnInfo): boolean {
+  if (column.countsFor) return true
+  // An identity column of PostgreSQL has no default to print.
+  if (column.default === undefined) return column.hasVolatileDefault && !column.changesOnUpdate
+  return column.hasVolatileDefault && /\bnextval\(/i.test(column.default)
+}
+
+/** Names the counters, and a shard key whose value the database may choose. */
+export function defaultWarnings({ table, columns }: CatalogTable): string[] {
+  return columns.flatMap((column) => {
+    const name = `${table.name}.${column.name}`
+    if (table.type === 'unsharded' || column.isGenerated) return []
+
+    if (table.type === 'sharded' && column.name === table.key) {
+      if (!isCounter(column) && !column.hasVolatileDefault) return []
+      const origin = isCounter(column) ? 'a counter' : `the default ${column.default}`
+      return `${name} is the shard key and has ${origin}, so a row whose key the database chooses is in the wrong shard; remove it from the column and the model, and choose the key in the application`
+    }
+
+    if (!isCounter(column)) return []
+    return table.type === 'sharded'
+      ? `${name} has a counter, so different shards will give the same values; generate them with fenbu/id, starting above the highest one`
+      : `${name} has a counter, which each copy of the broadcast table advances by itself; give the value in each insert`
+  })
+}
+
+/** Names the missing indexes on the shard key and on foreign keys. */
+export function indexWarnings({ table, indexes, foreignKeys }: CatalogTable): string[] {
+  if (table.type !== 'sharded') return []
+  const missing = (columns: readonly string[], purpose: string): string[] =>
+    isIndexed(indexes, columns)
+      ? []
+      : [
+          `${table.name} has no index on (${columns.join(', ')}), ${purpose}, so a lookup by it reads the whole table; create one. A rebalance builds a temporary one where it needs it`,
+        ]
+
+  const others = foreignKeys.filter(({ columns }) => columns.join() !== table.key)
+  return [
+    ...missing([table.key], 'its shard key'),
+    ...others.flatMap(({ columns }) => missing(columns, 'a foreign key')),
+  ]
+}
+
+function uniqueWarnings({ table, indexes }: CatalogTable): string[] {
+  if (table.type !== 'sharded') return []
+  return indexes
+    .filter(({ isUnique, columns }) => isUnique && !columns.includes(table.key))
+    .map(
+      ({ columns }) =>
+        `the unique index on ${table.name} (${columns.join(', ')}) lacks the shard key ${table.key}, so it holds only within each shard; use values that cannot repeat, such as UUIDs, or keep them in a table that is sharded by them`,
+    )
+}

@@ -1,0 +1,3 @@
+import { rebalanceWork } from './rebalance-work.ts'
+
+rebalanceWork('postgres')
