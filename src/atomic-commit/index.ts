@@ -15,6 +15,7 @@ export {
   type DecisionOutput,
   encodeDecisionEntry,
 } from './coordinator/decision-log.ts'
+export { OPEN_TIMEOUT_REASON } from './coordinator/undecided-transactions.ts'
 export { COMMIT_ERRORS, type CommitErrorCode } from './errors.ts'
 export type { CommitMessage } from './messages.ts'
 export type { CoordinatorOptions, ParticipantOptions } from './options.ts'

@@ -9,12 +9,14 @@ export function withMigrationLock(adapter: DialectAdapter, journal: DdlJournal |
     const query = command(`-- ${which} the migration lock`, async (connection) => {
       if (which === 'acquire') journal?.migrations.set(connection, new MigrationRun())
       else journal?.migrations.delete(connection)
+
       await connection.use(0, { isSticky: true }, async (session) =>
         session.setMigrationLock?.(which === 'acquire'),
       )
     })
     await db.executeQuery(query)
   }
+
   return Object.create(adapter, {
     supportsTransactionalDdl: { value: false },
     acquireMigrationLock: { value: step('acquire') },
@@ -38,8 +40,10 @@ export function withPolledLock(adapter: DialectAdapter): DialectAdapter {
         }),
       )
       await db.executeQuery(query)
+
       if (!isDone) await adapter[`${which}MigrationLock`](db, options)
     }
+
   return Object.create(adapter, {
     acquireMigrationLock: { value: step('acquire') },
     releaseMigrationLock: { value: step('release') },

@@ -1,6 +1,7 @@
 import type { DatabaseGroup as Group } from './run/database-group.ts'
 import type { Transactions } from './transactions.ts'
 
+export { txError } from './errors.ts'
 export { type WaitingEvent, WaitingEvents } from './outbox/waiting-events.ts'
 export { databaseOf } from './resource/databases.ts'
 export {

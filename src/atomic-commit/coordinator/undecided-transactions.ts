@@ -10,6 +10,9 @@ import type { CoordinatorEpoch } from './coordinator-epoch.ts'
 
 type Output = CoordinatorOutput<CommitMessage>
 
+/** The reason of an abort after `openTimeoutMs`. */
+export const OPEN_TIMEOUT_REASON = 'the commit was not requested in time'
+
 /** A transaction without a decision. Copied field by field, because a spread is several times slower on Node 20. */
 interface Undecided {
   readonly id: TransactionId
@@ -217,6 +220,6 @@ function isAlone({ branches }: Undecided): boolean {
 }
 
 function missing({ branches, votes }: Undecided): string {
-  if (branches.length === 0) return 'the commit was not requested in time'
+  if (branches.length === 0) return OPEN_TIMEOUT_REASON
   return `no answer from ${branches.map(({ node }) => node).filter((node) => !votes.has(node))}`
 }

@@ -76,7 +76,42 @@ export interface EngineRules {
 
   // Syntax
 
+  /** The character around a quoted name. */
+  readonly identifierQuote: '"' | '`'
+  /** An arm of a UNION can have its own order and limit: `(select … limit 1) union all (select … limit 1)`. */
+  readonly usesParenthesizedArms: boolean
+  /** A parameter is a `?`, so each arm of a UNION needs its own copy of the values. Otherwise `$1` or `?1` can be repeated. */
+  readonly hasOnlyAnonymousParameters: boolean
+  /** `order by x nulls first` is a syntax error. */
+  readonly lacksNullsOrder: boolean
+  /** The columns of `select x from t union all select x from t` are reported with the same types as those of `select x from t`. */
+  readonly keepsTypesInUnion: boolean
+  /** `do $$ begin … end $$` runs statements that are written in a string. */
+  readonly hasDoBlocks: boolean
+
   // Sessions and transactions
+
+  /** The database is a file that the process opens itself. */
+  readonly isFile: boolean
+  /** `begin` takes no isolation level. */
+  readonly isAlwaysSerializable: boolean
+  /** After `begin; select 1 / 0`, every statement fails until a rollback, which may be one to a savepoint. */
+  readonly refusesStatementsAfterError: boolean
+  /** `savepoint a; set x.y = 1; rollback to a` undoes the setting. */
+  readonly rollsBackSettings: boolean
+  /** `set local lock_timeout = 3000` limits the lock waits of one transaction. */
+  readonly hasLocalLockTimeout: boolean
+  /** `set constraints all immediate` checks the deferred constraints before the commit. */
+  readonly checksDeferredConstraintsOnRequest: boolean
+  /** The words before the name of a savepoint that is released. */
+  readonly releaseKeywords: 'release' | 'release savepoint'
+  /** A transaction reads the catalog like any table, so it sees the current columns if its level is `read committed`. */
+  readonly readsCatalogInSnapshot: boolean
+  /**
+   * The lock that keeps others from writing to a table: `lock table t` until the end of the `transaction`, or
+   * `lock tables t write` until the `session` runs `unlock tables`. Undefined if a transaction that writes locks the whole database.
+   */
+  readonly tableLock: 'transaction' | 'session' | undefined
 
   // Catalog and schema changes
 

@@ -34,8 +34,23 @@ const DEFAULTS: EngineRules = {
   fillsTimestampsInSessionZone: false,
 
   // Syntax
+  identifierQuote: '"',
+  usesParenthesizedArms: false,
+  hasOnlyAnonymousParameters: false,
+  lacksNullsOrder: false,
+  keepsTypesInUnion: false,
+  hasDoBlocks: false,
 
   // Sessions and transactions
+  isFile: false,
+  isAlwaysSerializable: false,
+  refusesStatementsAfterError: false,
+  rollsBackSettings: false,
+  hasLocalLockTimeout: false,
+  checksDeferredConstraintsOnRequest: false,
+  releaseKeywords: 'release',
+  readsCatalogInSnapshot: false,
+  tableLock: undefined,
 
   // Catalog and schema changes
 
@@ -59,8 +74,16 @@ const POSTGRES: EngineRules = {
   fillsTimestampsInSessionZone: true,
 
   // Syntax
+  keepsTypesInUnion: true,
+  hasDoBlocks: true,
 
   // Sessions and transactions
+  refusesStatementsAfterError: true,
+  rollsBackSettings: true,
+  hasLocalLockTimeout: true,
+  checksDeferredConstraintsOnRequest: true,
+  readsCatalogInSnapshot: true,
+  tableLock: 'transaction',
 
   // Catalog and schema changes
 
@@ -87,8 +110,14 @@ const MYSQL: EngineRules = {
   uuidMark: 'comment',
 
   // Syntax
+  identifierQuote: '`',
+  usesParenthesizedArms: true,
+  hasOnlyAnonymousParameters: true,
+  lacksNullsOrder: true,
 
   // Sessions and transactions
+  releaseKeywords: 'release savepoint',
+  tableLock: 'session',
 
   // Catalog and schema changes
 
@@ -116,6 +145,8 @@ const SQLITE: EngineRules = {
   // Syntax
 
   // Sessions and transactions
+  isFile: true,
+  isAlwaysSerializable: true,
 
   // Catalog and schema changes
 

@@ -2,7 +2,7 @@ import type { TransactionSettings } from 'kysely'
 import { isFenbuError } from '../../base/index.ts'
 import { classifySqlError, type SqlErrorKind } from '../../engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type DalErrorCode, dalError, type Flavor, type RawValue } from '../core/index.ts'
+import { type DalErrorCode, dalError, type Flavor, type RawValue, rulesOf } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'
 
 /** The part of an engine that writes statements. */
@@ -30,6 +30,11 @@ const CODES: Readonly<Partial<Record<SqlErrorKind, DalErrorCode>>> = {
  */
 export type SchemaLock = 'migration' | 'change' | 'kysely'
 
+/** Adds to the error of a statement the causes that the session cannot know. */
+export interface Explainer {
+  explain(error: unknown, kind: SqlErrorKind): unknown
+}
+
 /** One connection. It gives driver errors their codes and tracks the state of its transaction. */
 export abstract class Session {
   readonly engine: EngineSyntax
@@ -45,9 +50,12 @@ export abstract class Session {
   load: { busy: number } | undefined
   /** Called once, after the connection has returned to its pool. */
   onRelease: (() => void) | undefined
+  /** The transaction over several sessions that this one belongs to. */
+  explainer: Explainer | undefined
   /** The server has refused a write, as a demoted primary does. The connection does not return to its pool. */
   protected isOnReadOnlyServer = false
   #hasAskedReadOnly = false
+  #abandonedWith: Error | undefined
 
   constructor(engine: EngineSyntax, label: string) {
     this.engine = engine
@@ -68,12 +76,14 @@ export abstract class Session {
 
   /** With `schemaVersion`, the statement only reads, and is worth preparing if it recurs until that number changes. */
   async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {
+    if (this.#abandonedWith) throw this.#abandonedWith
+
     const { load } = this
     if (load) load.busy++
     try {
       const result = await this.run(statement, schemaVersion)
-      // PostgreSQL accepts a statement again only after a rollback to a savepoint.
-      if (this.engine.name === 'postgres') this.isAborted = false
+      // Such an engine accepts a statement again only after a rollback to a savepoint.
+      if (this.isAborted && rulesOf(this.engine.name).refusesStatementsAfterError) this.isAborted = false
       return result
     } catch (error) {
       throw this.failure(error)
@@ -87,6 +97,12 @@ export abstract class Session {
     this.onRelease = undefined
     this.returnConnection()
     onRelease?.()
+  }
+
+  /** Gives up on a statement that is still in flight. Later statements fail with `error`, because they would run behind it. */
+  abandon(error: Error): void {
+    this.isLost = true
+    this.#abandonedWith = error
   }
 
   async *stream(statement: Statement, rows: number): AsyncGenerator<RawResult> {
@@ -132,6 +148,7 @@ export abstract class Session {
   async atomically<Result>(action: () => Promise<Result>): Promise<Result> {
     const isNested = this.isInTransaction
     await (isNested ? this.savepoint('create', 'fenbu_atomic') : this.begin())
+
     try {
       const result = await action()
       await (isNested ? this.savepoint('release', 'fenbu_atomic') : this.commit())
@@ -143,17 +160,24 @@ export abstract class Session {
     }
   }
 
+  /** Notes what a failed statement means for the session, and returns the error for the caller. */
   protected failure(error: unknown): unknown {
     const kind = isFenbuError(error) ? 'other' : classifySqlError(this.engine.name, error)
     const code = CODES[kind]
-    if (kind === 'read-only' && !(this.isInTransaction && this.#hasAskedReadOnly))
-      this.isOnReadOnlyServer = true
+
+    const isReadOnlyByRequest = this.isInTransaction && this.#hasAskedReadOnly
+    if (kind === 'read-only' && !isReadOnlyByRequest) this.isOnReadOnlyServer = true
     if (code === 'DAL_CONNECTION_LOST') this.isLost = true
     if (this.isInTransaction && (this.isLost || this.abortsTransaction(error, code))) this.isAborted = true
-    if (code) return dalError(code, `${this.label}: ${(error as Error).message}`, { cause: error })
+
     // The stack of a driver's error ends at its socket; this adds the caller.
-    if (error instanceof Error && !isFenbuError(error)) error.stack += new Error().stack!.replace(/^.*/, '')
-    return error
+    if (!code && error instanceof Error && !isFenbuError(error))
+      error.stack += new Error().stack!.replace(/^.*/, '')
+
+    const reported = code
+      ? dalError(code, `${this.label}: ${(error as Error).message}`, { cause: error })
+      : error
+    return this.explainer ? this.explainer.explain(reported, kind) : reported
   }
 }
 
@@ -164,12 +188,13 @@ export function savepointSql(
   command: SavepointCommand,
   name: string,
 ): string {
-  const release = engine === 'mysql' ? 'release savepoint' : 'release'
-  return `${{ create: 'savepoint', rollback: 'rollback to', release }[command]} ${quoted(engine, name)}`
+  const release = rulesOf(engine).releaseKeywords
+  const keywords = { create: 'savepoint', rollback: 'rollback to', release }[command]
+  return `${keywords} ${quoted(engine, name)}`
 }
 
 export function quoted(engine: EngineSyntax['name'], name: string): string {
-  const quote = engine === 'mysql' ? '`' : '"'
+  const quote = rulesOf(engine).identifierQuote
   return `${quote}${name.replaceAll(quote, quote + quote)}${quote}`
 }
 

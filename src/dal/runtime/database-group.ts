@@ -4,7 +4,7 @@ import type { DatabaseGroup } from '../../transaction/internal.ts'
 import { dalError } from '../core/index.ts'
 import type { Cluster } from './cluster.ts'
 import { command } from './connection.ts'
-import { JoinedTransaction } from './transaction.ts'
+import { JoinedTransaction } from './joined-transaction.ts'
 
 /** Lets `fenbu/transaction` take a Kysely instance of this module as a database. */
 export function databaseGroupOf(cluster: Cluster, db: Kysely<unknown>, isSharded: boolean): DatabaseGroup {
@@ -15,8 +15,10 @@ export function databaseGroupOf(cluster: Cluster, db: Kysely<unknown>, isSharded
           'DAL_UNSUPPORTED',
           'SQL Server cannot take part in a distributed transaction; use db.transaction()',
         )
+
       // Starts the driver, so that the layout is checked and `db.destroy()` closes the handles.
       await db.connection().execute(async () => {})
+
       const names = cluster.sources.map(({ name }) => (isSharded ? name : ''))
       return Promise.all(names.map(async (name, source) => [name, await cluster.handleOf(source)] as const))
     },
@@ -41,10 +43,13 @@ function bind(
 ): Promise<unknown> {
   const transaction = new JoinedTransaction(cluster, tx)
   onCommit(() => transaction.noteCommitted())
+
   const begin = command('begin', async (connection) => {
     connection.transaction = transaction
+    // A single source joins at once, as any other database of `tx.use` does.
     if (cluster.sources.length === 1) await transaction.session(0)
   })
+
   return new Promise((resolve, reject) => {
     const lend = async (bound: Kysely<unknown>): Promise<void> => {
       await bound.executeQuery(begin).then(() => resolve(bound), reject)

@@ -3,6 +3,8 @@ import { type SavepointCommand, savepointSql } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
 import { Connection, command, type Router } from './connection.ts'
 
+const NESTED_SAVEPOINT = 'fenbu_nested'
+
 /** Kysely's driver. Transaction control goes through `executeQuery`, so that Kysely's `log` sees it. */
 export class DalDriver implements Driver {
   readonly #cluster: Cluster
@@ -34,29 +36,28 @@ export class DalDriver implements Driver {
   }
 
   async beginTransaction(connection: Connection, settings: TransactionSettings): Promise<void> {
-    if (
-      connection.transaction &&
-      !this.#nested.has(connection) &&
-      !settings.isolationLevel &&
-      !settings.accessMode
-    ) {
-      await this.savepoint(connection, 'fenbu_nested')
+    // A savepoint cannot have settings of its own. `connection.begin` refuses those, and a second level.
+    const hasSettings = Boolean(settings.isolationLevel || settings.accessMode)
+    if (connection.transaction && !this.#nested.has(connection) && !hasSettings) {
+      await this.savepoint(connection, NESTED_SAVEPOINT)
       return void this.#nested.add(connection)
     }
+
+    // The statements are for the log only. Each source gets them when it joins.
     const statements = this.#cluster.engine.beginSql(settings)
     for (const sql of statements.slice(0, -1)) await connection.executeQuery(command(sql, () => {}))
     await connection.executeQuery(command(statements.at(-1)!, () => connection.begin(settings)))
   }
 
   async commitTransaction(connection: Connection): Promise<void> {
-    if (!this.#nested.has(connection))
-      return void (await connection.executeQuery(command('commit', () => connection.end(true))))
-    await this.releaseSavepoint(connection, 'fenbu_nested')
-    this.#nested.delete(connection)
+    if (this.#nested.has(connection)) {
+      await this.releaseSavepoint(connection, NESTED_SAVEPOINT)
+      this.#nested.delete(connection)
+    } else await connection.executeQuery(command('commit', () => connection.end(true)))
   }
 
   async rollbackTransaction(connection: Connection): Promise<void> {
-    if (this.#nested.delete(connection)) return this.rollbackToSavepoint(connection, 'fenbu_nested')
+    if (this.#nested.delete(connection)) return this.rollbackToSavepoint(connection, NESTED_SAVEPOINT)
     await connection.executeQuery(command('rollback', () => connection.end(false)))
   }
 

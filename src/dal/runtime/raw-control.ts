@@ -18,16 +18,27 @@ const PLAIN_SAVEPOINT =
 /** Undefined if the text neither begins nor ends a transaction, and has no savepoint statement. */
 export function rawControlOf(sql: string, flavor: Flavor): RawControl | undefined {
   if (!MAY_CONTROL.test(sql)) return undefined
-  const plain = PLAIN_SAVEPOINT.exec(sql)
-  if (plain) {
-    const [, creates, releases, word, doubleQuoted, backQuoted] = plain
-    const command = creates ? 'create' : releases ? 'release' : 'rollback'
-    return { kind: 'savepoint', command, name: word?.toLowerCase() ?? doubleQuoted ?? backQuoted! }
-  }
+
+  const savepoint = plainSavepointOf(sql)
+  if (savepoint) return savepoint
+
+  // In a text of several statements, the last of these decides whether a transaction stays open.
   const last = classify(sql, flavor).controls.findLast(
     ({ kind }) => kind === 'begin' || kind === 'commit' || kind === 'rollback',
   )
   if (last) return { kind: last.kind === 'begin' ? 'begin' : 'end' }
+
   const hasSavepoint = splitStatements(sql, flavor).some(({ keywords }) => SAVEPOINT.test(keywords))
   return hasSavepoint ? { kind: 'other' } : undefined
+}
+
+/** Undefined unless the text is one savepoint statement and nothing else. */
+function plainSavepointOf(sql: string): RawControl | undefined {
+  const match = PLAIN_SAVEPOINT.exec(sql)
+  if (!match) return undefined
+
+  const [, creates, releases, word, doubleQuoted, backQuoted] = match
+  const name = word?.toLowerCase() ?? doubleQuoted ?? backQuoted!
+  if (creates) return { kind: 'savepoint', command: 'create', name }
+  return { kind: 'savepoint', command: releases ? 'release' : 'rollback', name }
 }

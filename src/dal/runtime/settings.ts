@@ -1,22 +1,39 @@
 // Statements that change the settings of a transaction, and so concern each of its sources.
 import { splitStatements } from '../../base/index.ts'
 import type { Statement } from '../compile/template.ts'
-import type { Flavor } from '../core/index.ts'
+import { type Flavor, rulesOf } from '../core/index.ts'
 
 export interface Setting {
   /** The statement only sets constants, so it has the same effect in every source. */
   readonly isRepeatable: boolean
-  /** The reason why the transaction must stay in one source from here on, as the subject of a sentence. */
-  readonly confinement: string | undefined
+  /** Set if the transaction must stay in one source from here on. */
+  readonly confinement: Confinement | undefined
   readonly setsLockTimeout: boolean
 }
 
-export const SERIALIZABLE = 'a serializable transaction'
+/** The reason why a transaction cannot use a second source, in the words of the refusal. */
+export interface Confinement {
+  readonly subject: string
+  readonly advice: string
+}
+
+export const SERIALIZABLE: Confinement = {
+  subject: 'a serializable transaction',
+  advice: 'lock the rows with forUpdate()',
+}
+
+const UNREPEATABLE: Confinement = {
+  subject: 'a transaction with a setting that is computed, or sent together with other SQL,',
+  advice: 'send the setting alone, with constant values',
+}
 
 /** Like a setting that cannot be repeated, such a statement reaches one source only. */
 export const RAW_CONTROL: Setting = {
   isRepeatable: false,
-  confinement: 'a transaction that raw SQL controls',
+  confinement: {
+    subject: 'a transaction that raw SQL controls',
+    advice: "use Kysely's transactions and savepoints",
+  },
   setsLockTimeout: false,
 }
 
@@ -38,21 +55,26 @@ const SETS_IN_BODY = /\bset_config\b|\bset\s+(?:local|session|role)\b/i
 /** Undefined if the statement changes no setting. Assumes the engine's default rules for backslashes in strings. */
 export function settingOf({ sql, parameters }: Statement, flavor: Flavor): Setting | undefined {
   if (!MAY_SET.test(sql)) return undefined
+
   const statements = splitStatements(sql, flavor, undefined, Infinity)
-  const sets = statements.filter(
-    ({ keywords, start, end }) =>
-      SETS[flavor].test(keywords) ||
-      (flavor === 'postgres' && keywords.startsWith('do ') && SETS_IN_BODY.test(sql.slice(start, end))),
-  )
+  const sets = statements.filter(({ keywords, start, end }) => {
+    const isBlock = rulesOf(flavor).hasDoBlocks && keywords.startsWith('do ')
+    return SETS[flavor].test(keywords) || (isBlock && SETS_IN_BODY.test(sql.slice(start, end)))
+  })
   if (sets.length === 0) return undefined
-  const isRepeatable =
-    sets.length === statements.length &&
-    sets.every(({ keywords }) => /^(?:(?:re)?set|select|pragma) /.test(keywords) && !COMPUTED.test(keywords))
+
+  // The name or the value of a setting may be a parameter, as in `set_config($1, $2, true)`.
   const text = [sql, ...parameters.filter((each) => typeof each === 'string')].join(' ')
-  const confinement = !isRepeatable
-    ? 'a transaction with a setting that is computed, or sent together with other SQL,'
-    : /isolation.*\bserializable\b/is.test(text)
-      ? SERIALIZABLE
-      : undefined
-  return { isRepeatable, confinement, setsLockTimeout: /\block_timeout\b/i.test(text) }
+  const setsLockTimeout = /\block_timeout\b/i.test(text)
+
+  const isRepeatable =
+    sets.length === statements.length && sets.every(({ keywords }) => setsConstants(keywords))
+  if (!isRepeatable) return { isRepeatable, confinement: UNREPEATABLE, setsLockTimeout }
+
+  const isSerializable = /isolation.*\bserializable\b/is.test(text)
+  return { isRepeatable, confinement: isSerializable ? SERIALIZABLE : undefined, setsLockTimeout }
+}
+
+function setsConstants(keywords: string): boolean {
+  return /^(?:(?:re)?set|select|pragma) /.test(keywords) && !COMPUTED.test(keywords)
 }

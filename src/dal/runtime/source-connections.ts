@@ -14,9 +14,10 @@ import { ConnectionLimit, STALL_MS, type User } from './connection-limit.ts'
  * share with the coordinator, which has an admission of its own.
  */
 export class SourceConnections {
+  /** The longest wait for a connection, in ms. */
+  readonly waitMs: number
   readonly #pool: Pick<Pool, 'acquire'>
   readonly #label: string
-  readonly #waitMs: number
   readonly #limit: ConnectionLimit
   readonly #admission: PoolAdmission
   #connecting = 0
@@ -24,7 +25,7 @@ export class SourceConnections {
   constructor(pool: Pick<Pool, 'acquire'>, { label, size, connectTimeoutMs }: PoolOptions) {
     this.#pool = pool
     this.#label = label
-    this.#waitMs = connectTimeoutMs
+    this.waitMs = connectTimeoutMs
     // A stall must be noticed while its callers still wait.
     this.#limit = new ConnectionLimit(nodeUnrefTimers, size, Math.min(STALL_MS, connectTimeoutMs / 2))
     this.#admission = new PoolAdmission(nodeTimers, { size, refusal: deadlock, skipsCostlyMargin: true })
@@ -39,7 +40,7 @@ export class SourceConnections {
   get share(): SharedPool {
     return {
       size: this.#limit.size,
-      take: () => (this.#limit.tryTake('coordinator') ? undefined : this.#wait('coordinator', this.#waitMs)),
+      take: () => (this.#limit.tryTake('coordinator') ? undefined : this.#wait('coordinator', this.waitMs)),
       release: () => this.#limit.release('coordinator'),
     }
   }
@@ -59,7 +60,7 @@ export class SourceConnections {
 
   /** The waits for the permit, for the limit and for a new connection have one `connectTimeoutMs` together. */
   async #acquireInTime(permit: Permit | undefined): Promise<Session> {
-    let deadlineMs = performance.now() + this.#waitMs
+    let deadlineMs = performance.now() + this.waitMs
     if (permit?.granted) deadlineMs = await this.#admitted(permit, permit.granted, deadlineMs)
 
     if (!this.#limit.tryTake('local'))
@@ -82,11 +83,11 @@ export class SourceConnections {
   async #admitted(permit: Permit, granted: Promise<void>, deadlineMs: number): Promise<number> {
     let extendedMs = deadlineMs
     while (!permit.isGranted)
-      await withTimeout(nodeTimers, this.#waitMs, granted, () => {
+      await withTimeout(nodeTimers, this.waitMs, granted, () => {
         const admission = this.#admission
         const hasRoom = admission.granted.size + admission.waiting.size <= admission.size
         if (!hasRoom) permit.cancel(this.#timedOut())
-        extendedMs += this.#waitMs
+        extendedMs += this.waitMs
       })
     return extendedMs
   }
@@ -137,7 +138,7 @@ export class SourceConnections {
         : `its pool is exhausted (poolSize is ${size}); raise poolSize, or shorten the transactions and streams that hold its connections`
     return dalError(
       'DAL_UNAVAILABLE',
-      `no connection to ${this.#label} within connectTimeoutMs, ${this.#waitMs} ms: ${cause}`,
+      `no connection to ${this.#label} within connectTimeoutMs, ${this.waitMs} ms: ${cause}`,
     )
   }
 }

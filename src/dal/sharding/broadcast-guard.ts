@@ -1,6 +1,6 @@
 // The checks of broadcast tables that need the database. Both run under a lock on the table, so no change can come between.
 import { statementOf } from '../compile/template.ts'
-import { type ColumnInfo, checkBroadcastCopies, dalError, type Node } from '../core/index.ts'
+import { type ColumnInfo, checkBroadcastCopies, dalError, type Node, rulesOf } from '../core/index.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import type { Connection } from '../runtime/connection.ts'
@@ -13,6 +13,8 @@ export async function checkWrittenCopies(
   node: Node,
 ): Promise<void> {
   if (node.kind === 'DeleteQueryNode') return
+
+  const { readsCatalogInSnapshot } = rulesOf(engine.name)
   const read = (session: Session): Promise<ColumnInfo[]> => engine.sharding!.columnsOf(session, table)
   const copies: ColumnInfo[][] = []
   for (const [source, { control }] of sources.entries())
@@ -20,11 +22,11 @@ export async function checkWrittenCopies(
       await connection.use(source, {}, async (session) => {
         // A transaction with an older snapshot would see older columns. But a pooler may have no second connection.
         const isCurrent =
-          engine.name === 'postgres' &&
-          (await session.scalar('show transaction_isolation')) === 'read committed'
+          readsCatalogInSnapshot && (await session.scalar('show transaction_isolation')) === 'read committed'
         return isCurrent ? read(session) : control.use(read)
       }),
     )
+
   checkBroadcastCopies(node, table, copies)
 }
 
@@ -37,9 +39,10 @@ export async function whileEmpty(
 ): Promise<void> {
   const { name: engine } = session.engine
   const name = quoted(engine, table)
-  // On SQLite the transaction of the change has the write lock.
-  if (engine !== 'sqlite')
-    await session.query(statementOf(engine === 'mysql' ? `lock tables ${name} write` : `lock table ${name}`))
+  const { tableLock } = rulesOf(engine)
+  if (tableLock === 'transaction') await session.query(statementOf(`lock table ${name}`))
+  if (tableLock === 'session') await session.query(statementOf(`lock tables ${name} write`))
+
   try {
     if ((await session.scalar(`select 1 from ${name} limit 1`)) !== undefined)
       throw dalError(
@@ -48,7 +51,7 @@ export async function whileEmpty(
       )
     await change()
   } finally {
-    if (engine === 'mysql')
+    if (tableLock === 'session')
       await session.query(statementOf('unlock tables')).catch(() => (session.isLost = true))
   }
 }

@@ -491,14 +491,15 @@ export class ShardRouter implements Router {
     if (connection.transaction)
       for (const [source] of statements) await connection.transaction.session(source)
     const checks = await this.#beforeMerge(planned, statements)
-    const given = await settled(
-      statements.map(([source, statement]) =>
-        connection.use(source, this.#accessOf(planned, source), (session) => {
-          checkCurrent(planned)
-          return session.query(statement, this.#schemaVersion(planned.analysis))
-        }),
-      ),
-    )
+    const read = ([source, statement]: readonly [number, Statement]): Promise<RawResult> =>
+      connection.use(source, this.#accessOf(planned, source), (session) => {
+        checkCurrent(planned)
+        return session.query(statement, this.#schemaVersion(planned.analysis))
+      })
+    // Row locks are taken in the order of the sources, as by a write, so that two statements cannot deadlock across sources.
+    const keepsLocks = connection.transaction && planned.plan.merge.node.endModifiers?.length
+    const given: RawResult[] = keepsLocks ? [] : await settled(statements.map(read))
+    if (keepsLocks) for (const statement of statements) given.push(await read(statement))
     for (const [at, check] of checks.entries()) await check(given[at]!)
     const results = aligned(given, namesOf(planned.analysis))
     const { maxMergeRows } = this.#options

@@ -30,9 +30,11 @@ class ClientSession extends Session {
   }
 
   protected async run({ sql, parameters }: Statement): Promise<RawResult> {
+    // The ORMs differ in their placeholders, so the parameters are written into the text.
     let at = 0
     const literal = (): string => `'${String(parameters[at++]).replaceAll("'", "''")}'`
     const text = parameters.length === 0 ? sql : sql.replaceAll('?', literal)
+
     const rows = await this.#client.query(text).catch((error) => Promise.reject(driverErrorOf(error)))
     const raw = (value: unknown): RawValue =>
       typeof value === 'bigint' ? Number(value) : (value as RawValue)

@@ -12,6 +12,7 @@ export async function tryFileLock(
   mode: 'shared' | 'exclusive',
 ): Promise<(() => void) | undefined> {
   const { connect } = await sqliteOf(`sqlite:${(await sqliteOf(url)).path}-shards-lock`)
+
   let opened: SqliteConnection | undefined
   try {
     opened = connect()
@@ -21,6 +22,7 @@ export async function tryFileLock(
     if (classifySqlError('sqlite', error) === 'lock-timeout') return undefined
     throw error
   }
+
   const file = opened
   held.add(file)
   return () => {

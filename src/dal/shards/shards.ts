@@ -1,6 +1,13 @@
 import { checkFunction, isFenbuError, shown, shownError } from '../../base/index.ts'
 import { type OwnedClient, ownedClient } from '../../orm/internal.ts'
-import { type Algorithm, algorithmOf, type ColumnInfo, canonicalKey, dalError } from '../core/index.ts'
+import {
+  type Algorithm,
+  algorithmOf,
+  type ColumnInfo,
+  canonicalKey,
+  dalError,
+  rulesOf,
+} from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import { LayoutGuard, type LayoutRecord, mismatch, readRecord } from '../sharding/layout-record.ts'
@@ -35,6 +42,7 @@ import {
 export async function shards<Client extends object>(options: ShardsOptions<Client>): Promise<Shards<Client>> {
   const resolved = resolveShardsOptions(options)
   checkFunction('shards', 'client', options.client)
+
   const opened = new OpenShards<Client>(resolved)
   try {
     await opened.open(options)
@@ -67,7 +75,8 @@ class OpenShards<Client extends object> implements Shards<Client> {
   constructor(options: ResolvedShardsOptions) {
     const { layout } = options
     this.#options = options
-    this.#isFile = options.engine.name === 'sqlite'
+    this.#isFile = rulesOf(options.engine.name).isFile
+
     const engine = this.#isFile
       ? sqliteThrough((name) => this.#owned[layout.sources.indexOf(name)]!)
       : options.engine
@@ -80,31 +89,28 @@ class OpenShards<Client extends object> implements Shards<Client> {
 
   async open({ sources, client }: ShardsOptions<Client>): Promise<void> {
     const { engine, layout, createTables } = this.#options
-    if (this.#isFile) {
-      this.#unlock = await tryFileLock(this.#options.sources[0]!.primary, 'shared')
-      if (!this.#unlock)
-        throw dalError(
-          'DAL_REBALANCING',
-          `${layout.sources[0]} is being rebalanced; wait for fenbu dal rebalance`,
-        )
-    }
+    if (this.#isFile) await this.#lockAgainstRebalance()
+
     for (const [source, name] of layout.sources.entries()) {
       const check = this.#isFile ? undefined : () => this.#checkLayout(source)
-      this.#owned.push(
-        ownedClient(`shards: the client of ${name}`, await client(String(sources[name]), name), check),
-      )
+      const opened = await client(String(sources[name]), name)
+      this.#owned.push(ownedClient(`shards: the client of ${name}`, opened, check))
     }
     checkCaches(layout.sources, this.#owned)
+
     const columns = await inReachable(this.#cluster, async (session) => {
       await checkDeclaredTables(engine, session, !createTables)
       return keyColumnsOf(engine, session, layout)
     })
     this.#keyColumns = columns[0]!
+
+    // A source that is down is checked when it is first used.
     await this.#guard.open()
     for (const source of layout.sources.keys())
       await this.#clientOf(source).catch((error) => {
         if (!isFenbuError(error, 'DAL_UNAVAILABLE')) throw error
       })
+
     this.clients = Object.freeze(
       Object.fromEntries(layout.sources.map((name, at) => [name, this.#owned[at]!.client])),
     )
@@ -122,6 +128,7 @@ class OpenShards<Client extends object> implements Shards<Client> {
     work: (client: Client, source: string) => Result | PromiseLike<Result>,
   ): Promise<Result[]> {
     checkFunction('each', 'work', work)
+
     const running = this.#each(work)
     this.#running.add(running)
     return running.finally(() => this.#running.delete(running))
@@ -136,16 +143,25 @@ class OpenShards<Client extends object> implements Shards<Client> {
     return this.close()
   }
 
+  async #lockAgainstRebalance(): Promise<void> {
+    const { name, primary } = this.#options.sources[0]!
+    this.#unlock = await tryFileLock(primary, 'shared')
+    if (!this.#unlock)
+      throw dalError('DAL_REBALANCING', `${name} is being rebalanced; wait for fenbu dal rebalance`)
+  }
+
   async #each<Result>(
     work: (client: Client, source: string) => Result | PromiseLike<Result>,
   ): Promise<Result[]> {
     const names = this.#options.layout.sources
     const clients = await Promise.all(names.map((_, source) => this.#clientOf(source)))
+
     const settled = await Promise.allSettled(
       clients.map(async (client, source) => work(client, names[source]!)),
     )
     const failure = settled.find((each) => each.status === 'rejected')
     if (!failure) return settled.map((each) => (each as PromiseFulfilledResult<Result>).value)
+
     const namesOf = (status: string): string =>
       names.filter((_, at) => settled[at]!.status === status).join(', ')
     throw dalError(
@@ -157,6 +173,7 @@ class OpenShards<Client extends object> implements Shards<Client> {
 
   async #clientOf(source: number): Promise<Client> {
     if (this.#closing) throw closedError()
+
     if (!this.#isFile) {
       await this.#guard.check(source)
       this.#confirmations[source] ??= this.#confirm(source).catch((error) => {
@@ -177,21 +194,25 @@ class OpenShards<Client extends object> implements Shards<Client> {
   async #confirm(source: number): Promise<void> {
     const own = this.#cluster.sources[source]!
     const { name } = own
+
     const [row] = await this.#owned[source]!.query('select layout from fenbu_layout')
     const seen: LayoutRecord | undefined = row && JSON.parse(String(Object.values(row)[0]))
     if (seen?.source !== name || seen.id !== (await own.check(readRecord))?.id)
       throw mismatch(
         `the client of ${name} is connected to another database; let it use the URL that it is given`,
       )
+
     await own.check((session) => checkModels(session, this.#options.layout, this.#owned[source]!))
   }
 
   async #close(): Promise<void> {
     await Promise.allSettled(this.#running)
     const closed = await Promise.allSettled(this.#owned.map((owned) => owned.close()))
+
     this.#cluster.isDestroyed = true
     await this.#cluster.close()
     this.#unlock?.()
+
     const failure = closed.find((each) => each.status === 'rejected')
     if (failure) throw failure.reason
   }

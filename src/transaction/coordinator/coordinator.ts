@@ -3,6 +3,7 @@ import {
   type Coordinator,
   type CoordinatorOutput,
   type CoordinatorRecord,
+  OPEN_TIMEOUT_REASON,
   parseTransactionId,
   RECOVERED,
   renewed,
@@ -117,7 +118,7 @@ export class TransactionCoordinator {
       begun: (request, id) => this.#takeRequest(request).resolve(this.#begun(id)),
       rejected: (request, reason) =>
         this.#takeRequest(request).reject(txError('TX_UNAVAILABLE', `no transaction was begun: ${reason}`)),
-      outcome: (id, end) => this.#ended(id, end),
+      outcome: (id, end) => this.#ended(id, withTimeLimit(end, timeoutMs)),
       dropped() {},
       trace() {},
     }
@@ -370,4 +371,10 @@ export class TransactionCoordinator {
 
 function branchKey(transaction: TransactionId, database: string): string {
   return `${transaction}:${database}`
+}
+
+/** The protocol does not know the option behind its time limit. */
+function withTimeLimit(end: TransactionEnd, timeoutMs: number): TransactionEnd {
+  if (end.type === 'committed' || end.reason !== OPEN_TIMEOUT_REASON) return end
+  return { ...end, reason: `${end.reason} (its time limit, the option timeoutMs, is ${timeoutMs} ms)` }
 }

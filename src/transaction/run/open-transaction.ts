@@ -40,6 +40,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   hasEventOptions = false
   /** The last database in which a branch failed to begin. */
   refusedBy: string | undefined
+  /** The error of `run`, if the coordinator has ended the transaction before its function had succeeded. */
+  abortCause: Error | undefined
   /** Services whose remote branch was found rolled back at the commit. */
   readonly heuristicServices: string[] = []
   /** Called after the commit, before `run` resolves. */

@@ -79,9 +79,11 @@ export class Runner {
     return new Promise((resolve, reject) => {
       let isWorking = true
       // The error is created only if needed, because that costs more than everything else here.
-      void begun.ended.then(
-        (end) => isWorking && reject(errorOf(begun, end, [], coordinator, transaction.poolWait)),
-      )
+      void begun.ended.then((end) => {
+        if (!isWorking) return
+        transaction.abortCause = errorOf(begun, end, [], coordinator, transaction.poolWait)
+        reject(transaction.abortCause)
+      })
       enclose(this.#host.owner, transaction, () => transaction.perform(work)).then((result) => {
         isWorking = false
         resolve(result)
