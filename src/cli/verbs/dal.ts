@@ -4,7 +4,7 @@ import { inspect } from 'node:util'
 import { Command, Option } from 'commander'
 import { isFenbuError, shown, shownError } from '../../base/index.ts'
 import type { ShardedOptions } from '../../dal/index.ts'
-import type { CommandOptions, RebalanceProgress } from '../../dal/internal.ts'
+import type { AdoptResult, CommandOptions, RebalanceProgress } from '../../dal/internal.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../json-file.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -25,10 +25,12 @@ const WAIT_INTERVAL_MS = 5_000
 
 const EXAMPLES = `
 The configuration is the argument of sharded() or shards(): a JSON file, or a module that exports it as default.
-That of shards() needs no client.
+That of shards() needs no client. Only sharded() needs adopt.
 
 Examples:
   fenbu dal explain --config shards.js "db.selectFrom('orders').selectAll().where('user_id', '=', 7)"
+  fenbu dal adopt --config shards.js --dry-run         list what an existing database must change to be sharded
+  fenbu dal adopt --config shards.js                   rename its tables; stop the application first
   fenbu dal verify --config shards.js                  the exit code is 1 if a row is in the wrong shard
   fenbu dal rebalance --config shards.js --dry-run     count the rows that a new source would get
   fenbu dal rebalance --config shards.js               move them; stop the application first
@@ -41,13 +43,26 @@ export function dalCommand(): Command {
       .requiredOption('--config <file>', 'the options of sharded() or shards()')
       .option('--json', 'print JSON')
       .addHelpText('after', EXAMPLES)
+  const timeout = (): Option =>
+    new Option('--timeout-ms <ms>', 'time limit for each wait for other transactions')
+      .argParser(wholeNumber(0, 86_400_000))
+      .default(30_000)
+
   return new Command('dal')
-    .description('Show how queries are routed to shards, verify shards, and add shards.')
+    .description(
+      'Show how queries are routed to shards, adopt an existing database, verify shards, and add shards.',
+    )
     .addHelpText('after', EXAMPLES)
     .addCommand(
       subcommand('explain', 'Show the route and the SQL of a query without running it.')
         .argument('<query>', 'a Kysely query as JavaScript; it can use db, sql and route')
         .action(explainQuery),
+    )
+    .addCommand(
+      subcommand('adopt', 'Make an existing database the only source of sharded(). Run it again to resume.')
+        .option('--dry-run', 'only run the checks and list the new names')
+        .addOption(timeout())
+        .action(adoptDatabase),
     )
     .addCommand(
       subcommand('verify', 'Find rows that are not in the shard of their key. It only reads.').action(
@@ -62,12 +77,7 @@ export function dalCommand(): Command {
             'dryRun',
           ),
         )
-        .option(
-          '--timeout-ms <ms>',
-          'time limit for each wait for other transactions',
-          wholeNumber(0, 86_400_000),
-          30_000,
-        )
+        .addOption(timeout())
         .action((flags: Flags) => (flags.abort ? abortMove(flags) : rebalanceShards(flags))),
     )
 }
@@ -102,6 +112,38 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
     ]),
     ...(plan.merge.length > 0 ? [`merge: ${plan.merge.join(', ')}`] : []),
   )
+}
+
+async function adoptDatabase({ config, json, dryRun, timeoutMs }: Flags): Promise<void> {
+  const { adopt } = await import('../../dal/internal.ts')
+  const problems: string[] = []
+  const warnings: string[] = []
+  const result = await adopt(await readConfig(config), {
+    dryRun: dryRun === true,
+    onProblem: (problem) => (json ? problems.push(problem) : printMessage(`problem: ${problem}`)),
+    onWarning: (warning) => (json ? warnings.push(warning) : print(`warning: ${warning}`)),
+    onProgress: progressBar(),
+    onWait: waitMessages(),
+    timeoutMs,
+  })
+    .catch((error: unknown) => {
+      if (problems.length > 0) printJson({ hasChanged: false, tables: [], problems, warnings })
+      throw error
+    })
+    .finally(() => showStatusLine(''))
+
+  if (json) return printJson({ ...result, problems, warnings })
+  if (!result.hasChanged) return void print('The database already has this layout.')
+  print(
+    ...result.tables.flatMap(adoptedLines),
+    dryRun
+      ? 'The database can be adopted. Nothing was changed.'
+      : 'The layout is recorded. Start the application with this configuration, or add sources with fenbu dal rebalance.',
+  )
+}
+
+function adoptedLines({ name, actualTables, renamed }: AdoptResult['tables'][number]): string[] {
+  return [`${name} -> ${actualTables.join(', ')}`, ...renamed.map(({ from, to }) => `  ${from} -> ${to}`)]
 }
 
 async function verifyShards({ config, json }: Flags): Promise<void> {
@@ -170,7 +212,7 @@ function waitMessages(): (obstacle: string) => void {
 }
 
 /** A bar on a terminal; elsewhere a line for each tenth of a phase. */
-function progressBar(): (progress: RebalanceProgress) => void {
+function progressBar(): (progress: Omit<RebalanceProgress, 'phase'> & { readonly phase: string }) => void {
   let [shownAtMs, shownStep] = [-Infinity, '']
   return ({ phase, done, total }) => {
     const share = total === 0 ? 1 : Math.min(done / total, 1)

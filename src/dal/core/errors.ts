@@ -29,6 +29,7 @@ export type DalErrorCode =
   | 'DAL_LAYOUT_MISMATCH'
   | 'DAL_REBALANCING'
   | 'DAL_REBALANCE_FAILED'
+  | 'DAL_ADOPT_FAILED'
 
 /** Errors of the data access layer. Database errors that have no code here reach the caller unchanged. */
 export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
@@ -177,6 +178,12 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
     outcome: 'not-executed',
     meaning: 'A rebalance was refused, timed out waiting for a transaction, or failed. No row was lost.',
     remedy: 'Remove the cause that the message names, and run the command again.',
+  },
+  DAL_ADOPT_FAILED: {
+    outcome: 'not-executed',
+    meaning:
+      '`fenbu dal adopt` refused the database, timed out waiting for a lock, or failed. No row was lost.',
+    remedy: 'Solve the problems that the command has listed, and run it again.',
   },
 }
 

@@ -275,8 +275,7 @@ export class DdlJournal {
   }
 
   async #append(change: Change, entries: readonly Entry[]): Promise<number> {
-    // Time as a lower bound keeps a new entry from inheriting the steps of one that was deleted by hand.
-    const seq = Math.max(Date.now(), (entries.at(-1)?.seq ?? 0) + 1)
+    const seq = nextSeq(entries)
     await this.#inFirstSource(
       raw`insert into fenbu_ddl values (${value(seq)}, 'started', ${value(entryOf(change))})`,
     )
@@ -316,6 +315,27 @@ export async function readEntries(session: Session): Promise<Entry[]> {
       )
     return { seq: Number(seq), state: state as State, change }
   })
+}
+
+/** Records an index that existed before its table had a layout, so that `dropIndex` finds the table. It can be repeated. */
+export async function recordExistingIndex(session: Session, table: string, index: string): Promise<void> {
+  await createOwnTable(session, 'fenbu_ddl')
+  const entries = await readEntries(session)
+  if (entries.findLast(({ change }) => change.index === index)?.change.table === table) return
+
+  const entry = entryOf({
+    sql: '-- an index that fenbu dal adopt has found',
+    holes: [],
+    table,
+    index,
+    references: [],
+  })
+  await run(session, raw`insert into fenbu_ddl values (${value(nextSeq(entries))}, 'done', ${value(entry)})`)
+}
+
+/** Time as a lower bound keeps a new entry from inheriting the steps of one that was deleted by hand. */
+function nextSeq(entries: readonly Entry[]): number {
+  return Math.max(Date.now(), (entries.at(-1)?.seq ?? 0) + 1)
 }
 
 /** Release cb9c403 reads both versions: it ignores the fields that it does not know. */

@@ -9,7 +9,8 @@ import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 
 const { raw, value } = ast
 
-const VERSION = 1
+/** The version of a layout of `sharded()`. */
+export const VERSION = 1
 /** The version of a plain layout. Release cb9c403 would look for tables with suffixes, and refuses this version. */
 export const PLAIN_VERSION = 2
 /** A process reads the record of a source again before it uses that source, if its last read is older than this. */
@@ -189,9 +190,13 @@ export class LayoutGuard {
           : spec.type === 'broadcast' && this.#wanted.sources.length === 1
       if (isInPlace || !(await control.use((session) => tableExists(session, name)))) continue
       // A process that started a moment earlier may have recorded the table and created it.
-      if ((await control.use(readRecord))?.tables[name]) return
+      const record = await control.use(readRecord)
+      if (record?.tables[name]) return
+
+      const canAdopt = source === 0 && (record?.sources.length ?? 1) === 1
+      const adopt = `on PostgreSQL or MySQL, run fenbu dal adopt with ${this.#wanted.sources[0]} as the only source, and add others with fenbu dal rebalance; otherwise `
       throw mismatch(
-        `${name} is newly configured as ${spec.type}, but ${this.#wanted.sources[source]} has a plain table of that name; rename it, create ${name} anew and copy the rows`,
+        `${name} is newly configured as ${spec.type}, but ${this.#wanted.sources[source]} has a plain table of that name; ${canAdopt ? adopt : ''}rename it, create ${name} anew and copy the rows`,
       )
     }
   }

@@ -85,6 +85,9 @@ export interface ForeignKey {
   readonly columns: readonly string[]
   readonly parent: string
   readonly targets: readonly string[]
+  /** The actions in lower case, such as `set null`. */
+  readonly onUpdate: string
+  readonly onDelete: string
 }
 
 export interface Index {
@@ -113,7 +116,7 @@ export interface Definition {
   readonly foreignKeys: readonly string[]
   /** For an engine that cannot roll DDL back: the statement that creates such a table with the name `PROBE`. */
   readonly probe?: string
-  /** The names of its indexes, constraints and triggers. */
+  /** The names of its indexes, constraints, triggers and unused sequences. */
   readonly names: readonly string[]
   /** A property that the statements would not reproduce. */
   readonly obstacle?: string | undefined
@@ -159,14 +162,28 @@ export async function checkPrivilege(
   })
 }
 
-/** Joins rows of table, constraint, column, parent and parent column. */
+/** Joins rows of table, constraint, column, parent, parent column, and the actions on update and on delete. */
 export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
-  const keys = new Map<string, { table: string; columns: string[]; parent: string; targets: string[] }>()
-  for (const [table, name, column, parent, target] of rows) {
+  const keys = new Map<string, ForeignKey>()
+  for (const [
+    table = '',
+    name,
+    column = '',
+    parent = '',
+    target = '',
+    onUpdate = '',
+    onDelete = '',
+  ] of rows) {
     const id = JSON.stringify([table, name])
-    if (!keys.has(id)) keys.set(id, { table: table!, columns: [], parent: parent!, targets: [] })
-    keys.get(id)!.columns.push(column!)
-    keys.get(id)!.targets.push(target!)
+    const { columns = [], targets = [] } = keys.get(id) ?? {}
+    keys.set(id, {
+      table,
+      parent,
+      columns: [...columns, column],
+      targets: [...targets, target],
+      onUpdate: onUpdate.toLowerCase(),
+      onDelete: onDelete.toLowerCase(),
+    })
   }
   return [...keys.values()]
 }

@@ -41,11 +41,15 @@ const OPEN = `concat(p.id, '/', t.trx_started), concat('connection ', p.id, ' of
   p.id = connection_id(), t.trx_query
 from information_schema.innodb_trx t join information_schema.processlist p on p.id = t.trx_mysql_thread_id where p.db = database()`
 
-const FOREIGN_KEYS = `select if(table_schema = database(), table_name, concat(table_schema, '.', table_name)), constraint_name, column_name,
-  if(referenced_table_schema = database(), referenced_table_name, concat(referenced_table_schema, '.', referenced_table_name)),
-  referenced_column_name
-from information_schema.key_column_usage
-where referenced_table_name is not null and database() in (table_schema, referenced_table_schema)`
+const FOREIGN_KEYS = `select if(k.table_schema = database(), k.table_name, concat(k.table_schema, '.', k.table_name)),
+  k.constraint_name, k.column_name,
+  if(k.referenced_table_schema = database(), k.referenced_table_name, concat(k.referenced_table_schema, '.', k.referenced_table_name)),
+  k.referenced_column_name, r.update_rule, r.delete_rule
+from information_schema.key_column_usage k
+  left join (select distinct table_name, constraint_name, update_rule, delete_rule from information_schema.referential_constraints
+    where constraint_schema = database()) r
+  on k.table_schema = database() and r.table_name = k.table_name and r.constraint_name = k.constraint_name
+where k.referenced_table_name is not null and database() in (k.table_schema, k.referenced_table_schema)`
 
 const TRIGGERS = `select event_object_table, trigger_name, event_manipulation, action_timing from information_schema.triggers
 where trigger_schema = database() order by action_order`

@@ -20,10 +20,11 @@ where attrelid = to_regclass($1) and attnum > 0 and not attisdropped order by at
 const OID_COLUMNS = `select quote_ident(attname) from pg_attribute join pg_type t on t.oid = atttypid
 where attrelid = to_regclass($1) and attnum > 0 and 'oid'::regtype in (t.oid, t.typbasetype)`
 
-/** The sequences of serial and identity columns. */
+/** The sequences of serial and identity columns. The last field is the name of one that `drop default` has left unused. */
 const SEQUENCES = `select seqrelid::regclass, attname, case attidentity when 'a' then 'always' when 'd' then 'by default' end,
   format_type(seqtypid, null), format('increment %s minvalue %s maxvalue %s start %s cache %s %scycle',
-    seqincrement, seqmin, seqmax, seqstart, seqcache, case when not seqcycle then 'no ' end)
+    seqincrement, seqmin, seqmax, seqstart, seqcache, case when not seqcycle then 'no ' end),
+  case when attidentity = '' and not atthasdef then (select relname from pg_class where oid = seqrelid) end
 from pg_sequence join pg_depend on classid = 'pg_class'::regclass and objid = seqrelid and deptype in ('a', 'i')
   join pg_attribute on (attrelid, attnum) = (refobjid, refobjsubid)
 where refclassid = 'pg_class'::regclass and refobjid = to_regclass($1)`
@@ -31,11 +32,14 @@ where refclassid = 'pg_class'::regclass and refobjid = to_regclass($1)`
 const CONSTRAINTS = `select conname, contype, pg_get_constraintdef(oid), case when convalidated then pg_get_expr(conbin, conrelid) end
 from pg_constraint where conrelid = to_regclass($1) and contype in ('c', 'p', 'u', 'x', 'f') and conparentid = 0 order by oid`
 
-/** Names and statements of indexes, triggers, rules, row-level security and the replica identity. */
+/**
+ * Names and statements of indexes, triggers, rules, row-level security and the replica identity. A trigger that is named like its
+ * function keeps its name, because a suffix would be given to both.
+ */
 const OBJECTS = `select relname, pg_get_indexdef(indexrelid, 0, true), 1 from pg_index join pg_class c on c.oid = indexrelid
 where indrelid = to_regclass($1) and indisvalid
   and not exists (select from pg_constraint where conindid = indexrelid and contype in ('p', 'u', 'x'))
-union all select tgname, pg_get_triggerdef(oid, true) || case when tgenabled <> 'O' then format('; alter table %s %s trigger %I',
+union all select nullif(tgname, (select proname from pg_proc p where p.oid = tgfoid)), pg_get_triggerdef(oid, true) || case when tgenabled <> 'O' then format('; alter table %s %s trigger %I',
   $1, case tgenabled when 'D' then 'disable' when 'R' then 'enable replica' else 'enable always' end, tgname) else '' end, 2
 from pg_trigger where tgrelid = to_regclass($1) and not tgisinternal and tgname <> '${FENCE}'
 union all select null, pg_get_ruledef(oid, true), 2 from pg_rewrite where ev_class = to_regclass($1) and ev_enabled in ('O', 'A')
@@ -84,13 +88,14 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
   const table = quote(name)
   const read = (sql: string): Promise<string[][]> => textRows(session, sql, table)
   const [persistence, storage, obstacle] = (await read(TABLE))[0]!
-  const [constraints, objects, sequences] = [
-    await read(CONSTRAINTS),
-    await read(OBJECTS),
-    await read(SEQUENCES),
-  ]
+  const constraints = await read(CONSTRAINTS)
+  const objects = await read(OBJECTS)
+  const sequences = await read(SEQUENCES)
   const columns = new Map((await read(COLUMNS)) as [string, string][])
-  const [serials, owners, counters] = [[] as string[], [] as string[], [] as string[]]
+
+  const serials: string[] = []
+  const owners: string[] = []
+  const counters: string[] = []
   for (const [sequence, column, identity, type, options] of sequences) {
     if (identity)
       columns.set(
@@ -102,8 +107,9 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
       owners.push(`alter sequence ${sequence} owned by ${table}.${quote(column!)}`)
     }
     const [last, isCalled] = (await textRows(session, `select last_value, is_called from ${sequence}`))[0]!
-    counters.push(`select setval(${literal(sequence!)}, '${last}', ${isCalled === 't'})`)
+    counters.push(`select setval(tableoid::regclass, '${last}', ${isCalled === 't'}) from ${sequence}`)
   }
+
   const added = (isForeign: boolean): string[] =>
     constraints
       .filter(([, type]) => (type === 'f') === isForeign)
@@ -118,7 +124,10 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
     ],
     complete: [...added(false), ...objects.map(([, sql]) => sql!), ...counters, ...access.map(ifRoleExists)],
     foreignKeys: added(true),
-    names: [...constraints, ...objects].flatMap(([each]) => each || []),
+    names: [
+      ...[...constraints, ...objects].flatMap(([each]) => each || []),
+      ...sequences.flatMap((sequence) => sequence.at(-1) || []),
+    ],
     obstacle: obstacle || undefined,
     refusedRows: [
       // A check that calls now(), or a function that was replaced, can fail for a row that once passed it.

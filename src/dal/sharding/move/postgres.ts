@@ -55,7 +55,11 @@ where l.locktype = 'virtualxid' and l.mode = 'ExclusiveLock' and a.datname = cur
 const nameOf = (oid: string): string => `(select case when pg_table_is_visible(r.oid) then r.relname::text
   else r.oid::regclass::text end from pg_class r where r.oid = coalesce(pg_partition_root(${oid}), ${oid}))`
 
-const FOREIGN_KEYS = `select ${nameOf('conrelid')}, c.oid, a.attname, ${nameOf('confrelid')}, b.attname
+const actionOf = (type: string): string =>
+  `case ${type} when 'c' then 'cascade' when 'n' then 'set null' when 'd' then 'set default' when 'r' then 'restrict' else 'no action' end`
+
+const FOREIGN_KEYS = `select ${nameOf('conrelid')}, c.oid, a.attname, ${nameOf('confrelid')}, b.attname,
+  ${actionOf('confupdtype')}, ${actionOf('confdeltype')}
 from pg_constraint c, unnest(conkey, confkey) k (child, parent), pg_attribute a, pg_attribute b
 where contype = 'f' and conparentid = 0 and (a.attrelid, a.attnum, b.attrelid, b.attnum) = (conrelid, k.child, confrelid, k.parent)`
 

@@ -23,7 +23,7 @@ const OBJECTS = `select tbl_name, name, type, sql from sqlite_schema
 where sql is not null and not (type = 'trigger' and name glob 'fenbu_*') order by rowid`
 
 const FOREIGN_KEYS = `select t.name, k.id, k."from", k."table",
-  coalesce(k."to", (select name from pragma_table_info(k."table") where pk = k.seq + 1))
+  coalesce(k."to", (select name from pragma_table_info(k."table") where pk = k.seq + 1)), k.on_update, k.on_delete
 from sqlite_schema t, pragma_foreign_key_list(t.name) k where t.type = 'table'`
 
 /** An INTEGER PRIMARY KEY has no index of its own. */

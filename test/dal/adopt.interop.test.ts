@@ -1,0 +1,4 @@
+import { adoption } from './adopt.ts'
+
+adoption('postgres')
+adoption('mariadb')
