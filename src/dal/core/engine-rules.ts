@@ -82,6 +82,8 @@ export interface EngineRules {
   readonly usesParenthesizedArms: boolean
   /** A parameter is a `?`, so each arm of a UNION needs its own copy of the values. Otherwise `$1` or `?1` can be repeated. */
   readonly hasOnlyAnonymousParameters: boolean
+  /** Parameters are written `$1`, `$2`, and `?` is an operator. */
+  readonly usesDollarParameters: boolean
   /** `order by x nulls first` is a syntax error. */
   readonly lacksNullsOrder: boolean
   /** The columns of `select x from t union all select x from t` are reported with the same types as those of `select x from t`. */
@@ -103,6 +105,8 @@ export interface EngineRules {
   readonly hasLocalLockTimeout: boolean
   /** `set constraints all immediate` checks the deferred constraints before the commit. */
   readonly checksDeferredConstraintsOnRequest: boolean
+  /** After `set sql_safe_updates = 1`, an update or delete fails unless it uses an index. */
+  readonly hasSafeUpdates: boolean
   /** The words before the name of a savepoint that is released. */
   readonly releaseKeywords: 'release' | 'release savepoint'
   /** A transaction reads the catalog like any table, so it sees the current columns if its level is `read committed`. */
@@ -114,6 +118,11 @@ export interface EngineRules {
   readonly tableLock: 'transaction' | 'session' | undefined
 
   // Catalog and schema changes
+
+  /** After `begin; create table t (x integer); rollback`, the table exists. */
+  readonly commitsDdl: boolean
+  /** Selects a row if the current schema has a table whose unquoted name is the parameter. */
+  readonly tableExistsSql: string
 
   // Moving rows
 }

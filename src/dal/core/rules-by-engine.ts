@@ -40,6 +40,7 @@ const DEFAULTS: EngineRules = {
   lacksNullsOrder: false,
   keepsTypesInUnion: false,
   hasDoBlocks: false,
+  usesDollarParameters: false,
 
   // Sessions and transactions
   isFile: false,
@@ -51,8 +52,12 @@ const DEFAULTS: EngineRules = {
   releaseKeywords: 'release',
   readsCatalogInSnapshot: false,
   tableLock: undefined,
+  hasSafeUpdates: false,
 
   // Catalog and schema changes
+  commitsDdl: false,
+  tableExistsSql:
+    'select 1 from information_schema.tables where table_schema = database() and table_name = ?',
 
   // Moving rows
 }
@@ -76,6 +81,7 @@ const POSTGRES: EngineRules = {
   // Syntax
   keepsTypesInUnion: true,
   hasDoBlocks: true,
+  usesDollarParameters: true,
 
   // Sessions and transactions
   refusesStatementsAfterError: true,
@@ -86,6 +92,7 @@ const POSTGRES: EngineRules = {
   tableLock: 'transaction',
 
   // Catalog and schema changes
+  tableExistsSql: 'select 1 where to_regclass(quote_ident($1)) is not null',
 
   // Moving rows
 }
@@ -118,8 +125,10 @@ const MYSQL: EngineRules = {
   // Sessions and transactions
   releaseKeywords: 'release savepoint',
   tableLock: 'session',
+  hasSafeUpdates: true,
 
   // Catalog and schema changes
+  commitsDdl: true,
 
   // Moving rows
 }
@@ -149,6 +158,7 @@ const SQLITE: EngineRules = {
   isAlwaysSerializable: true,
 
   // Catalog and schema changes
+  tableExistsSql: 'select 1 from sqlite_schema where name = ?',
 
   // Moving rows
 }

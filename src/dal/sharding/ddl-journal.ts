@@ -15,6 +15,7 @@ import {
   type Node,
   planDdl,
   redefines,
+  rulesOf,
   type Shard,
   type Snapshot,
   targetsOf,
@@ -364,7 +365,7 @@ export async function applyChange(
   const send = (): Promise<unknown> => session.query(renderChange(change, shard))
   const apply = () =>
     change.fills === undefined ? send() : whileEmpty(session, change.table!, change.fills, send)
-  if (session.engine.name === 'mysql') {
+  if (rulesOf(session.engine.name).commitsDdl) {
     if (!isDone) {
       const before = await definitionOf(session, change, shard)
       await run(session, raw`replace into fenbu_step values (${value(step)}, ${value(before)})`)

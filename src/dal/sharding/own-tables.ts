@@ -2,13 +2,13 @@
 import type { RawNode, ValueNode } from 'kysely'
 import { missingTable } from '../../engines/index.ts'
 import { statementOf } from '../compile/template.ts'
-import { createOwnTableSql, OWN_TABLES, type OwnTable } from '../core/index.ts'
+import { createOwnTableSql, OWN_TABLES, type OwnTable, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
-import { quoted, type Session } from '../engines/session.ts'
+import type { Session } from '../engines/session.ts'
 
 /** Runs the result of `ast.raw`, whose parameters must all be values. */
 export function run(session: Session, { sqlFragments, parameters }: RawNode): Promise<RawResult> {
-  const isNumbered = session.engine.name === 'postgres'
+  const isNumbered = rulesOf(session.engine.name).usesDollarParameters
   return session.query({
     sql: sqlFragments.reduce((text, fragment, at) => `${text}${isNumbered ? `$${at}` : '?'}${fragment}`),
     parameters: parameters.map((node) => (node as ValueNode).value),
@@ -18,7 +18,8 @@ export function run(session: Session, { sqlFragments, parameters }: RawNode): Pr
 /** Runs an update or delete that may not use an index. `sql_safe_updates` stays in force for the application's statements. */
 export async function runUnindexed(session: Session, node: RawNode): Promise<void> {
   const isChecked =
-    session.engine.name === 'mysql' && Number(await session.scalar('select @@sql_safe_updates + 0')) === 1
+    rulesOf(session.engine.name).hasSafeUpdates &&
+    Number(await session.scalar('select @@sql_safe_updates + 0')) === 1
   if (isChecked) await session.query(statementOf('set sql_safe_updates = 0'))
   try {
     await run(session, node)
@@ -29,14 +30,7 @@ export async function runUnindexed(session: Session, node: RawNode): Promise<voi
 }
 
 export async function tableExists(session: Session, table: string): Promise<boolean> {
-  const { name } = session.engine
-  if (name === 'postgres')
-    return (await session.scalar('select to_regclass($1)', quoted(name, table))) !== null
-  const sql =
-    name === 'mysql'
-      ? 'select 1 from information_schema.tables where table_schema = database() and table_name = ?'
-      : 'select 1 from sqlite_schema where name = ?'
-  return (await session.scalar(sql, table)) !== undefined
+  return (await session.scalar(rulesOf(session.engine.name).tableExistsSql, table)) !== undefined
 }
 
 /** Fails with `ENGINE_TABLE_MISSING` unless the source has all of these tables, so that none will be created. */

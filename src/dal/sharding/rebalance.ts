@@ -1,7 +1,7 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
 import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
-import { actualName, dalError, type Layout } from '../core/index.ts'
+import { actualName, dalError, type Layout, rulesOf } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { tryFileLock } from '../shards/file-lock.ts'
 import type { CommandOptions } from './command.ts'
@@ -221,7 +221,7 @@ class Rebalance {
     await this.#sources.write(source, (session) =>
       rehearse(session, async () => {
         // MySQL would commit it, and has no types.
-        if (this.#sources.engine.hasTransactionalDdl) await this.#createTypes(source, session)
+        if (!rulesOf(this.#sources.flavor).commitsDdl) await this.#createTypes(source, session)
         const tried = []
         for (const move of this.#moves) tried.push(...(await move.tryTables(source, session, withRows)))
         for (const table of tried) await table.tryComplete(session)

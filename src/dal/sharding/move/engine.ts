@@ -12,10 +12,8 @@ export const PROBE = 'fenbu_probe'
 /** Longest wait of one attempt for a lock. PostgreSQL cancels an autovacuum that holds the lock after one second. */
 export const LOCK_ATTEMPT_SECONDS = 2
 
-/** Everything in which a rebalance differs between engines. Its sessions serve no application. */
+/** Everything in which a rebalance differs between engines, beyond their `EngineRules`. Its sessions serve no application. */
 export interface MoveEngine {
-  /** A rollback undoes `create table` and `alter table`. */
-  readonly hasTransactionalDdl: boolean
   /** Foreign keys cannot be switched off for a session. They are checked for each row, at the end of its statement. */
   readonly alwaysChecksForeignKeys: boolean
   /** `preparedTransactions` also lists those of the server's other databases. */

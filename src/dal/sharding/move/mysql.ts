@@ -68,7 +68,6 @@ const quote = (name: string): string => quoted('mysql', name)
 const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE)
 
 export const mysqlMoves: MoveEngine = {
-  hasTransactionalDdl: false,
   alwaysChecksForeignKeys: false,
   listsPreparedOfServer: true,
   hasClientLock: false,

@@ -99,7 +99,6 @@ end $$`
 const quote = (name: string): string => quoted('postgres', name)
 
 export const postgresMoves: MoveEngine = {
-  hasTransactionalDdl: true,
   alwaysChecksForeignKeys: true,
   listsPreparedOfServer: false,
   hasClientLock: false,

@@ -36,7 +36,6 @@ where pk and not exists (select 1 from pragma_index_list(?) where origin = 'pk')
 const quote = (name: string): string => quoted('sqlite', name)
 
 export const sqliteMoves: MoveEngine = {
-  hasTransactionalDdl: true,
   alwaysChecksForeignKeys: false,
   listsPreparedOfServer: false,
   hasClientLock: true,
