@@ -114,7 +114,7 @@ export abstract class Transaction {
   }
 
   protected checkNotAborted(): void {
-    for (const session of this.sessions.values()) if (session.isAborted) throw abortedError(session)
+    for (const session of this.sessions.values()) if (session.isAborted) throw this.explain(abortedError(session), 'other')
   }
 
   /** Called when a source has joined, and when a rollback to a savepoint may have undone an earlier call. */
@@ -139,7 +139,7 @@ export abstract class Transaction {
     // An engine that refuses the statements of a failed transaction itself must get the one that rolls back to a savepoint.
     for (const session of this.sessions.values()) {
       const refusesItself = session === known && this.rules.refusesStatementsAfterError
-      if (session.isAborted && !refusesItself) throw abortedError(session)
+      if (session.isAborted && !refusesItself) throw this.explain(abortedError(session), 'other')
     }
     if (known) return known
 
