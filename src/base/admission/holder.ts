@@ -22,7 +22,7 @@ export interface Permit {
 export class ConnectionHolder {
   /** Its own permits, granted or waiting. */
   readonly permits: Permit[] = []
-  /** True if its caller is in another process, and may hold connections there. */
+  /** True if its caller may hold connections that no chain shows, as one in another process does. */
   readonly hasRemoteCaller: boolean
   #parent: ConnectionHolder | undefined
   #hasEnded = false

@@ -188,7 +188,8 @@ export class Connection implements DatabaseConnection, Lender {
     const { sources } = this.#cluster
     // A caller that keeps its session beyond one statement may wait for another source meanwhile, so it needs admission.
     const needsAdmission = isKept && sources.length > 1
-    if (needsAdmission) this.#holder ??= new ConnectionHolder()
+    // The callback of a transaction may be waiting for a statement or a stream outside of it, which must not queue behind others.
+    if (needsAdmission) this.#holder ??= new ConnectionHolder(undefined, this.transaction === undefined)
     const holder = needsAdmission ? this.#holder : undefined
     const session = this.#sticky[source] ?? (await sources[source]!.connections.acquire(holder))
     // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.

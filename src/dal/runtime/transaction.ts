@@ -109,7 +109,7 @@ export abstract class Transaction {
     if (kind !== 'lock-timeout' || this.sessions.size < 2 || !isFenbuError(error, 'DAL_TIMEOUT')) return error
 
     const sources = this.namesOf([...this.sessions.keys()])
-    const message = `${error.message}; the transaction spans ${sources}, so this may be a deadlock across sources, which no database detects: retry the transaction, and lock its rows in one statement or in a fixed order`
+    const message = `${error.message}; the transaction spans ${sources}, so this may be a deadlock across sources, which no database detects: retry the transaction, and lock all its rows with one statement`
     return dalError('DAL_TIMEOUT', message, { cause: error.cause })
   }
 
