@@ -10,6 +10,7 @@ import type {
 } from 'kysely'
 import { checkKnownOptions, invalidOption } from '../base/index.ts'
 import { DATABASE_GROUP } from '../transaction/internal.ts'
+import { rulesOf } from './core/index.ts'
 import { KYSELY_ENGINES } from './engines/kysely-engines.ts'
 import { withMigrationLock, withPolledLock } from './migration-lock.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
@@ -19,6 +20,7 @@ import { databaseGroupOf } from './runtime/database-group.ts'
 import { DalDriver } from './runtime/driver.ts'
 import { COMPILED, type Query, takeHint } from './runtime/query.ts'
 import type { ReplicaStatus } from './runtime/replicas.ts'
+import { isOutage } from './runtime/server-health.ts'
 import { SingleRouter } from './runtime/single-router.ts'
 import { logicalIntrospector } from './sharding/introspector.ts'
 import { resolveShardedOptions, type ShardedOptions } from './sharding/options.ts'
@@ -76,7 +78,7 @@ export async function preview(query: Compilable | CompiledQuery): Promise<Previe
     throw invalidOption('preview', 'query', query, 'a query of a Kysely instance whose dialect is sharded()')
   // Kysely destroys only a driver that has run a statement.
   return previewOn(router, compiled).finally(() =>
-    router.cluster.isStarted ? undefined : router.cluster.close(),
+    router.cluster.hasDriver ? undefined : router.cluster.close(),
   )
 }
 
@@ -96,7 +98,16 @@ class FenbuDialect implements DalDialect {
   }
 
   async position(): Promise<string> {
-    return (await Promise.all(this.#cluster.replicas.map((replicas) => replicas?.position() ?? ''))).join(' ')
+    const { replicas } = this.#cluster
+    const answers = await this.#cluster.askAll(async (_, source) => replicas[source]?.position() ?? '')
+
+    // An empty position sends the reads of its source to the primary, so the token still serves the other sources.
+    const positions = answers.map((answer) => {
+      if (answer.status === 'fulfilled') return answer.value
+      if (answers.length > 1 && isOutage(answer.reason) && !this.#cluster.isDestroyed) return ''
+      throw answer.reason
+    })
+    return positions.join(' ')
   }
 
   createDriver(): Driver {
@@ -104,7 +115,10 @@ class FenbuDialect implements DalDialect {
   }
 
   createQueryCompiler(): QueryCompiler {
-    const [router, sharded, { compile }] = [this.#router, this.#shards?.sharded, this.#cluster.engine]
+    const router = this.#router
+    const sharded = this.#shards?.sharded
+    const { compile } = this.#cluster.engine
+
     return {
       compileQuery(query, queryId): Query {
         const hint = takeHint(queryId)
@@ -119,9 +133,10 @@ class FenbuDialect implements DalDialect {
   createAdapter(): DialectAdapter {
     const { engine } = this.#cluster
     const adapter = engine.createAdapter()
-    // Kysely's adapter for SQLite has no lock, because its own driver has one connection.
-    if (this.#shards || engine.name === 'sqlite') return withMigrationLock(adapter, this.#shards?.journal)
-    return engine.name === 'postgres' ? withPolledLock(adapter) : adapter
+    const { kyselyMigrationLock } = rulesOf(engine.name)
+    if (this.#shards || kyselyMigrationLock === 'none')
+      return withMigrationLock(adapter, this.#shards?.journal)
+    return kyselyMigrationLock === 'advisory' ? withPolledLock(adapter) : adapter
   }
 
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {

@@ -70,12 +70,7 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       `Drizzle's ${kind}`,
       'pass a database of drizzle-orm/node-postgres, postgres-js, mysql2 or libsql, whose transactions can await',
     )
-  const pool = db.$client
-  const checkout: Method | undefined = isPgPool(pool)
-    ? [pool, 'connect']
-    : isMysqlPool(pool)
-      ? [corePoolOf(pool), 'getConnection']
-      : undefined
+  const checkout = checkoutOf(db.$client)
   if (checkout === undefined && (kind === 'NodePgDatabase' || kind === 'MySql2Database'))
     throw unsupported(where, 'Drizzle on a single connection', 'give drizzle() a pool')
   if (kind === 'PostgresJsDatabase')
@@ -262,6 +257,12 @@ function lending<Result>(
   } finally {
     restore()
   }
+}
+
+/** The method with which Drizzle takes a connection. Undefined if the client is no pool of `pg` or `mysql2`. */
+export function checkoutOf(pool: Drizzle['$client']): Method | undefined {
+  if (isPgPool(pool)) return [pool, 'connect']
+  return isMysqlPool(pool) ? [corePoolOf(pool), 'getConnection'] : undefined
 }
 
 function primaryOf(db: Drizzle): Drizzle {

@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events'
 import { invalidOption } from '../base/index.ts'
-import { type Drizzle, drizzleOrm, isDrizzle } from './drizzle.ts'
+import { checkoutOf, type Drizzle, drizzleOrm, isDrizzle } from './drizzle.ts'
 import type { Method, Orm } from './orm.ts'
 import { isPgPool } from './pg.ts'
 import { isPrisma, type PrismaClient, prismaOrm } from './prisma.ts'
@@ -26,7 +26,17 @@ export interface QualifiedTable {
 }
 
 /** Returns a promise if the caller must wait, and rejects it if the client may not be used. */
-type Check = () => Promise<void> | undefined
+type Check = () => Promise<unknown> | undefined
+
+/** The checks that precede the use of a client. */
+export interface ClientChecks {
+  readonly primary: Check
+  /** For a read that a replica may answer. It passes while the primary is down. */
+  readonly replica: Check
+}
+
+/** The operations that Prisma's extension for read replicas sends to a replica, outside of a transaction. */
+const PRISMA_READS = /^(?:find|groupBy$|aggregate|count$)/
 
 interface Parts {
   readonly client: object
@@ -37,15 +47,15 @@ interface Parts {
 }
 
 /**
- * Takes over a client of Prisma, Drizzle or TypeORM. `check` precedes each operation of Prisma, and each checkout from the
- * pool of the others. Drizzle on postgres-js has no such place.
+ * Takes over a client of Prisma, Drizzle or TypeORM. A check precedes each operation of Prisma, and each checkout from the
+ * pools of the others. Drizzle on postgres-js has no such place.
  */
 export function ownedClient<Client extends object>(
   where: string,
   given: Client,
-  check?: Check,
+  checks?: ClientChecks,
 ): OwnedClient<Client> {
-  const { client, cacheStore, tables, orm, close } = partsOf(where, given, check)
+  const { client, cacheStore, tables, orm, close } = partsOf(where, given, checks)
   let adapter: Orm | undefined
   return {
     client: client as Client,
@@ -60,11 +70,11 @@ export function ownedClient<Client extends object>(
   }
 }
 
-function partsOf(where: string, client: object, check: Check | undefined): Parts {
+function partsOf(where: string, client: object, checks: ClientChecks | undefined): Parts {
   if (Object(client) === client) {
-    if (isPrisma(client)) return prismaParts(client, check)
-    if (isDrizzle(client)) return drizzleParts(where, client, check)
-    if (isDataSource(client)) return typeOrmParts(where, client, check)
+    if (isPrisma(client)) return prismaParts(client, checks)
+    if (isDrizzle(client)) return drizzleParts(where, client, checks)
+    if (isDataSource(client)) return typeOrmParts(where, client, checks)
   }
   throw invalidOption(
     where,
@@ -74,23 +84,59 @@ function partsOf(where: string, client: object, check: Check | undefined): Parts
   )
 }
 
-function prismaParts(prisma: PrismaClient, check: Check | undefined): Parts {
-  const own = prisma as PrismaClient & { $disconnect(): Promise<void>; $on?(...values: unknown[]): unknown }
+function prismaParts(prisma: PrismaClient, checks: ClientChecks | undefined): Parts {
+  const own = prisma as PrismaClient & { $disconnect(): Promise<void> }
+  const restore = checks && checkRequests(prisma, checks)
+  return {
+    client: checks ? withCheck(prisma, checks.primary, checks.replica) : prisma,
+    tables: prismaTablesOf(prisma),
+    orm: () => prismaOrm(prisma),
+    close: () => own.$disconnect().finally(restore),
+  }
+}
+
+/** An extension that runs the check after those of the application. `$replica()` returns another client, which gets its own. */
+function withCheck(prisma: PrismaClient, check: Check, replicaCheck: Check): PrismaClient {
+  const { $on, $replica } = prisma as PrismaClient & {
+    $on?(...values: unknown[]): unknown
+    $replica?(): PrismaClient
+  }
   const $allOperations = ({
     args,
     query,
   }: {
     args: unknown
     query(args: unknown): Promise<unknown>
-  }): Promise<unknown> => check!()?.then(() => query(args)) ?? query(args)
-  // An extended client has no `$on`.
-  const client = own.$on ? { $on: own.$on.bind(own) } : {}
-  return {
-    client: check ? prisma.$extends({ query: { $allOperations }, client }) : prisma,
-    tables: prismaTablesOf(prisma),
-    orm: () => prismaOrm(prisma),
-    close: () => own.$disconnect(),
+  }): Promise<unknown> => check()?.then(() => query(args)) ?? query(args)
+
+  const client = {
+    // An extended client has no `$on`.
+    ...($on && { $on: $on.bind(prisma) }),
+    ...($replica && {
+      $replica(this: PrismaClient): PrismaClient {
+        return withCheck($replica.call(this), replicaCheck, replicaCheck)
+      },
+    }),
   }
+  return prisma.$extends({ query: { $allOperations }, client })
+}
+
+/**
+ * An extension of the application can answer an operation before fenbu's runs, or return a client without it, as `$primary()`
+ * does. All clients that were extended from one `PrismaClient` start their operations with its `_request`. Returns a function
+ * that restores that method.
+ */
+function checkRequests(prisma: PrismaClient, checks: ClientChecks): (() => void) | undefined {
+  const { _originalClient: base } = prisma as { readonly _originalClient?: object }
+  const hasRequest = base !== undefined && hasMethods(base, '_request')
+  checkPrivateMembers('Prisma', { '_originalClient._request': hasRequest })
+  if (!hasRequest) return undefined
+
+  return replaceMethod([base, '_request'], (values, original) => {
+    const { action, transaction } = values[0] as { readonly action: string; readonly transaction?: object }
+    const check = !transaction && PRISMA_READS.test(action) ? checks.replica : checks.primary
+    return check()?.then(() => original(...values)) ?? original(...values)
+  })
 }
 
 /** With the adapter for `pg`, Prisma writes `public` before each table, unless the model or the adapter names a schema. */
@@ -103,13 +149,16 @@ function prismaTablesOf({ _engineConfig: config }: PrismaClient): Parts['tables'
   )
 }
 
-function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Parts {
+function drizzleParts(where: string, db: Drizzle, checks: ClientChecks | undefined): Parts {
   const orm = drizzleOrm(where, db)
-  if (check && orm.checkout) checkBefore(orm.checkout, check)
-  const members = [
-    db.$primary ?? db,
-    ...((db as { readonly $replicas?: readonly Drizzle[] }).$replicas ?? []),
-  ]
+  const replicas = (db as { readonly $replicas?: readonly Drizzle[] }).$replicas ?? []
+  if (checks && orm.checkout) checkBefore(orm.checkout, checks.primary)
+  for (const replica of replicas) {
+    const checkout = checkoutOf(replica.$client)
+    if (checks && checkout) checkBefore(checkout, checks.replica)
+  }
+
+  const members = [db.$primary ?? db, ...replicas]
   for (const { $client } of members)
     if (isPgPool($client)) ignoreErrorEvents($client as unknown as EventEmitter)
   return {
@@ -120,7 +169,7 @@ function drizzleParts(where: string, db: Drizzle, check: Check | undefined): Par
   }
 }
 
-function typeOrmParts(where: string, source: DataSource, check: Check | undefined): Parts {
+function typeOrmParts(where: string, source: DataSource, checks: ClientChecks | undefined): Parts {
   const own = source as DataSource & {
     readonly driver: object
     readonly entityMetadatas: readonly {
@@ -136,7 +185,10 @@ function typeOrmParts(where: string, source: DataSource, check: Check | undefine
   checkPrivateMembers('TypeORM', {
     'driver.obtainMasterConnection': hasMethods(own.driver, 'obtainMasterConnection'),
   })
-  if (check) checkBefore([own.driver, 'obtainMasterConnection'], check)
+  if (checks) checkBefore([own.driver, 'obtainMasterConnection'], checks.primary)
+  if (checks && hasMethods(own.driver, 'obtainSlaveConnection'))
+    checkBefore([own.driver, 'obtainSlaveConnection'], checks.replica)
+
   const { cache, type } = source.options as {
     readonly type?: string
     readonly cache?: { readonly type?: string; readonly options?: unknown }

@@ -7,15 +7,12 @@ it.each([
 ])(
   'knows the default collation if the schema changes while it asks the sources (%s)',
   async (last, expected) => {
-    const sourceOf = (answer) => ({
-      control: {
-        async use() {
-          catalog.clear()
-          return answer
-        },
+    const cluster = {
+      async inspect(source) {
+        catalog.clear()
+        return ['binary', last][source]
       },
-    })
-    const cluster = { engine: { name: 'postgres' }, sources: ['binary', last].map(sourceOf) }
+    }
     const catalog = new CatalogCache(cluster, { sources: [], tables: new Map() }, 0)
     expect(await catalog.defaultCollation([0, 1])).toBe(expected)
   },

@@ -12,22 +12,31 @@ function database(url) {
     return new Promise(() => {})
   }
   const acquire = async () => ({
-    scalar: () => answer('position'),
-    query: () => answer({ rows: [['1']] }),
+    answer,
     release() {
       if (this.isLost) state.destroyed++
     },
   })
   const pool = new LazyPool({ openPool: async () => ({ acquire, close: async () => {} }) }, url, {}, () => {})
-  return Object.assign(state, { pool, control: pool })
+  const health = { suspect() {}, close: (pools) => Promise.all(pools.map((each) => each.close())) }
+  return Object.assign(state, { pool, control: pool, health })
 }
 
 async function start() {
   const time = new FakeWorld()
   const [primary, first, second] = ['primary', 'first', 'second'].map(database)
   const replicas = new Replicas(
-    { name: 'shop', writes: 0, control: primary.control },
-    { reached: () => ({}) },
+    {
+      name: 'shop',
+      writes: 0,
+      health: primary.health,
+      check: (read, signal) => primary.control.use(read, signal),
+    },
+    {
+      positionOf: (session) => session.answer('position'),
+      replayOf: (session) => session.answer({ history: 'history', hasReached: () => true }),
+      historyOf: () => 'history',
+    },
     [first, second],
     { maxLagMs: 1_000, connectTimeoutMs: 1_000 },
     { clock: time.clock, timers: time.timers, random: { uint32: () => 0 } },

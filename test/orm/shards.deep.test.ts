@@ -62,7 +62,8 @@ describe('shards() of Prisma', () => {
     const { two, ids } = await threeSources(made, 'prisma')
     const checks = []
     const { client } = await closing(openClient('prisma', two.ds0))
-    const checked = ownedClient('test', client, () => checks.shift()?.()).client
+    const check = () => checks.shift()?.()
+    const checked = ownedClient('test', client, { primary: check, replica: check }).client
     const batch = (itemIds, ...next) => {
       checks.splice(0, checks.length, ...next)
       return checked.$transaction(itemIds.map((itemId) => checked.item.create({ data: { itemId } })))

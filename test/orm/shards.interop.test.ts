@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { rebalance } from '../../src/dal/internal.ts'
 import { databases, failure } from '../dal/databases.ts'
+import { startRelay } from '../dal/relay.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { generatePrisma, load } from './clients.mjs'
 import { ITEM, TABLES, threeSources } from './shards.ts'
@@ -64,6 +65,76 @@ describe('shards() on PostgreSQL', () => {
       await (await open(sources, { client: (url) => client(url, 'shop') })).close()
     }
   })
+
+  it('refuses every path of a kept client with replicas after a rebalance', async () => {
+    const { PrismaPg } = load('@prisma/adapter-pg')
+    const { PrismaClient } = load(generatePrisma('postgres'))
+    const { DataSource } = load('typeorm')
+    const { drizzle } = load('drizzle-orm/node-postgres')
+    const { withReplicas } = load('drizzle-orm/pg-core')
+    const { open, two, three, ids } = await threeSources(made, 'prisma')
+
+    /** Like Prisma's extension for read replicas, it hands out two other clients, and answers reads itself. */
+    const prismaWithReplica = (connectionString) => {
+      const [primary, replica] = [0, 1].map(
+        () => new PrismaClient({ adapter: new PrismaPg({ connectionString }) }),
+      )
+      const $disconnect = () => Promise.all([primary.$disconnect(), replica.$disconnect()])
+      return primary.$extends({
+        client: { $primary: () => primary, $replica: () => replica, $disconnect },
+        query: { item: { findMany: ({ args }) => replica.item.findMany(args) } },
+      })
+    }
+    const keep = async (client) => (await open(two, { client })).clients.ds0
+    const prisma = await keep(prismaWithReplica)
+    const drizzled = await keep((url) => withReplicas(drizzle(url), [drizzle(url)]))
+    const typeorm = await keep((url) =>
+      new DataSource({ type: 'postgres', replication: { master: { url }, slaves: [{ url }] } }).initialize(),
+    )
+    const reads = [
+      () => prisma.item.findMany(),
+      () => prisma.$replica().item.findMany(),
+      () => drizzled.$replicas[0].execute('select 1'),
+      () => {
+        const runner = typeorm.createQueryRunner('slave')
+        return runner.query('select 1').finally(() => runner.release())
+      },
+    ]
+    for (const read of reads) await read()
+
+    await rebalance({ sources: three, tables: TABLES })
+    for (const use of [() => prisma.$primary().item.create({ data: { itemId: 3 } }), ...reads]) {
+      const error = await failure(use)
+      expect(error.code ?? error.cause.code).toBe('DAL_LAYOUT_MISMATCH')
+    }
+    expect(await ids()).toEqual([[], [], []])
+  })
+
+  it.each(['refuse', 'silence'])(
+    'starts without a source (%s), and opens its client when it is back',
+    async (fault) => {
+      const { open, two, helpers, ids } = await threeSources(made, 'typeorm')
+      await (await open()).close()
+      const relay = await startRelay(made, two.ds1)
+      relay[fault]()
+      const db = await open({ ...two, ds1: relay.url }, { connectTimeoutMs: 600_000 })
+      await helpers.insert(await db.of(3), 3)
+      expect(() => db.clients.ds1).toThrow('could not be opened')
+
+      relay.restore()
+      await expect.poll(() => db.of(7).then(Boolean)).toBe(true)
+      await helpers.insert(db.clients.ds1, 7)
+      expect(await ids()).toEqual([[3], [7], []])
+
+      // The statement never ends, so the pool of the client does not either.
+      if (fault === 'refuse') return
+      const dropped = relay.dropped('')
+      relay.silence()
+      db.each((client) => client.query('select 1')).catch(() => {})
+      await dropped
+      await db.close()
+    },
+  )
 
   it('a rebalance takes a restored check constraint for equal, but not another one', async () => {
     const check = (last) => `check (item_id between 1 and 9 and word in ('a', '${last}'))`

@@ -64,6 +64,10 @@ export interface EngineRules {
 
   // Column types
 
+  /** The type in `cast(x as …)` that gives a text. */
+  readonly textCastType: 'text' | 'char'
+  /** The width of the integer `max(x) + 1` in a result follows from the declared width of `x`. */
+  readonly derivesIntegerWidthFromColumns: boolean
   /** The type for text of any length, which is compared byte by byte. */
   readonly longTextType: string
   /**
@@ -123,6 +127,23 @@ export interface EngineRules {
   readonly commitsDdl: boolean
   /** Selects a row if the current schema has a table whose unquoted name is the parameter. */
   readonly tableExistsSql: string
+  /** `select current_schema()` gives the first schema of a search path. Without one, a database is its only schema. */
+  readonly hasSearchPath: boolean
+  /** A policy can hide rows from a session: `select row_security_active('t')`. */
+  readonly hasRowSecurity: boolean
+  /** `create table if not exists t (…)` fails if another session commits the same table meanwhile. */
+  readonly failsConcurrentCreate: boolean
+  /** Selects the offset of the session's time zone from UTC, in seconds. Undefined if the values of times do not depend on it. */
+  readonly utcOffsetSql: string | undefined
+  /** The fence of a rebalance waits for every open transaction that has used a table, so their layout needs no further check. */
+  readonly fenceWaitsForTransactions: boolean
+  /**
+   * The lock that Kysely's own adapter takes for a migration.
+   * - `none`: its driver has only one connection.
+   * - `advisory`: `pg_advisory_xact_lock`, whose waiter holds a snapshot.
+   * - `named`: a lock of the session, such as `get_lock`.
+   */
+  readonly kyselyMigrationLock: 'none' | 'advisory' | 'named'
 
   // Moving rows
 }

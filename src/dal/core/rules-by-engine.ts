@@ -29,6 +29,8 @@ const DEFAULTS: EngineRules = {
   tableOfRows: 'values',
 
   // Column types
+  textCastType: 'text',
+  derivesIntegerWidthFromColumns: false,
   longTextType: 'text',
   uuidMark: undefined,
   fillsTimestampsInSessionZone: false,
@@ -58,6 +60,12 @@ const DEFAULTS: EngineRules = {
   commitsDdl: false,
   tableExistsSql:
     'select 1 from information_schema.tables where table_schema = database() and table_name = ?',
+  hasSearchPath: false,
+  hasRowSecurity: false,
+  failsConcurrentCreate: false,
+  utcOffsetSql: undefined,
+  fenceWaitsForTransactions: false,
+  kyselyMigrationLock: 'named',
 
   // Moving rows
 }
@@ -93,6 +101,11 @@ const POSTGRES: EngineRules = {
 
   // Catalog and schema changes
   tableExistsSql: 'select 1 where to_regclass(quote_ident($1)) is not null',
+  hasSearchPath: true,
+  hasRowSecurity: true,
+  failsConcurrentCreate: true,
+  fenceWaitsForTransactions: true,
+  kyselyMigrationLock: 'advisory',
 
   // Moving rows
 }
@@ -113,6 +126,8 @@ const MYSQL: EngineRules = {
   tableOfRows: 'union',
 
   // Column types
+  textCastType: 'char',
+  derivesIntegerWidthFromColumns: true,
   longTextType: 'longtext character set utf8mb4 collate utf8mb4_bin',
   uuidMark: 'comment',
 
@@ -129,6 +144,7 @@ const MYSQL: EngineRules = {
 
   // Catalog and schema changes
   commitsDdl: true,
+  utcOffsetSql: 'select timestampdiff(second, utc_timestamp(), now())',
 
   // Moving rows
 }
@@ -159,6 +175,7 @@ const SQLITE: EngineRules = {
 
   // Catalog and schema changes
   tableExistsSql: 'select 1 from sqlite_schema where name = ?',
+  kyselyMigrationLock: 'none',
 
   // Moving rows
 }

@@ -1,6 +1,6 @@
 import { isPgDuplicateObject } from '../../engines/index.ts'
 import type { Statement } from '../compile/template.ts'
-import type { Node } from '../core/index.ts'
+import { type Node, rulesOf } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'
 import type { Session } from './session.ts'
 
@@ -13,7 +13,9 @@ export function createUnlessExists(
   node: Node,
   compile: (node: Node) => Statement,
 ): Promise<RawResult> | undefined {
-  if (!('ifNotExists' in node && node.ifNotExists) || session.engine.name !== 'postgres') return undefined
+  if (!('ifNotExists' in node && node.ifNotExists) || !rulesOf(session.engine.name).failsConcurrentCreate)
+    return undefined
+
   const create = (): Promise<RawResult> => session.query(compile(node))
   return (session.isInTransaction ? session.atomically(create) : create()).catch((error) =>
     error.code === 'DAL_UNIQUE_VIOLATION' || isPgDuplicateObject(error) ? create() : Promise.reject(error),

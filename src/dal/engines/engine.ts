@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { DatabaseIntrospector, DialectAdapter, Kysely } from 'kysely'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import type { Compile, Statement } from '../compile/template.ts'
@@ -11,6 +12,8 @@ export interface PoolOptions {
   readonly size: number
   readonly connectTimeoutMs: number
   readonly lockTimeoutMs: number | undefined
+  /** Receives the socket of each connection to a server, perhaps more than once. */
+  readonly onSocket?: (socket: Socket) => void
 }
 
 export interface Pool {
@@ -30,6 +33,8 @@ export interface Participant {
 /** The connections and the catalog of one kind of database. It loads without Kysely, which users of an ORM do not install. */
 export interface BaseEngine extends EngineSyntax {
   openPool(url: string, options: PoolOptions): Promise<Pool>
+  /** Opens a connection outside the pools and closes it, without a statement. Undefined if the engine has no server. */
+  handshake?(url: string, options: PoolOptions): Promise<void>
   /** Undefined if the engine cannot take part in distributed transactions, and so cannot be sharded. */
   readonly sharding?: ShardingSupport
   readonly replication?: ReplicationSupport
@@ -68,8 +73,20 @@ export interface ShardingSupport {
 }
 
 export interface ReplicationSupport {
-  /** Selects, on the primary, a position that includes every committed write. */
-  readonly positionSql: string
-  /** Selects, on a replica, 1 if it has applied the primary's writes up to that position. */
-  reached(position: string): Statement
+  /** Reads, on the primary, a position that includes every committed write. */
+  positionOf(session: Session): Promise<string>
+  /** Reads how far a replica has applied the log. Undefined if the server is no replica. */
+  replayOf(session: Session): Promise<Replay | undefined>
+  /** Names the history of a position. A failover starts a new one, which may lack the last writes of the old. */
+  historyOf(position: string): string
+}
+
+/** The progress of a replica. */
+export interface Replay {
+  /** The history that the replica follows, as `historyOf` names it. */
+  readonly history: string
+  /** Age of the last commit that it has applied, in ms. It compares the clocks of two machines. Undefined without a commit. */
+  readonly commitAgeMs: number | undefined
+  /** True if it has the writes up to this position that its history has kept. False for a text that is no position. */
+  hasReached(position: string): boolean
 }

@@ -1,3 +1,5 @@
+import type { EventEmitter } from 'node:events'
+import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { Semaphore } from '../../base/index.ts'
 import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
@@ -278,13 +280,18 @@ async function declaredKind(
   return kind === 'other' ? undefined : kind
 }
 
-async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeoutMs }: PoolOptions) {
+async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeoutMs, onSocket }: PoolOptions) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
   const settings = [`time_zone = '+00:00'`]
   if (lockTimeoutMs !== undefined)
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
-  return openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
+
+  const pool = await openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
+  const events = pool.pool as unknown as EventEmitter
+  // With optional TLS the pool already has a connection, so the event `connection` would miss one.
+  if (onSocket) events.on('acquire', ({ stream }: { readonly stream: Socket }) => onSocket(stream))
+  return pool
 }
 
 export const mysql: BaseEngine = {
@@ -308,6 +315,15 @@ export const mysql: BaseEngine = {
       },
       handle: pool,
       close: () => pool.end(),
+    }
+  },
+
+  async handshake(url, options) {
+    const pool = await openDriverPool(url, options)
+    try {
+      await pool.getConnection()
+    } finally {
+      pool.end().catch(() => {})
     }
   },
 

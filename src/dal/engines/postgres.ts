@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { types } from 'node:util'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../engines/index.ts'
@@ -6,6 +7,7 @@ import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueTy
 import type { BaseEngine, PoolOptions } from './engine.ts'
 import { LocalLockTimeout } from './postgres-lock-timeout.ts'
 import { AdvisoryLocks, type LockConnection } from './postgres-locks.ts'
+import { postgresReplication } from './postgres-replication.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
@@ -20,6 +22,7 @@ interface Result {
 
 interface Client {
   readonly processID: number
+  readonly connection: { readonly stream: Socket }
   query(config: object, values: readonly unknown[]): Promise<Result | Result[]>
   release(destroy: boolean): void
   on(event: 'error', listener: () => void): unknown
@@ -76,9 +79,6 @@ const DECLARED = `select coalesce(b.typname, t.typname), exists (select from pg_
 from pg_type t left join pg_type b on b.oid = t.typbasetype where t.oid = to_regtype($1)`
 const AFTER_TYPE =
   /\s(?:check|collate|compression|constraint|default|generated|not|null|primary|references|storage|unique)\b.*/is
-
-/** Names the server and the database, so that a replica of something else never counts as caught up. */
-const IDENTITY = `(select system_identifier from pg_control_system()) || '.' || (select oid from pg_database where datname = current_database())`
 
 /** Every value arrives as text, whatever parsers the application has registered. */
 const RAW_TYPES = { getTypeParser: () => keep }
@@ -167,6 +167,11 @@ class PostgresSession extends Session {
     return `select pg_${scope === 'session' ? 'terminate' : 'cancel'}_backend(${this.#client.processID})`
   }
 
+  override disconnect(): void {
+    this.isLost = true
+    this.#client.connection.stream.destroy()
+  }
+
   override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
     if (!isHeld) return this.#locks?.release(lock)
     const { url, options } = this.#state!
@@ -236,11 +241,12 @@ function parameterOf(value: unknown): unknown {
   return isNative ? value : jsonParameter(value)
 }
 
-async function openDriverPool(url: string, { size, connectTimeoutMs }: PoolOptions) {
+async function openDriverPool(url: string, { size, connectTimeoutMs, onSocket }: PoolOptions) {
   parserOf = (await loadPostgresParsers()) as typeof parserOf
   const pool = await openPostgresPool(url, { max: size, connectionTimeoutMillis: connectTimeoutMs })
   // The pool does not listen while a client is in use, and an error without a listener ends the process.
   pool.on('connect', (client) => (client as Client).on('error', () => {}))
+  pool.on('connect', (client) => onSocket?.((client as Client).connection.stream))
   return pool
 }
 
@@ -257,6 +263,16 @@ export const postgres: BaseEngine = {
       },
       handle: pool,
       close: () => pool.end(),
+    }
+  },
+
+  async handshake(url, options) {
+    const pool = await openDriverPool(url, options)
+    try {
+      const client = (await pool.connect()) as Client
+      client.release(true)
+    } finally {
+      void pool.end()
     }
   },
 
@@ -307,12 +323,5 @@ export const postgres: BaseEngine = {
     },
   },
 
-  replication: {
-    positionSql: `select ${IDENTITY} || '@' || pg_current_wal_lsn()`,
-    reached: (position) =>
-      statementOf(
-        `select (pg_is_in_recovery() and ${IDENTITY} = $1 and pg_last_wal_replay_lsn() >= $2::pg_lsn)::int`,
-        ...position.split('@', 2),
-      ),
-  },
+  replication: postgresReplication,
 }

@@ -73,6 +73,8 @@ export abstract class Session {
   setMigrationLock?(isHeld: boolean, lock?: SchemaLock): Promise<void>
   /** The statement with which another session cancels the running statement, or ends this session. */
   interruptSql?(scope: 'statement' | 'session'): string
+  /** Closes the connection without waiting for the server, so that its statement fails as after a lost connection. */
+  disconnect?(): void
 
   /** With `schemaVersion`, the statement only reads, and is worth preparing if it recurs until that number changes. */
   async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {

@@ -1,7 +1,7 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
-import { ConnectionHolder, invalidOption, isFenbuError } from '../../base/index.ts'
+import { ConnectionHolder, invalidOption } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
-import { dalError, type Flavor } from '../core/index.ts'
+import { dalError, type Flavor, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { decoded } from '../engines/values.ts'
@@ -10,7 +10,8 @@ import { JoinedTransaction } from './joined-transaction.ts'
 import { type Lender, LocalTransaction } from './local-transaction.ts'
 import { COMPILED, type Query } from './query.ts'
 import { rawControlOf } from './raw-control.ts'
-import type { Freshness } from './replicas.ts'
+import type { Freshness, ReplicaAnswer, Replicas } from './replicas.ts'
+import { isOutage } from './server-health.ts'
 import { RAW_CONTROL, settingOf } from './settings.ts'
 import type { Transaction } from './transaction.ts'
 import { type ColumnTypes, typedQuery } from './typed-query.ts'
@@ -96,43 +97,125 @@ export class Connection implements DatabaseConnection, Lender {
     return this.#interrupt('session')
   }
 
-  /** Runs `action` on a session of the source. A read that a replica fails to answer runs again on the primary. */
+  /** Runs `action` on a session of the source. If a replica may answer, `action` can run more than once. */
   async use<Result>(
     source: number,
     access: Access,
     action: (session: Session) => Promise<Result>,
   ): Promise<Result> {
-    const lease = await this.lease(source, access)
+    if (this.#replicasFor(source, access)) {
+      const { result, end } = await this.#hold(source, access, action)
+      end()
+      return result
+    }
+
+    const lease = await this.#lease(source, access)
     try {
       return await action(lease.session)
-    } catch (error) {
-      // A standby cancels a read that conflicts with the writes that it replays.
-      if (!lease.isReplica || !(lease.session.isLost || isFenbuError(error, 'DAL_DEADLOCK'))) throw error
     } finally {
       lease.end()
     }
-    return this.use(source, {}, action)
   }
 
-  /** A session of the source until `end` is called. */
-  async lease(source: number, { writes, freshness, isSticky }: Access): Promise<Lease> {
+  /** Starts a stream on a session of the source, and waits for its first rows. Until then, `start` can run more than once. */
+  async openStream(
+    source: number,
+    access: Access,
+    start: (session: Session) => AsyncGenerator<RawResult>,
+  ): Promise<OpenStream> {
+    const begin = async (session: Session): Promise<Pick<OpenStream, 'first' | 'rest'>> => {
+      const rest = start(session)
+      return { first: (await rest.next()).value, rest }
+    }
+    const { session, result, end } = await this.#hold(source, access, begin, ({ rest }) =>
+      rest.return(undefined),
+    )
+
+    const close = async (): Promise<void> => {
+      await Promise.allSettled([result.rest.return(undefined)])
+      end()
+    }
+    return { ...result, session, close }
+  }
+
+  /**
+   * Like `use`, but the caller keeps the session until it calls `end`. A read that a replica fails runs again on the primary,
+   * and one that finds the primary down gets a last attempt on a replica. `discard` ends a result that is not returned.
+   */
+  async #hold<Result>(
+    source: number,
+    access: Access,
+    action: (session: Session) => Promise<Result>,
+    discard?: (result: Result) => Promise<unknown>,
+  ): Promise<Held<Result>> {
+    const replicas = this.#replicasFor(source, access)
+    if (!replicas) return this.#holdPrimary(source, access, action)
+
+    // If the primary cannot confirm the layout, the replica does. It is asked after the read: it applies the record of a
+    // rebalance before any row moves, so a record that is still unchanged then was so for the read.
+    const readThenCheck = async (session: Session): Promise<Result> => {
+      const result = await action(session)
+      await this.#cluster.checkReplica(source, session).catch(async (error) => {
+        await discard?.(result).catch(() => {})
+        throw error
+      })
+      return result
+    }
+    const isConfirmed = await (this.#cluster.tryCheckLayout(source) ?? true)
+    const read = isConfirmed ? action : readThenCheck
+
+    const answer = await replicas.read(access.freshness!, read).catch(() => undefined)
+    if (answer) return heldOf(answer)
+
+    try {
+      return await this.#holdPrimary(source, access, action)
+    } catch (error) {
+      const last = isOutage(error) && (await replicas.readWithoutPrimary(access.freshness!, readThenCheck))
+      if (!last) throw error
+      return heldOf(last)
+    }
+  }
+
+  /** The replicas that may answer a statement. */
+  #replicasFor(source: number, { freshness }: Access): Replicas | undefined {
+    return freshness && !this.transaction && !this.#sticky[source]
+      ? this.#cluster.replicas[source]
+      : undefined
+  }
+
+  async #holdPrimary<Result>(
+    source: number,
+    access: Access,
+    action: (session: Session) => Promise<Result>,
+  ): Promise<Held<Result>> {
+    const lease = await this.#lease(source, access)
+    try {
+      return { ...lease, result: await action(lease.session) }
+    } catch (error) {
+      lease.end()
+      throw error
+    }
+  }
+
+  /** A session of the source's primary until `end` is called. */
+  async #lease(source: number, { writes, isSticky }: Access): Promise<Lease> {
     const { transaction } = this
     if (writes !== undefined && source !== 0) this.#checkNoRawTransaction(writes)
     if (writes !== undefined) transaction?.willWrite([source], writes)
-    const replicas =
-      freshness && !transaction && !this.#sticky[source] ? this.#cluster.replicas[source] : undefined
-    if (replicas) await this.#cluster.checkLayout(source)
-    const replica = replicas && (await replicas.acquire(freshness!))
+
     const isKept = isSticky === true || this.#streams > 0
-    const session =
-      replica ?? (await (transaction ? transaction.session(source) : this.borrow(source, isKept)))
+    const session = await (transaction ? transaction.session(source) : this.borrow(source, isKept))
+
     // A rebalance waits for every open transaction only on PostgreSQL. There, a check would also need a second server
     // connection of a pooler, which open transactions may have exhausted.
     const check =
-      transaction && session.engine.name !== 'postgres' ? this.#cluster.checkLayout(source) : undefined
+      transaction && !rulesOf(session.engine.name).fenceWaitsForTransactions
+        ? this.#cluster.checkLayout(source)
+        : undefined
     if (check) await check
-    if (isSticky && !replica && !(transaction instanceof JoinedTransaction)) this.#sticky[source] = session
-    const active = [replica ? -1 : source, session] as const
+
+    if (isSticky && !(transaction instanceof JoinedTransaction)) this.#sticky[source] = session
+    const active = [source, session] as const
     this.#active.push(active)
     const end = (): void => {
       this.#active = this.#active.filter((each) => each !== active)
@@ -140,7 +223,7 @@ export class Connection implements DatabaseConnection, Lender {
       if (writes !== undefined) this.#cluster.sources[source]!.writes++
       this.giveBack(source, session)
     }
-    return { session, isReplica: replica !== undefined, end }
+    return { session, end }
   }
 
   /** Runs the statements of `action`, which write to these sources, as one statement. */
@@ -186,12 +269,16 @@ export class Connection implements DatabaseConnection, Lender {
 
   async borrow(source: number, isKept: boolean): Promise<Session> {
     const { sources } = this.#cluster
+    // The check fails sooner than an attempt to connect, during which a transaction would hold its other sources.
+    if (sources[source]!.health.isOverdue) await this.#cluster.checkLayout(source)
+
     // A caller that keeps its session beyond one statement may wait for another source meanwhile, so it needs admission.
     const needsAdmission = isKept && sources.length > 1
     // The callback of a transaction may be waiting for a statement or a stream outside of it, which must not queue behind others.
     if (needsAdmission) this.#holder ??= new ConnectionHolder(undefined, this.transaction === undefined)
     const holder = needsAdmission ? this.#holder : undefined
     const session = this.#sticky[source] ?? (await sources[source]!.connections.acquire(holder))
+
     // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.
     const check = this.#cluster.checkLayout(source)
     if (check)
@@ -262,6 +349,9 @@ export class Connection implements DatabaseConnection, Lender {
   }
 
   async #newTransaction(settings: TransactionSettings, maySpanSources: boolean): Promise<Transaction> {
+    const refresh = maySpanSources ? this.#cluster.coordinator?.refresh() : undefined
+    if (refresh) await refresh
+
     const { transactions } = this.#cluster
     if (transactions && maySpanSources) return JoinedTransaction.begin(this.#cluster, transactions, settings)
     return new LocalTransaction(this.#cluster, this, settings)
@@ -270,7 +360,7 @@ export class Connection implements DatabaseConnection, Lender {
   /** A statement on a replica runs to its end. */
   async #interrupt(scope: 'statement' | 'session'): Promise<void> {
     for (const [source, session] of this.#active)
-      await this.#cluster.sources[source]?.control.use(async (control) => {
+      await this.#cluster.sources[source]!.control.use(async (control) => {
         // The session may have gone on to another caller's statement meanwhile.
         const isActive = this.#active.some(([, each]) => each === session)
         if (isActive && session.interruptSql) await control.query(statementOf(session.interruptSql(scope)))
@@ -278,8 +368,35 @@ export class Connection implements DatabaseConnection, Lender {
   }
 }
 
-export interface Lease {
+interface Lease {
   readonly session: Session
-  readonly isReplica: boolean
   end(): void
+}
+
+/** A result with the session that has produced it. */
+interface Held<Result> extends Lease {
+  readonly result: Result
+}
+
+/** A stream whose first rows have arrived. It holds its session until it is closed. */
+export interface OpenStream {
+  readonly first: RawResult
+  readonly rest: AsyncGenerator<RawResult>
+  readonly session: Session
+  /** Never fails: a session that could not end its stream does not return to the pool. */
+  close(): Promise<void>
+}
+
+/** Yields all results of a stream, and closes it. */
+export async function* resultsOf(stream: OpenStream): AsyncGenerator<RawResult> {
+  try {
+    yield stream.first
+    yield* stream.rest
+  } finally {
+    await stream.close()
+  }
+}
+
+function heldOf<Result>({ session, result }: ReplicaAnswer<Result>): Held<Result> {
+  return { session, result, end: () => session.release() }
 }

@@ -1,5 +1,5 @@
 import type { Kysely } from 'kysely'
-import type { Transaction } from '../../transaction/index.ts'
+import type { Transaction, Transactions } from '../../transaction/index.ts'
 import type { DatabaseGroup } from '../../transaction/internal.ts'
 import { dalError } from '../core/index.ts'
 import type { Cluster } from './cluster.ts'
@@ -23,9 +23,7 @@ export function databaseGroupOf(cluster: Cluster, db: Kysely<unknown>, isSharded
       return Promise.all(names.map(async (name, source) => [name, await cluster.handleOf(source)] as const))
     },
 
-    attach(transactions) {
-      if (!cluster.isBestEffort) cluster.transactions ??= transactions
-    },
+    attach: (transactions) => cluster.attach(transactions as Transactions),
 
     join: (tx, onCommit) => bind(cluster, db, tx, onCommit),
   }

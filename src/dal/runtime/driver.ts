@@ -18,8 +18,7 @@ export class DalDriver implements Driver {
   }
 
   async init(): Promise<void> {
-    this.#cluster.drivers++
-    this.#cluster.isDestroyed = false
+    this.#cluster.addDriver()
     try {
       await this.#router.open()
     } catch (error) {
@@ -27,8 +26,6 @@ export class DalDriver implements Driver {
       await this.#stop(false)
       throw error
     }
-    this.#cluster.isStarted = true
-    for (const replicas of this.#cluster.replicas) replicas?.start()
   }
 
   async acquireConnection(): Promise<DatabaseConnection> {
@@ -83,10 +80,8 @@ export class DalDriver implements Driver {
 
   /** `isFinal` is false after a failed start, which Kysely repeats with the next query. */
   async #stop(isFinal: boolean): Promise<void> {
-    this.#cluster.isStarted = false
     await this.#router.close()
-    this.#cluster.isDestroyed = --this.#cluster.drivers === 0 && isFinal
-    await this.#cluster.close()
+    await this.#cluster.removeDriver(isFinal)
   }
 
   async #savepoint(connection: Connection, what: SavepointCommand, name: string): Promise<void> {

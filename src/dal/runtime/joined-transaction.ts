@@ -15,12 +15,20 @@ type End = (commits: boolean) => Promise<void>
 export class JoinedTransaction extends Transaction {
   readonly #tx: OpenTransaction
   readonly #end: End | undefined
+  readonly #manager: Transactions | undefined
 
   /** Without `end`, the caller of `tx.use` ends the transaction. */
-  constructor(cluster: Cluster, tx: GlobalTransaction, settings: TransactionSettings = {}, end?: End) {
+  constructor(
+    cluster: Cluster,
+    tx: GlobalTransaction,
+    settings: TransactionSettings = {},
+    end?: End,
+    manager?: Transactions,
+  ) {
     super(cluster, settings)
     this.#tx = tx as OpenTransaction
     this.#end = end
+    this.#manager = manager
   }
 
   /**
@@ -44,7 +52,7 @@ export class JoinedTransaction extends Transaction {
             else rollBack(new Error('rolled back by the application'))
             return commits ? run : run.catch(() => {})
           }
-          resolve(new JoinedTransaction(cluster, tx, settings, end))
+          resolve(new JoinedTransaction(cluster, tx, settings, end, transactions))
         })
 
       const run: Promise<void> = transactions.run({ independent: true }, stayOpen)
@@ -57,12 +65,12 @@ export class JoinedTransaction extends Transaction {
     const { name, control, connections } = cluster.sources[source]!
     await cluster.checkLayout(source)
 
-    const handle = await cluster.handleOf(source)
+    const handle = await cluster.handleOf(source, this.#manager)
     const lent = await this.#tx.use(handle).catch((cause) => Promise.reject(this.#notJoined(name, cause)))
 
     const session = cluster.engine.sharding!.adopt(lent, name, await control.open())
     session.isInTransaction = true
-    if (!cluster.handles) connections.observe(session)
+    if (!cluster.coordinator?.usesApplicationPools) connections.observe(session)
     return session
   }
 
@@ -90,7 +98,7 @@ export class JoinedTransaction extends Transaction {
 
   /** An exhausted pool of this module has the same code with and without a coordinator. */
   #notJoined(name: string, cause: unknown): unknown {
-    if (this.cluster.handles || !isFenbuError(cause, 'TX_POOL_EXHAUSTED'))
+    if (this.cluster.coordinator?.usesApplicationPools || !isFenbuError(cause, 'TX_POOL_EXHAUSTED'))
       return this.explain(unavailable(name, cause), 'other')
 
     const message = `no connection to ${name}, whose poolSize is exhausted: ${cause.message}`

@@ -30,9 +30,12 @@ export class LocalTransaction extends Transaction {
     const all = [...new Set([...this.written, ...sources])]
     // In a read-only transaction, the database refuses the write with a more useful error.
     if (all.length > 1 && !this.cluster.isBestEffort && this.settings.accessMode !== 'read only')
-      throw dalError(
-        'DAL_CROSS_SOURCE_WRITE',
-        `the write to ${tables} would change ${this.namesOf(all)} together; give sharded() the option transactions, or accept crossSourceWrites: 'best-effort'`,
+      throw (
+        this.cluster.coordinator?.unavailable() ??
+        dalError(
+          'DAL_CROSS_SOURCE_WRITE',
+          `the write to ${tables} would change ${this.namesOf(all)} together; give sharded() the option transactions, or accept crossSourceWrites: 'best-effort'`,
+        )
       )
     super.willWrite(sources, tables)
   }

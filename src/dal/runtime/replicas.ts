@@ -1,9 +1,10 @@
-import { BackgroundTask, shownError, type TaskWorld } from '../../base/index.ts'
+import { BackgroundTask, shownError, type TaskWorld, TIMER_MS_MAX } from '../../base/index.ts'
 import { nodeTaskWorld } from '../../engines/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
-import type { ReplicationSupport } from '../engines/engine.ts'
+import type { Replay, ReplicationSupport } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
-import { CHECK_STATEMENTS_MS, type LazyPool, type Source } from './source.ts'
+import { CHECK_STATEMENTS_MS, type ServerHealth } from './server-health.ts'
+import type { LazyPool, Source } from './source.ts'
 
 /** The state of one replica, as its last check found it. */
 export interface ReplicaStatus {
@@ -29,26 +30,44 @@ interface Sample {
   readonly writes: number
 }
 
-interface Replica {
+/** A result from a replica, with the session that the caller must release. */
+export interface ReplicaAnswer<Result> {
+  readonly result: Result
+  readonly session: Session
+}
+
+/** The connections to one replica. */
+interface ReplicaServer {
   readonly url: string
+  readonly health: ServerHealth
   readonly pool: LazyPool
   readonly control: LazyPool
+}
+
+interface Replica extends ReplicaServer {
+  /** The sessions of reads that have no rows yet, and so can still be repeated on the primary. */
+  readonly waiting: Set<Session>
   /** The newest sample that it has applied. */
   applied?: Sample | undefined
   /** Newer samples, oldest first. */
   pending: Sample[]
+  /** Monotonic time of the last commit that it has applied, in ms. */
+  lastCommitAtMs?: number | undefined
   check?: BackgroundTask
-  /** Set if a read has lost its connection, or the last check has found no known position. */
+  /** Set if a read has got no connection, or the last check has found no position of the primary. */
   problem?: string | undefined
 }
 
 const CHECKS_PER_MAX_LAG = 4
-/** Longest time between two samples, also after failures, in ms. */
+/** Longest time between two samples or checks, also after failures, in ms. */
 const INTERVAL_MS_MAX = 1_000
 
 /**
- * Picks replicas for reads. A periodic check samples the primary's log position and asks each replica whether it has applied
- * that, so neither writes nor reads need an extra round trip, and no clocks of different machines are compared.
+ * Runs reads on the replicas of one source. A periodic check samples the primary's log position and asks each replica whether
+ * it has applied that, so neither writes nor reads need an extra round trip, and no clocks of different machines are compared.
+ *
+ * A sample stays valid for `maxLagMs`, also if the primary goes down. Only a process that has never reached the primary has no
+ * sample. It takes the age of a replica's last commit as the lag, which is an upper bound if the two clocks agree.
  */
 export class Replicas {
   readonly #source: Source
@@ -58,20 +77,24 @@ export class Replicas {
   readonly #timeoutMs: number
   readonly #world: TaskWorld
   #sampling: BackgroundTask | undefined
+  /** The history of the newest sample. Undefined until the primary has answered. */
+  #history: string | undefined
+  /** Resolves when each replica has been checked once. */
+  #firstChecks: Promise<unknown> | undefined
   #next = 0
 
   constructor(
     source: Source,
     replication: ReplicationSupport,
-    replicas: readonly Pick<Replica, 'url' | 'pool' | 'control'>[],
+    servers: readonly ReplicaServer[],
     { maxLagMs, connectTimeoutMs }: { readonly maxLagMs: number; readonly connectTimeoutMs: number },
     world: TaskWorld = nodeTaskWorld,
   ) {
     this.#source = source
     this.#replication = replication
-    this.#replicas = replicas.map((replica) => ({ ...replica, pending: [] }))
+    this.#replicas = servers.map((server) => ({ ...server, waiting: new Set(), pending: [] }))
     this.#maxLagMs = maxLagMs
-    this.#timeoutMs = connectTimeoutMs + CHECK_STATEMENTS_MS
+    this.#timeoutMs = Math.min(connectTimeoutMs + CHECK_STATEMENTS_MS, TIMER_MS_MAX)
     this.#world = world
   }
 
@@ -79,13 +102,22 @@ export class Replicas {
     if (this.#sampling) return
     const gapMs = Math.min(this.#maxLagMs / CHECKS_PER_MAX_LAG, INTERVAL_MS_MAX)
     const limits = { timeoutMs: this.#timeoutMs, backoffMs: gapMs, backoffMsMax: INTERVAL_MS_MAX }
-    // A task for each replica, so that a silent one does not delay the others.
-    for (const replica of this.#replicas)
-      replica.check = new BackgroundTask(this.#world, {
-        ...limits,
-        run: (signal) => this.#check(replica, signal),
-        reporter: new TaskLog(`lag check of the replica ${replica.url}`),
-      })
+
+    // A task for each replica, so that a silent one does not delay the others. Each sample brings the next run forward.
+    const firstChecks = this.#replicas.map(
+      (replica) =>
+        new Promise<void>((onChecked) => {
+          replica.check = new BackgroundTask(this.#world, {
+            ...limits,
+            run: (signal) => this.#check(replica, signal).finally(onChecked),
+            intervalMs: INTERVAL_MS_MAX,
+            reporter: new TaskLog(`lag check of the replica ${replica.url}`),
+          })
+          replica.check.wake()
+        }),
+    )
+    this.#firstChecks = Promise.all(firstChecks)
+
     this.#sampling = new BackgroundTask(this.#world, {
       ...limits,
       run: (signal) => this.#sample(signal),
@@ -97,85 +129,150 @@ export class Replicas {
   }
 
   get status(): ReplicaStatus[] {
-    return this.#replicas.map((replica) => ({
-      source: this.#source.name,
-      url: replica.url,
-      isAvailable: this.#canServe(replica, 'any'),
-      isCurrent: this.#canServe(replica, 'own-writes'),
-      lagMs: replica.applied && Math.round(this.#world.clock.monotonicMs() - replica.applied.atMs),
-      problem: this.#problemOf(replica),
-    }))
+    return this.#replicas.map((replica) => {
+      const state = this.#stateOf(replica, this.#isPrimaryDown)
+      return {
+        source: this.#source.name,
+        url: replica.url,
+        isAvailable: this.#canServe(replica, 'any', this.#isPrimaryDown),
+        isCurrent: this.#canServe(replica, 'own-writes', this.#isPrimaryDown),
+        lagMs: state && Math.round(this.#world.clock.monotonicMs() - state.atMs),
+        problem: this.#problemOf(replica),
+      }
+    })
   }
 
-  async position(signal?: AbortSignal): Promise<string> {
-    const { positionSql } = this.#replication
-    return String(await this.#source.control.use((session) => session.scalar(positionSql), signal))
+  position(signal?: AbortSignal): Promise<string> {
+    return this.#source.check((session) => this.#replication.positionOf(session), signal)
   }
 
-  /** A session on the next replica that is fresh enough; undefined if the primary must answer. */
-  async acquire(freshness: Freshness): Promise<Session | undefined> {
-    const fit = this.#replicas.filter((replica) => this.#canServe(replica, freshness))
+  /** Runs `action` on the next replica that is fresh enough, and fails if that does. Undefined if there is none. */
+  async read<Result>(
+    freshness: Freshness,
+    action: (session: Session) => Promise<Result>,
+    isPrimaryDown: boolean = this.#isPrimaryDown,
+  ): Promise<ReplicaAnswer<Result> | undefined> {
+    const fit = this.#replicas.filter((replica) => this.#canServe(replica, freshness, isPrimaryDown))
     const replica = fit[this.#next++ % fit.length]
     if (!replica) return undefined
-    let session: Session | undefined
+
+    let session: Session
     try {
       session = await replica.pool.acquire()
-      if (typeof freshness === 'string' || (await this.#hasReached(session, freshness.position)))
-        return session
     } catch (error) {
-      if (!session || session.isLost) replica.problem = shownError(error)
+      replica.problem = shownError(error)
+      throw error
     }
-    session?.release()
-    return undefined
+
+    let answer: ReplicaAnswer<Result> | undefined
+    replica.waiting.add(session)
+    try {
+      const isFresh =
+        typeof freshness === 'string' ||
+        (await this.#replication.replayOf(session))?.hasReached(freshness.position)
+      if (isFresh) answer = { session, result: await action(session) }
+      return answer
+    } finally {
+      replica.waiting.delete(session)
+      if (!answer) session.release()
+    }
+  }
+
+  /** Like `read`, after the primary has failed. In a process that has just started, it waits until a replica is checked. */
+  async readWithoutPrimary<Result>(
+    freshness: Freshness,
+    action: (session: Session) => Promise<Result>,
+  ): Promise<ReplicaAnswer<Result> | undefined> {
+    if (!this.#replicas.some((replica) => this.#canServe(replica, freshness, true))) await this.#firstChecks
+    return this.read(freshness, action, true)
   }
 
   async close(): Promise<void> {
     void this.#sampling?.stop()
     this.#sampling = undefined
     for (const { check } of this.#replicas) void check?.stop()
-    await Promise.all(this.#replicas.flatMap(({ pool, control }) => [pool.close(), control.close()]))
+
+    await Promise.all(this.#replicas.map(({ health, pool, control }) => health.close([pool, control])))
   }
 
-  #problemOf({ check, problem }: Replica): string | undefined {
+  get #isPrimaryDown(): boolean {
+    return this.#sampling?.problem !== undefined || this.#source.health.isOverdue
+  }
+
+  #problemOf(replica: Replica): string | undefined {
+    if (replica.check?.problem !== undefined) return shownError(replica.check.problem)
+    if (replica.problem !== undefined) return replica.problem
+
     const ofSampling = this.#sampling?.problem
-    if (ofSampling !== undefined) return `its lag is unknown: ${shownError(ofSampling)}`
-    return check?.problem === undefined ? problem : shownError(check.problem)
+    if (ofSampling === undefined || this.#canServe(replica, 'any', true)) return undefined
+    return `its lag is unknown: ${shownError(ofSampling)}`
   }
 
-  #canServe(replica: Replica, freshness: Freshness): boolean {
-    const { applied } = replica
-    if (!applied || this.#world.clock.monotonicMs() - applied.atMs > this.#maxLagMs) return false
-    if (this.#problemOf(replica) !== undefined) return false
-    return freshness !== 'own-writes' || applied.writes === this.#source.writes
+  /** The newest state of the primary that the replica is known to have. */
+  #stateOf(replica: Replica, isPrimaryDown: boolean): Omit<Sample, 'position'> | undefined {
+    if (this.#history !== undefined) return replica.applied
+    const { lastCommitAtMs } = replica
+    return isPrimaryDown && lastCommitAtMs !== undefined ? { atMs: lastCommitAtMs, writes: 0 } : undefined
+  }
+
+  #canServe(replica: Replica, freshness: Freshness, isPrimaryDown: boolean): boolean {
+    if (replica.problem !== undefined || replica.check?.problem !== undefined) return false
+
+    const state = this.#stateOf(replica, isPrimaryDown)
+    if (!state || this.#world.clock.monotonicMs() - state.atMs > this.#maxLagMs) return false
+    return freshness !== 'own-writes' || state.writes === this.#source.writes
   }
 
   async #sample(signal: AbortSignal): Promise<void> {
     const before = { atMs: this.#world.clock.monotonicMs(), writes: this.#source.writes }
     const newest = { ...before, position: await this.position(signal) }
+
+    // After a failover, the earlier samples may stand for writes that the new primary never had.
+    const history = this.#replication.historyOf(newest.position)
+    const isNewHistory = history !== this.#history
+    this.#history = history
+
     for (const replica of this.#replicas) {
-      replica.pending = [
-        ...replica.pending.filter(({ atMs }) => newest.atMs - atMs <= this.#maxLagMs),
-        newest,
-      ]
+      if (isNewHistory) replica.applied = undefined
+      const kept = replica.pending.filter(({ atMs }) => !isNewHistory && newest.atMs - atMs <= this.#maxLagMs)
+      replica.pending = [...kept, newest]
       replica.check!.schedule(0)
     }
   }
 
   async #check(replica: Replica, signal: AbortSignal): Promise<void> {
-    await replica.control.use(async (session) => {
-      for (const sample of replica.pending.toReversed()) {
-        if (!(await this.#hasReached(session, sample.position))) continue
-        replica.applied = sample
-        replica.pending = replica.pending.filter(({ atMs }) => atMs > sample.atMs)
-        return
-      }
-    }, signal)
-    replica.problem = replica.applied
-      ? undefined
-      : 'it has not reached any position of the primary; check that it replicates that'
+    const startMs = this.#world.clock.monotonicMs()
+    const replay = await replica.control
+      .use((session) => this.#replication.replayOf(session), signal)
+      .catch((error) => {
+        if (this.#sampling) this.#endLostReads(replica, signal.aborted)
+        throw error
+      })
+
+    replica.lastCommitAtMs = replay?.commitAgeMs === undefined ? undefined : startMs - replay.commitAgeMs
+    const isOnHistory = replay !== undefined && replay.history === this.#history
+    const reached = isOnHistory && replica.pending.findLast(({ position }) => replay.hasReached(position))
+    if (reached) {
+      replica.applied = reached
+      replica.pending = replica.pending.filter(({ atMs }) => atMs > reached.atMs)
+    }
+
+    const isKnown = replica.applied !== undefined || this.#history === undefined
+    replica.problem = isKnown ? undefined : this.#whyBehind(replay)
   }
 
-  async #hasReached(session: Session, position: string): Promise<boolean> {
-    return (await session.query(this.#replication.reached(position))).rows[0]?.[0] === '1'
+  /**
+   * A failed check alone does not end a read: the replica may only have refused one more connection. A check without an answer
+   * ends the reads that the primary can repeat. A stream that has delivered rows ends only if the whole server is silent.
+   */
+  #endLostReads(replica: Replica, isUnanswered: boolean): void {
+    if (isUnanswered) for (const session of replica.waiting) session.disconnect?.()
+    replica.health.suspect()
+  }
+
+  #whyBehind(replay: Replay | undefined): string {
+    if (replay === undefined || replay.history === this.#history)
+      return 'it has not reached any position of the primary; check that it replicates that'
+    return `it is on ${replay.history}, and the primary on ${this.#history}; check that it replicates that. Without pg_read_all_stats, the role sees a new timeline only after the replica's next restartpoint`
   }
 }

@@ -3,7 +3,7 @@ import { type ColumnInfo, isPlainRead } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
-import type { Access, Connection, Router } from './connection.ts'
+import { type Access, type Connection, type Router, resultsOf } from './connection.ts'
 import { COMPILED, freshnessOf, type Query } from './query.ts'
 
 /** Sends every statement to the only source, or to one of its replicas. */
@@ -41,12 +41,8 @@ export class SingleRouter implements Router {
   }
 
   async *stream(connection: Connection, query: Query, rows: number): AsyncGenerator<RawResult> {
-    const { session, end } = await connection.lease(0, this.#accessOf(query))
-    try {
-      yield* session.stream(query, rows)
-    } finally {
-      end()
-    }
+    const start = (session: Session): AsyncGenerator<RawResult> => session.stream(query, rows)
+    yield* resultsOf(await connection.openStream(0, this.#accessOf(query), start))
   }
 
   #accessOf(query: Query): Access {

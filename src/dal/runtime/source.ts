@@ -1,13 +1,10 @@
-import { abortable, isFenbuError, runWithTimeout, shownError, TIMER_MS_MAX } from '../../base/index.ts'
-import { peerTimers } from '../../engines/index.ts'
+import { abortable, isFenbuError, shownError } from '../../base/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
+import { ServerHealth } from './server-health.ts'
 import { SourceConnections } from './source-connections.ts'
-
-/** Time for the statements of a check, in ms. Its deadline also includes `connectTimeoutMs`. */
-export const CHECK_STATEMENTS_MS = 5_000
 
 /** A pool that is opened on first use, and again after it was closed. */
 export class LazyPool {
@@ -62,8 +59,9 @@ export class LazyPool {
   async close(): Promise<void> {
     const opening = this.#opening
     this.#opening = undefined
-    await (await opening?.catch(() => undefined))?.close()
-    this.#pool = undefined
+    const pool = await opening?.catch(() => undefined)
+    if (this.#pool === pool) this.#pool = undefined
+    await pool?.close()
   }
 }
 
@@ -77,13 +75,15 @@ export class Source {
   readonly connections: SourceConnections
   /** For the layout, the catalog and health checks, which must not wait for connections that transactions hold. */
   readonly control: LazyPool
+  readonly health: ServerHealth
   /** Counts the writes that this process has committed. */
   writes = 0
   readonly #openParticipant: () => Promise<Participant>
-  readonly #checkTimeoutMs: number
   #participant: Promise<Participant> | undefined
 
-  constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
+  constructor(engine: BaseEngine, url: string, given: PoolOptions, checkOpen: () => void) {
+    this.health = new ServerHealth(engine, url, given)
+    const options = this.health.poolOptions
     this.name = options.label
     this.url = url
     // `connections` enforces `poolSize`, and may raise it to twice as many for a pool that it shares with a coordinator.
@@ -91,7 +91,6 @@ export class Source {
     this.pool = new LazyPool(engine, url, { ...options, size }, checkOpen)
     this.connections = new SourceConnections(this.pool, options)
     this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)
-    this.#checkTimeoutMs = Math.min(options.connectTimeoutMs + CHECK_STATEMENTS_MS, TIMER_MS_MAX)
     this.#openParticipant = async () => {
       checkOpen()
       return (await engine.sharding!.openParticipant?.(url)) ?? this.#sharePool()
@@ -102,14 +101,8 @@ export class Source {
    * Reads the layout or the catalog over a control connection. All statements for this source may be waiting for the result, so
    * a connection that does not answer in time is destroyed, and the check fails with `DAL_UNAVAILABLE`.
    */
-  check<Result>(read: (session: Session) => Promise<Result>): Promise<Result> {
-    const timeoutMs = this.#checkTimeoutMs
-    const timedOut = (): Error =>
-      dalError(
-        'DAL_UNAVAILABLE',
-        `${this.name} has not answered a check of its layout or schema within ${timeoutMs} ms; check that it is running, and retry`,
-      )
-    return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) => this.control.use(read, signal))
+  check<Result>(read: (session: Session) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    return this.health.check((limit) => this.control.use(read, limit), signal)
   }
 
   /** The database for `fenbu/transaction`. */
@@ -124,7 +117,7 @@ export class Source {
   async close(): Promise<void> {
     const participant = await this.#participant?.catch(() => undefined)
     this.#participant = undefined
-    await Promise.all([this.pool.close(), this.control.close(), participant?.close()])
+    await this.health.close([this.pool, this.control, participant])
   }
 
   async #sharePool(): Promise<Participant> {

@@ -1,7 +1,7 @@
 import type { RootOperationNode } from 'kysely'
 import { needsColumnTypes, type TypedColumn, tablesOf, withColumnTypes } from '../compile/by-column-type.ts'
 import { withUuidMarks } from '../compile/uuid-marks.ts'
-import { ast, type Node } from '../core/index.ts'
+import { ast, type Node, rulesOf } from '../core/index.ts'
 import type { Engine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import { COMPILED, type Query } from './query.ts'
@@ -45,6 +45,7 @@ async function recompiled<Connection>(
     original.parameters.every((value, at) => Object.is(value, query.parameters[at]))
   // The application has edited the compiled query, so its tree no longer describes it.
   if (!isUnchanged) return query
+
   const node = (await typedNode(query, engine, router, connection)) as RootOperationNode
   const template = engine.compile(node, { sharded: router.sharded })
   const { sql, parameters } = template
@@ -67,13 +68,14 @@ async function typedNode<Connection>(
 ): Promise<Node> {
   const root = query.query
   const names = tablesOf(root)
-  if (ast.isDdl(root) && engine.name !== 'postgres') {
+  if (ast.isDdl(root) && rulesOf(engine.name).uuidMark !== undefined) {
     // A column in lower case would miss the capitals of an unmarked one in joins and foreign keys.
     const hasUnmarked = await router.inSourcesOf(connection, query, names[0] ?? '', (session) =>
       session.scalar(engine.sharding!.unmarkedUuidSql!),
     )
     return hasUnmarked.some(Boolean) ? root : withUuidMarks(engine.name, root)
   }
+
   const tables = new Map<string, readonly TypedColumn[]>()
   for (const name of names) tables.set(name, await router.columnsOf(connection, query, name))
   return withColumnTypes(root, tables)

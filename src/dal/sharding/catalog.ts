@@ -1,13 +1,14 @@
-import { isFenbuError } from '../../base/index.ts'
 import {
   actualName,
   type Catalog,
   type ColumnInfo,
   type DefaultCollation,
   type Layout,
+  type Shard,
   type Table,
 } from '../core/index.ts'
 import type { Cluster } from '../runtime/cluster.ts'
+import { isOutage } from '../runtime/server-health.ts'
 import { StarColumns } from './result-columns.ts'
 import { SchemaWatch } from './schema-watch.ts'
 
@@ -70,11 +71,15 @@ export class CatalogCache {
   async reload(tables: readonly Table[]): Promise<void> {
     for (const table of tables) {
       if (!this.#layout.tables.has(table.name)) continue
-      let [columns, version]: [ColumnInfo[], number?] = [[]]
+
+      // A change that is noticed during the read may have come after it.
+      let columns: ColumnInfo[] = []
+      let version: number | undefined
       while (version !== this.#version) {
         version = this.#version
         columns = await this.#columnsOf(table)
       }
+
       const known = [...(this.#tables.get(table.name)?.values() ?? [])]
       if (columns.length === 0) this.#tables.delete(table.name)
       else if (JSON.stringify(known) !== JSON.stringify(columns))
@@ -104,28 +109,31 @@ export class CatalogCache {
   async defaultCollation(sources: readonly number[]): Promise<DefaultCollation> {
     const found = new Set<string>()
     for (const source of sources) {
-      const { control } = this.#cluster.sources[source]!
       // Each answer is used at once, because a schema change clears the cache.
-      this.#collations[source] ??= String(await control.use((session) => session.scalar(COLLATION)))
+      this.#collations[source] ??= String(
+        await this.#cluster.inspect(source, (session) => session.scalar(COLLATION)),
+      )
       found.add(this.#collations[source])
     }
     return found.size > 1 ? 'mixed' : found.has('binary') ? 'binary' : 'shared'
   }
 
-  /** Asks the next source if one is down. */
+  /** Asks the next source if one is down, and an overdue source last. */
   async #columnsOf(table: Table): Promise<ColumnInfo[]> {
     const { engine, sources } = this.#cluster
+    const rankOf = ({ source }: Shard): number => Number(sources[source]!.health.isOverdue)
     const shards = this.#layout
       .shardsOf(table)
       .filter((shard, at, all) => all.findIndex(({ source }) => source === shard.source) === at)
+      .sort((a, b) => rankOf(a) - rankOf(b))
+
     for (const shard of shards) {
       try {
-        return await sources[shard.source]!.check((session) =>
+        return await this.#cluster.inspect(shard.source, (session) =>
           engine.sharding!.columnsOf(session, actualName(table.name, shard)),
         )
       } catch (error) {
-        const isDown = isFenbuError(error, 'DAL_UNAVAILABLE') || isFenbuError(error, 'DAL_CONNECTION_LOST')
-        if (!isDown || shard === shards.at(-1)) throw error
+        if (!isOutage(error) || shard === shards.at(-1)) throw error
       }
     }
     return []

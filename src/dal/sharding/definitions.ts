@@ -1,6 +1,6 @@
 // Reads what the databases hold about their schemas now. No query here waits for a lock on a table.
-import { statementOf } from '../compile/template.ts'
-import type { Definition, SchemaObject } from '../core/index.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import type { Definition, Flavor, SchemaObject } from '../core/index.ts'
 import { quoted, type Session } from '../engines/session.ts'
 
 /** With a relation as its second argument, `pg_get_expr` would lock it. A default refers to no column. */
@@ -25,25 +25,28 @@ const SQLITE = `select 'object' as part, '' as definition from sqlite_schema whe
 union all select 'column ' || name, type from pragma_table_xinfo(?1)
 union all select 'name ' || name, '' from pragma_index_list(?1)`
 
+/** By engine, the statements that list the parts of an object. */
+const STATEMENTS: Readonly<Record<Flavor, (object: SchemaObject) => Statement[]>> = {
+  postgres({ kind, schema, name }) {
+    const path = (schema === undefined ? [name] : [schema, name]).map((each) => quoted('postgres', each))
+    const lookup = kind === 'schema' ? 'to_regnamespace' : 'to_regtype'
+    const sql = kind === 'relation' ? POSTGRES : `select 'object', '' where ${lookup}($1) is not null`
+    return [statementOf(sql, path.join('.'))]
+  },
+  mysql: ({ kind, schema, name }) =>
+    kind === 'schema'
+      ? [statementOf(`select 'object', '' from information_schema.schemata where schema_name = ?`, name)]
+      : MYSQL.map((sql) => statementOf(sql, schema ?? null, name)),
+  sqlite: ({ name }) => [statementOf(SQLITE, name)],
+}
+
 /** The parts of an object under their actual names; empty if it does not exist. */
 export async function readDefinition(session: Session, object: SchemaObject): Promise<Definition> {
   const definition: Record<string, string> = {}
-  for (const statement of statementsFor(session, object))
+  for (const statement of STATEMENTS[session.engine.name as Flavor](object))
     for (const row of (await session.query(statement)).rows) {
       const [part, text] = row.map((each) => String(each instanceof Uint8Array ? Buffer.from(each) : each))
       definition[part!] = text!
     }
   return definition
-}
-
-function statementsFor({ engine }: Session, { kind, schema, name }: SchemaObject) {
-  if (engine.name === 'sqlite') return [statementOf(SQLITE, name)]
-  if (engine.name === 'mysql')
-    return kind === 'schema'
-      ? [statementOf(`select 'object', '' from information_schema.schemata where schema_name = ?`, name)]
-      : MYSQL.map((sql) => statementOf(sql, schema ?? null, name))
-  const path = (schema === undefined ? [name] : [schema, name]).map((each) => quoted('postgres', each))
-  const lookup = kind === 'schema' ? 'to_regnamespace' : 'to_regtype'
-  const sql = kind === 'relation' ? POSTGRES : `select 'object', '' where ${lookup}($1) is not null`
-  return [statementOf(sql, path.join('.'))]
 }

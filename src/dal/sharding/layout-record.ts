@@ -5,6 +5,7 @@ import { ast, dalError, type Layout, specOf, type TableSpec } from '../core/inde
 import type { BaseEngine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
+import { isOutage } from '../runtime/server-health.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 
 const { raw, value } = ast
@@ -93,21 +94,19 @@ export class LayoutGuard {
     this.#wanted = describeLayout(layout)
   }
 
-  /** A source that is down is checked when it is first used, unless something must be recorded. */
+  /** A source that is down or overdue is checked when it is first used, unless something must be recorded. */
   async open(): Promise<void> {
-    const { sources } = this.#cluster
-    const results = await Promise.allSettled(sources.map((source) => source.check(readRecord)))
-    const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
-    const records = results.map((result) => (result.status === 'fulfilled' ? result.value : null))
-    this.#id = records.find((record) => record)?.id
-    for (const [source, record] of records.entries()) if (record) this.#compare(source, record)
-    const isComplete = records.every((record) => record === null || (record && this.#isComplete(record)))
-    if (
-      failures.length > 0 &&
-      (!isComplete || !this.#id || !failures.every((error) => isFenbuError(error, 'DAL_UNAVAILABLE')))
-    )
-      throw failures[0]
-    if (!isComplete) await this.#record()
+    const reads: Promise<LayoutRecord | undefined>[] = []
+    const answers = await this.#cluster.askAll((_, source) => {
+      reads[source] = this.#cluster.inspect(source, readRecord)
+      return reads[source]
+    })
+    if (this.#isRecorded(answers)) return
+
+    // Recording needs every source, so a slow one gets its full time.
+    if (this.#isRecorded(await Promise.allSettled(reads))) return
+    await Promise.all(reads)
+    await this.#record()
   }
 
   check(source: number): Promise<void> | undefined {
@@ -137,6 +136,19 @@ export class LayoutGuard {
     this.#checkedAtMs[source] = startMs
   }
 
+  /** Compares the records that were read. True if there is one, and all have the whole layout. */
+  #isRecorded(answers: readonly PromiseSettledResult<LayoutRecord | undefined>[]): boolean {
+    const records = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
+    this.#id = records.find((record) => record)?.id
+
+    for (const [source, answer] of answers.entries())
+      if (answer.status === 'fulfilled' && answer.value) this.#compare(source, answer.value)
+    for (const answer of answers)
+      if (answer.status === 'rejected' && !isOutage(answer.reason)) throw answer.reason
+
+    return records.length > 0 && records.every((record) => record && this.#isComplete(record))
+  }
+
   #isComplete({ state, tables }: LayoutRecord): boolean {
     return state === 'ready' && Object.keys(this.#wanted.tables).every((name) => Object.hasOwn(tables, name))
   }
@@ -148,8 +160,10 @@ export class LayoutGuard {
     const read = (source: number) => sources[source]!.control.use(readRecord)
     // Another process may have started meanwhile.
     if (!records[0] && records.some(Boolean) && !(await read(0))) this.#refuseEmpty(0)
+
     for (const name of Object.keys(this.#wanted.tables))
       if (!records.some((record) => record?.tables[name])) await this.#checkNew(name)
+
     const first = await this.#ensure(0, {
       version: this.#version,
       id: randomUUID(),
@@ -210,6 +224,7 @@ export class LayoutGuard {
         'DAL_REBALANCING',
         `${name} is being rebalanced (${Object.keys(record.tables).join(', ')}); wait for fenbu dal rebalance, or run it again${record.state === 'copying' ? ', to resume or with --abort' : ''}`,
       )
+
     if (record.sources.join() !== sources.join())
       throw mismatch(
         `the sources are configured as ${sources.join(', ')}, but ${name} has recorded ${record.sources.join(', ')}; use those, or add a source with fenbu dal rebalance`,
@@ -218,6 +233,7 @@ export class LayoutGuard {
       throw mismatch(`the URL of ${name} leads to the database of ${record.source}; correct the URL`)
     if (record.id !== this.#id)
       throw mismatch(`${name} belongs to another set of shards than the other sources; correct the URLs`)
+
     for (const [table, spec] of Object.entries(record.tables)) {
       if (!Object.hasOwn(tables, table)) this.unconfigured.add(table)
       else if (JSON.stringify(tables[table]) !== JSON.stringify(spec))

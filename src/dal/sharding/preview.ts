@@ -35,18 +35,18 @@ export async function previewOn(router: ShardRouter, given: Query): Promise<Prev
       .map((shard) => entry(shard.source, tablesOf(shard), renderChange(change, shard)))
     return { route: 'ddl', statements, merge: [] }
   }
-  const planned = await router.plan(query)
+  const planned = await router.planner.plan(query)
   const { plan, analysis } = planned
   const tablesOf = (suffixOf: (table: string) => string): string[] =>
     analysis.tables.map(({ name, type }) => (type === 'sharded' ? `${name}_${suffixOf(name)}` : name))
   if (plan.type !== 'merge') {
     const units = plan.type === 'single' ? [plan.unit] : plan.units
     const statements = units.map((unit) =>
-      entry(unit.source, tablesOf(unit.suffixOf), router.statementOf(planned, unit)),
+      entry(unit.source, tablesOf(unit.suffixOf), router.planner.statementOf(planned, unit)),
     )
     return { route: plan.type, statements, merge: [] }
   }
-  const statements = [...router.mergeStatements(plan)].map(([source, statement]) => {
+  const statements = [...router.merges.statementsOf(plan)].map(([source, statement]) => {
     const tables = plan.shards.flatMap((shard) =>
       shard.source === source ? tablesOf(() => shard.suffix) : [],
     )

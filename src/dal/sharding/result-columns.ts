@@ -78,7 +78,7 @@ export async function checkEnums(
     const sql = `select column_type from information_schema.columns
   where table_schema = database() and column_name = ? and table_name in (${shards.map(() => '?')})`
     const statement = statementOf(sql, column.name, ...shards.map((shard) => actualName(table, shard)))
-    const { rows } = await sources[source]!.control.use((session) => session.query(statement))
+    const { rows } = await sources[source]!.check((session) => session.query(statement))
     if (rows.some(([type]) => String(Buffer.from(type as string)) !== column.type))
       throw schemaChanging(table, `disagree on the values of the enum ${column.name}`)
   }
@@ -129,12 +129,12 @@ export class StarColumns {
   }
 
   async #read(table: string, source: number): Promise<readonly string[]> {
-    const { engine, sources } = this.#cluster
+    const { engine } = this.#cluster
     this.#names.delete(`${source} ${table}`)
     const lists: string[][] = []
     for (const shard of this.#layout.shardsOf(this.#layout.tables.get(table)!)) {
       if (shard.source !== source) continue
-      const columns = await sources[source]!.control.use((session) =>
+      const columns = await this.#cluster.inspect(source, (session) =>
         engine.sharding!.columnsOf(session, actualName(table, shard)),
       )
       // The statement itself reports a table that it needs and that is missing.

@@ -1,5 +1,5 @@
-import { statementOf } from '../compile/template.ts'
-import { actualName, type Layout } from '../core/index.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import { actualName, type Flavor, type Layout } from '../core/index.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 
@@ -13,6 +13,18 @@ const POSTGRES = `select md5(string_agg(concat_ws('.', attrelid, attnum, xmin), 
   where attrelid = any (array(select to_regclass(name) from unnest($1::text[]) name)) and attnum > 0`
 const MYSQL = `select table_name, column_name, column_type, collation_name, column_default, extra, column_comment
   from information_schema.columns where table_schema = database() and table_name in`
+
+/** By engine, the statement whose result changes with the columns of these tables. */
+const FINGERPRINTS: Readonly<Record<Flavor, (tables: readonly string[]) => Statement>> = {
+  postgres: (tables) =>
+    statementOf(
+      POSTGRES,
+      tables.map((table) => quoted('postgres', table)),
+    ),
+  mysql: (tables) =>
+    statementOf(`${MYSQL} (${tables.map(() => '?')}) order by table_name, ordinal_position`, ...tables),
+  sqlite: () => statementOf('select schema_version from pragma_schema_version'),
+}
 
 /** Notices changes of the configured tables, whoever makes them, with one query for each source and second while it is in use. */
 export class SchemaWatch {
@@ -42,6 +54,7 @@ export class SchemaWatch {
   check(source: number): Promise<void> | undefined {
     const ageMs = performance.now() - (this.#checkedAtMs[source] ?? -Infinity)
     if (ageMs < EARLY_CHECK_MS) return undefined
+
     if (!this.#checks[source]) {
       this.#checks[source] = this.checkNow(source).finally(() => {
         this.#checks[source] = undefined
@@ -53,7 +66,9 @@ export class SchemaWatch {
   }
 
   async checkNow(source: number): Promise<void> {
-    const [tables, startMs] = [this.#tables[source]!, performance.now()]
+    const tables = this.#tables[source]!
+    const startMs = performance.now()
+
     if (tables.length > 0) {
       const fingerprint = await this.#cluster.sources[source]!.check((session) =>
         fingerprintOf(session, tables),
@@ -66,15 +81,6 @@ export class SchemaWatch {
 }
 
 async function fingerprintOf(session: Session, tables: readonly string[]): Promise<string> {
-  const { name } = session.engine
-  const statement =
-    name === 'postgres'
-      ? statementOf(
-          POSTGRES,
-          tables.map((table) => quoted(name, table)),
-        )
-      : name === 'mysql'
-        ? statementOf(`${MYSQL} (${tables.map(() => '?')}) order by table_name, ordinal_position`, ...tables)
-        : statementOf('select schema_version from pragma_schema_version')
+  const statement = FINGERPRINTS[session.engine.name as Flavor](tables)
   return (await session.query(statement)).rows.join('\n')
 }

@@ -12,6 +12,7 @@ import {
   type Node,
   type Ranking,
   type RawRow,
+  rulesOf,
 } from '../core/index.ts'
 import type { RawResult, ResultColumn } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
@@ -61,11 +62,13 @@ export class SourceMerge {
     const { grouping, order, limit } = this.#plan
     await this.rank(rows)
     if (!grouping) return { columns, rows: merger.merge(rows) }
+
     const { computation } = grouping
     const selectsFirst = !computation?.condition && order.every(({ term }) => term.type !== 'computed')
     const all = limit === 0 ? [] : merger.groups(rows)
     const groups = selectsFirst ? merger.select(all) : all
     if (!computation) return { columns, rows: groups.map((group) => merger.rowOf(group)) }
+
     return this.#context.use(async (session) => {
       const described = await this.#describe(session)
       const computed = await this.#compute(session, groups)
@@ -92,6 +95,7 @@ export class SourceMerge {
       const message = `${operand.label} compares more than ${RANKED_LENGTH_MAX} characters under a collation; use a smaller LIMIT or chunk size, or collate "C"`
       throw dalError('DAL_ROW_BUDGET', message)
     }
+
     const given = 'unnest($1::text[]) with ordinality as given(value, place)'
     const statement =
       'collation' in order
@@ -104,6 +108,7 @@ export class SourceMerge {
             values,
             order.enumType,
           )
+
     const { rows } = await this.#context.use((session) => session.query(statement))
     if (rows.some(([rank]) => rank === null))
       throw schemaChanging(this.#context.tables, `disagree on the values of the enum in ${operand.label}`)
@@ -112,7 +117,8 @@ export class SourceMerge {
 
   /** MySQL derives the width of a computed integer, and so its JavaScript type, from the declared columns. */
   async #describe(session: Session): Promise<readonly ResultColumn[] | undefined> {
-    if (this.#context.flavor !== 'mysql') return undefined
+    if (!rulesOf(this.#context.flavor).derivesIntegerWidthFromColumns) return undefined
+
     const { original } = this.#plan.grouping!.computation!
     const empty = { ...original, limit: { kind: 'LimitNode', limit: ast.literal(0) } }
     return (await session.query(this.#context.compile(empty))).columns
@@ -123,6 +129,7 @@ export class SourceMerge {
     const { flavor, compile } = this.#context
     const computation = this.#plan.grouping!.computation!
     const size = Math.min(BATCH_GROUPS_MAX, Math.ceil(BATCH_VALUES_MAX / computation.inputs.length))
+
     const rows = new Map<Group, RawRow>()
     let columns: readonly ResultColumn[] | undefined
     for (let start = 0; !columns || start < groups.length; start += size) {

@@ -1,4 +1,4 @@
-import { checkFunction, isFenbuError, shown, shownError } from '../../base/index.ts'
+import { checkFunction, shown, shownError } from '../../base/index.ts'
 import { type OwnedClient, ownedClient } from '../../orm/internal.ts'
 import {
   type Algorithm,
@@ -10,6 +10,7 @@ import {
 } from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'
 import { Cluster } from '../runtime/cluster.ts'
+import { isOutage } from '../runtime/server-health.ts'
 import { LayoutGuard, type LayoutRecord, mismatch, readRecord } from '../sharding/layout-record.ts'
 import type { Shards, ShardsOptions } from './api.ts'
 import { sqliteThrough } from './client-session.ts'
@@ -43,9 +44,9 @@ export async function shards<Client extends object>(options: ShardsOptions<Clien
   const resolved = resolveShardsOptions(options)
   checkFunction('shards', 'client', options.client)
 
-  const opened = new OpenShards<Client>(resolved)
+  const opened = new OpenShards<Client>(resolved, options)
   try {
-    await opened.open(options)
+    await opened.open()
     return opened
   } catch (error) {
     await opened.close().catch(() => {})
@@ -64,7 +65,9 @@ class OpenShards<Client extends object> implements Shards<Client> {
   readonly #cluster: Cluster<BaseEngine>
   readonly #guard: LayoutGuard
   readonly #algorithm: Algorithm
-  readonly #owned: OwnedClient<Client>[] = []
+  readonly #openClient: (source: number) => Client | Promise<Client>
+  /** By source; undefined if the client could not be opened while its source was down. */
+  readonly #owned: (OwnedClient<Client> | undefined)[] = []
   /** By source: the check that the client is connected to that database. It is repeated until it has succeeded. */
   readonly #confirmations: (Promise<void> | undefined)[] = []
   readonly #running = new Set<Promise<unknown>>()
@@ -72,31 +75,30 @@ class OpenShards<Client extends object> implements Shards<Client> {
   #unlock: (() => void) | undefined
   #closing: Promise<void> | undefined
 
-  constructor(options: ResolvedShardsOptions) {
+  constructor(options: ResolvedShardsOptions, { sources, client }: ShardsOptions<Client>) {
     const { layout } = options
     this.#options = options
+    this.#openClient = (source) => client(String(sources[layout.sources[source]!]), layout.sources[source]!)
     this.#isFile = rulesOf(options.engine.name).isFile
 
     const engine = this.#isFile
       ? sqliteThrough((name) => this.#owned[layout.sources.indexOf(name)]!)
       : options.engine
-    this.#cluster = new Cluster({ ...options, engine })
+    this.#cluster = new Cluster(
+      { ...options, engine },
+      { checkLayout: (source) => this.#checkLayout(source) },
+    )
     this.#guard = new LayoutGuard(this.#cluster, layout, (name) =>
       checkNewTable(this.#cluster, layout.tables.get(name)!),
     )
     this.#algorithm = algorithmOf({ type: 'source' }, layout.sources.length)
   }
 
-  async open({ sources, client }: ShardsOptions<Client>): Promise<void> {
+  async open(): Promise<void> {
     const { engine, layout, createTables } = this.#options
     if (this.#isFile) await this.#lockAgainstRebalance()
 
-    for (const [source, name] of layout.sources.entries()) {
-      const check = this.#isFile ? undefined : () => this.#checkLayout(source)
-      const opened = await client(String(sources[name]), name)
-      this.#owned.push(ownedClient(`shards: the client of ${name}`, opened, check))
-    }
-    checkCaches(layout.sources, this.#owned)
+    await this.#openClients()
 
     const columns = await inReachable(this.#cluster, async (session) => {
       await checkDeclaredTables(engine, session, !createTables)
@@ -106,14 +108,14 @@ class OpenShards<Client extends object> implements Shards<Client> {
 
     // A source that is down is checked when it is first used.
     await this.#guard.open()
-    for (const source of layout.sources.keys())
-      await this.#clientOf(source).catch((error) => {
-        if (!isFenbuError(error, 'DAL_UNAVAILABLE')) throw error
-      })
 
-    this.clients = Object.freeze(
-      Object.fromEntries(layout.sources.map((name, at) => [name, this.#owned[at]!.client])),
-    )
+    for (const [source, { health }] of this.#cluster.sources.entries()) {
+      if (health.isOverdue) continue
+      await this.#clientOf(source).catch((error) => {
+        if (!isOutage(error)) throw error
+      })
+    }
+    this.clients = this.#clientsByName()
   }
 
   async of(key: string | number | bigint): Promise<Client> {
@@ -148,6 +150,48 @@ class OpenShards<Client extends object> implements Shards<Client> {
     this.#unlock = await tryFileLock(primary, 'shared')
     if (!this.#unlock)
       throw dalError('DAL_REBALANCING', `${name} is being rebalanced; wait for fenbu dal rebalance`)
+  }
+
+  /** TypeORM connects when it is opened. If that fails or hangs for a source that is down, `#confirm` opens the client later. */
+  async #openClients(): Promise<void> {
+    const { sources } = this.#cluster
+    const answers = this.#isFile
+      ? []
+      : await this.#cluster.askAll((source) => source.check((session) => session.scalar('select 1')))
+
+    for (const [source, { health }] of sources.entries()) {
+      const opening = this.#ownedClientOf(source)
+      const closeLater = (): undefined => void opening.then((late) => late.close()).catch(() => {})
+      const isDown = answers[source]?.status === 'rejected'
+      this.#owned[source] = await (isDown ? health.unlessOverdue(opening, false).catch(closeLater) : opening)
+    }
+    checkCaches(this.#options.layout.sources, this.#owned)
+  }
+
+  async #ownedClientOf(source: number): Promise<OwnedClient<Client>> {
+    const checks = {
+      primary: () => this.#checkLayout(source),
+      replica: () => this.#cluster.tryCheckLayout(source),
+    }
+    const where = `shards: the client of ${this.#options.layout.sources[source]}`
+    return ownedClient(where, await this.#openClient(source), this.#isFile ? undefined : checks)
+  }
+
+  #clientsByName(): Readonly<Record<string, Client>> {
+    const clients = {}
+    for (const [source, name] of this.#options.layout.sources.entries()) {
+      const get = (): Client => {
+        const owned = this.#owned[source]
+        if (owned) return owned.client
+        const message = `the client of ${name} could not be opened while that source was down; of() and each() open it when the source is up`
+        throw dalError('DAL_UNAVAILABLE', message)
+      }
+      Object.defineProperty(clients, name, {
+        enumerable: true,
+        ...(this.#owned[source] ? { value: get() } : { get }),
+      })
+    }
+    return Object.freeze(clients)
   }
 
   async #each<Result>(
@@ -195,7 +239,14 @@ class OpenShards<Client extends object> implements Shards<Client> {
     const own = this.#cluster.sources[source]!
     const { name } = own
 
-    const [row] = await this.#owned[source]!.query('select layout from fenbu_layout')
+    if (!this.#owned[source]) {
+      const late = await this.#ownedClientOf(source)
+      if (this.#closing) return late.close().then(() => Promise.reject(closedError()))
+      this.#owned[source] = late
+    }
+    checkCaches(this.#options.layout.sources, this.#owned)
+
+    const [row] = await this.#owned[source].query('select layout from fenbu_layout')
     const seen: LayoutRecord | undefined = row && JSON.parse(String(Object.values(row)[0]))
     if (seen?.source !== name || seen.id !== (await own.check(readRecord))?.id)
       throw mismatch(
@@ -206,11 +257,18 @@ class OpenShards<Client extends object> implements Shards<Client> {
   }
 
   async #close(): Promise<void> {
-    await Promise.allSettled(this.#running)
-    const closed = await Promise.allSettled(this.#owned.map((owned) => owned.close()))
+    const { sources } = this.#cluster
+    // The application's pools have no deadline, so work on a silent source might never end.
+    let stopWaiting!: (value?: unknown) => void
+    const waited = new Promise((resolve) => (stopWaiting = resolve))
+    void Promise.allSettled(this.#running).then(stopWaiting)
+    await Promise.all(sources.map(({ health }) => health.drain(waited).then(stopWaiting)))
 
-    this.#cluster.isDestroyed = true
-    await this.#cluster.close()
+    const closed = await Promise.allSettled(
+      this.#owned.map((owned, source) => owned && sources[source]!.health.drain(owned.close())),
+    )
+    await this.#cluster.destroy()
+
     this.#unlock?.()
 
     const failure = closed.find((each) => each.status === 'rejected')

@@ -1,6 +1,6 @@
 // The checks with which `shards()` starts. They run before anything is recorded, so that a mistake can be corrected.
 import { isDeepStrictEqual } from 'node:util'
-import { invalidOption, isFenbuError, shown } from '../../base/index.ts'
+import { invalidOption, shown } from '../../base/index.ts'
 import { engineError } from '../../engines/index.ts'
 import type { OwnedClient } from '../../orm/internal.ts'
 import { statementOf } from '../compile/template.ts'
@@ -9,12 +9,14 @@ import {
   dalError,
   keyColumnIn,
   type Layout,
+  rulesOf,
   shardOfStored,
   type Table,
 } from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
+import { isOutage } from '../runtime/server-health.ts'
 import { mismatch } from '../sharding/layout-record.ts'
 import { tableExists } from '../sharding/own-tables.ts'
 
@@ -23,20 +25,26 @@ const SAMPLE_KEYS = 1_000
 
 /** Runs `action` in each source that is up. Fails if none is. */
 export async function inReachable<Result>(
-  { sources }: Cluster<BaseEngine>,
+  cluster: Cluster<BaseEngine>,
   action: (session: Session) => Promise<Result>,
 ): Promise<Result[]> {
-  const settled = await Promise.allSettled(sources.map(({ control }) => control.use(action)))
+  const settled = await cluster.askAll((source) => source.check(action))
+
   const errors = settled.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []))
-  const serious = errors.filter((error) => !isFenbuError(error, 'DAL_UNAVAILABLE'))
-  if (serious.length > 0 || errors.length === sources.length) throw serious[0] ?? errors[0]
+  const serious = errors.filter((error) => !isOutage(error))
+  if (serious.length > 0 || errors.length === settled.length) throw serious[0] ?? errors[0]
+
   return settled.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
 }
 
 /** A query cache that two sources share would answer a statement of one with the rows of the other. */
-export function checkCaches(names: readonly string[], clients: readonly OwnedClient<unknown>[]): void {
-  for (const [at, { cacheStore }] of clients.entries()) {
-    const first = clients.findIndex((other) => isDeepStrictEqual(other.cacheStore, cacheStore))
+export function checkCaches(
+  names: readonly string[],
+  clients: readonly (OwnedClient<unknown> | undefined)[],
+): void {
+  for (const [at, client] of clients.entries()) {
+    const cacheStore = client?.cacheStore
+    const first = clients.findIndex((other) => isDeepStrictEqual(other?.cacheStore, cacheStore))
     if (cacheStore && first < at)
       throw invalidOption(
         'shards',
@@ -55,14 +63,19 @@ export async function checkModels(
 ): Promise<void> {
   const models = qualifiedTables.filter(({ name }) => layout.tables.has(name))
   if (models.length === 0) return
-  const isMysql = session.engine.name === 'mysql'
-  const own = await session.scalar(isMysql ? 'select database()' : 'select current_schema()')
+
+  const { hasSearchPath } = rulesOf(session.engine.name)
+  const own = await session.scalar(hasSearchPath ? 'select current_schema()' : 'select database()')
   // A table of another schema may have the same name.
   const stray = models.find(({ name }) => !models.some((each) => each.name === name && each.schema === own))
-  if (stray)
-    throw mismatch(
-      `the client of ${session.label} uses ${stray.schema}.${stray.name}, but its URL selects ${own}; ${isMysql ? 'remove the database from the model' : `give the client that schema, with Prisma as new PrismaPg(…, { schema: '${own}' })`}`,
-    )
+  if (!stray) return
+
+  const advice = hasSearchPath
+    ? `give the client that schema, with Prisma as new PrismaPg(…, { schema: '${own}' })`
+    : 'remove the database from the model'
+  throw mismatch(
+    `the client of ${session.label} uses ${stray.schema}.${stray.name}, but its URL selects ${own}; ${advice}`,
+  )
 }
 
 /** Checks fenbu's tables as the application's migrations have created them. */
@@ -77,6 +90,7 @@ export async function checkDeclaredTables(
         'ENGINE_TABLE_MISSING',
         `${session.label} has no table ${table}: with Prisma, add the models fenbu_layout and fenbu_step of docs/guide/dal-orm.md and migrate every source; with Drizzle or TypeORM, pass createTables: true${schemaAdvice(session)}`,
       )
+
   // Prisma's default on MySQL is varchar(191), to which a rebalance would cut the record.
   const column = (await engine.sharding!.columnsOf(session, 'fenbu_layout')).find(
     ({ name }) => name === 'layout',
@@ -94,13 +108,15 @@ export async function keyColumnsOf(
   session: Session,
   layout: Layout,
 ): Promise<ColumnInfo[]> {
-  const [found, missing] = [[] as ColumnInfo[], [] as string[]]
+  const found: ColumnInfo[] = []
+  const missing: string[] = []
   for (const table of layout.tables.values()) {
     if (table.type !== 'sharded') continue
     const columns = await engine.sharding!.columnsOf(session, table.name)
     if (columns.length > 0) found.push(keyColumnIn(table, columns))
     else missing.push(table.name)
   }
+
   if (found.length === 0) throw missingIn(session, missing.join(', '))
   return found
 }
@@ -112,12 +128,16 @@ export async function checkNewTable({ engine, sources }: Cluster<BaseEngine>, ta
       const columns = await engine.sharding!.columnsOf(session, table.name)
       if (columns.length === 0) throw missingIn(session, table.name)
       if (table.type !== 'sharded') return
+
+      const { hasRowSecurity, textCastType } = rulesOf(engine.name)
       const column = keyColumnIn(table, columns)
-      const [key, name] = [table.key, table.name].map((each) => quoted(engine.name, each))
+      const key = quoted(engine.name, table.key)
+      const name = quoted(engine.name, table.name)
       // A policy hides the rows from this session, or fails without the settings that the application makes.
       const hidden = 'select 1 where row_security_active(to_regclass($1))'
-      if (engine.name === 'postgres' && (await session.scalar(hidden, name))) return
-      const sql = `select cast(${key} as ${engine.name === 'mysql' ? 'char' : 'text'}) as sampled
+      if (hasRowSecurity && (await session.scalar(hidden, name))) return
+
+      const sql = `select cast(${key} as ${textCastType}) as sampled
         from (select distinct ${key} from ${name} limit ${SAMPLE_KEYS}) sample`
       for (const [stored = null] of (await session.query(statementOf(sql))).rows) {
         const home = shardOfStored(table, stored, column)
@@ -145,7 +165,7 @@ export function keyAdvice(columns: readonly ColumnInfo[]): string {
 
 /** Prisma's `?schema=` does not change the search path. */
 function schemaAdvice({ engine }: Session): string {
-  return engine.name === 'postgres'
+  return rulesOf(engine.name).hasSearchPath
     ? '. For a schema other than public, add options=-csearch_path%3DNAME to each URL'
     : ''
 }

@@ -1,0 +1,160 @@
+import type { Socket } from 'node:net'
+import { isFenbuError, runWithTimeout, TIMER_MS_MAX, withTimeout } from '../../base/index.ts'
+import { peerTimers } from '../../engines/index.ts'
+import { dalError } from '../core/index.ts'
+import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
+
+/** Time for the statements of a check, in ms. Its deadline also includes `connectTimeoutMs`. */
+export const CHECK_STATEMENTS_MS = 5_000
+/** Work that can do without a server waits this long for its answer, in ms. */
+export const OVERDUE_MS = 2_000
+/** A server that neither accepts nor refuses a new connection within this time is silent, in ms. */
+const HANDSHAKE_MS = 3_000
+/** Interval at which a close that has not ended tests whether the server is silent, in ms. */
+const CLOSE_PROBE_MS = 1_000
+
+/**
+ * Tracks whether one database server answers, and holds the sockets of all pools that lead to it.
+ *
+ * Statements have no deadline, because a long one is legitimate. A server whose machine has vanished closes no connection, so
+ * its statements would wait for ever, and their transactions would keep their connections and locks in the other sources. A new
+ * connection tells the two cases apart: a busy server, or its pooler, still completes or refuses the handshake.
+ */
+export class ServerHealth {
+  /** The options for each pool of this server, with which it reports its sockets. */
+  readonly poolOptions: PoolOptions
+  readonly #engine: BaseEngine
+  readonly #url: string
+  readonly #sockets = new Set<Socket>()
+  #checksInFlight = 0
+  /** Monotonic time since which checks have been in flight without an answer, in ms. */
+  #waitingSinceMs = 0
+  /** The error of the last check, if the server has let it wait before it failed. */
+  #timeout: unknown
+  #probe: Promise<boolean> | undefined
+
+  constructor(engine: BaseEngine, url: string, options: PoolOptions) {
+    this.#engine = engine
+    this.#url = url
+    const onSocket = (socket: Socket): void => {
+      if (this.#sockets.has(socket)) return
+      this.#sockets.add(socket)
+      socket.once('close', () => this.#sockets.delete(socket))
+    }
+    this.poolOptions = { ...options, onSocket }
+  }
+
+  /** True if the server lets checks wait. A server that refuses connections is not overdue, because asking it costs no time. */
+  get isOverdue(): boolean {
+    return this.#timeout !== undefined || this.#waitedMs > OVERDUE_MS
+  }
+
+  /**
+   * Runs a short read with a deadline, at which its signal aborts and it fails with `DAL_UNAVAILABLE`. After such a failure,
+   * callers wait only during the first `OVERDUE_MS` of the next check, which continues without them.
+   */
+  check<Result>(read: (signal: AbortSignal) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    const timeout = this.#timeout
+    if (timeout === undefined) return this.#run(read, signal)
+
+    const leftMs = OVERDUE_MS - this.#waitedMs
+    if (leftMs <= 0) return Promise.reject(timeout)
+    return withTimeout(peerTimers, leftMs, this.#run(read, signal), () => {
+      throw timeout
+    })
+  }
+
+  /** Settles like `work`, but fails with `DAL_UNAVAILABLE` after `OVERDUE_MS`, or at once if the server is overdue. */
+  unlessOverdue<Result>(work: Promise<Result>, isOverdue: boolean = this.isOverdue): Promise<Result> {
+    return withTimeout(peerTimers, isOverdue ? 0 : OVERDUE_MS, work, () => {
+      const message = `${this.poolOptions.label} has not answered within ${OVERDUE_MS} ms; check that it is running, and retry`
+      throw dalError('DAL_UNAVAILABLE', message)
+    })
+  }
+
+  /** Called after a failed check. If the server then proves silent, the statements on all its connections fail. */
+  suspect(): void {
+    if (this.#sockets.size > 0) void this.#disconnectIfSilent()
+  }
+
+  /** Waits for work that ends with the last statement on this server, as long as the server is not silent. */
+  async drain(work: Promise<unknown>): Promise<void> {
+    const ended = work.then(() => true)
+    while (!(await withTimeout(peerTimers, CLOSE_PROBE_MS, ended, () => false)))
+      if (await Promise.race([ended, this.#disconnectIfSilent()])) return
+  }
+
+  /** Closes the pools of this server. */
+  async close(pools: readonly ({ close(): Promise<void> } | undefined)[]): Promise<void> {
+    await this.drain(Promise.all(pools.map((pool) => pool?.close())))
+
+    // A driver closes only its half of a connection. Without an answer, the other half would keep the process alive.
+    for (const socket of this.#sockets) socket.unref()
+  }
+
+  get #waitedMs(): number {
+    return this.#checksInFlight > 0 ? performance.now() - this.#waitingSinceMs : 0
+  }
+
+  async #run<Result>(
+    read: (signal: AbortSignal) => Promise<Result>,
+    signal: AbortSignal | undefined,
+  ): Promise<Result> {
+    const { label, connectTimeoutMs } = this.poolOptions
+    const timeoutMs = Math.min(connectTimeoutMs + CHECK_STATEMENTS_MS, TIMER_MS_MAX)
+    const timedOut = (): Error =>
+      dalError(
+        'DAL_UNAVAILABLE',
+        `${label} has not answered a check of its layout or schema within ${timeoutMs} ms; check that it is running, and retry`,
+      )
+
+    const startMs = performance.now()
+    if (this.#checksInFlight++ === 0) this.#waitingSinceMs = startMs
+    let timeout: unknown
+    try {
+      return await runWithTimeout(peerTimers, { timeoutMs, timedOut, signal }, read)
+    } catch (error) {
+      const hasWaited = performance.now() - startMs >= Math.min(OVERDUE_MS, connectTimeoutMs / 2)
+      if (hasWaited && isOutage(error)) timeout = error
+      else if (hasWaited && signal?.aborted) timeout = timedOut()
+      if (timeout !== undefined) this.suspect()
+      throw error
+    } finally {
+      this.#checksInFlight--
+      this.#timeout = timeout
+      if (timeout === undefined) this.#waitingSinceMs = performance.now()
+    }
+  }
+
+  /** Resolves with true if the server is silent. It spares connections that were made during the probe. */
+  #disconnectIfSilent(): Promise<boolean> {
+    const suspects = [...this.#sockets]
+    this.#probe ??= this.#isSilent().then((isSilent) => {
+      this.#probe = undefined
+      if (isSilent) for (const socket of suspects) socket.destroy()
+      return isSilent
+    })
+    return this.#probe
+  }
+
+  async #isSilent(): Promise<boolean> {
+    // The driver's own limit is longer, because its error does not reliably show that it was a timeout.
+    const options = { ...this.poolOptions, size: 1, connectTimeoutMs: HANDSHAKE_MS + 1_000 }
+    const handshake = this.#engine.handshake?.(this.#url, options)
+    if (!handshake) return false
+
+    const isUnreachable = (error: NodeJS.ErrnoException): boolean =>
+      error.code === 'EHOSTUNREACH' || error.code === 'ENETUNREACH'
+    return withTimeout(
+      peerTimers,
+      HANDSHAKE_MS,
+      handshake.then(() => false, isUnreachable),
+      () => true,
+    )
+  }
+}
+
+/** True for the error of a server that is down or silent. */
+export function isOutage(error: unknown): boolean {
+  return isFenbuError(error, 'DAL_UNAVAILABLE') || isFenbuError(error, 'DAL_CONNECTION_LOST')
+}

@@ -1,0 +1,122 @@
+import type { InsertQueryNode } from 'kysely'
+import { ast, type RawRow, type Unit } from '../core/index.ts'
+import type { RawResult } from '../engines/raw-result.ts'
+import type { Session } from '../engines/session.ts'
+import type { Cluster } from '../runtime/cluster.ts'
+import { type Connection, resultsOf } from '../runtime/connection.ts'
+import { checkWrittenCopies } from './broadcast-guard.ts'
+import type { CatalogCache } from './catalog.ts'
+import { withActualConstraint } from './constraint-names.ts'
+import type { DdlJournal } from './ddl-journal.ts'
+import { checkCurrent, type Planned, type QueryPlanner } from './query-planner.ts'
+import { aligned } from './result-columns.ts'
+
+/** Runs the plans that consist of units, each a statement for one shard: a single statement, or an atomic write of several. */
+export class UnitRunner {
+  readonly #cluster: Cluster
+  readonly #planner: QueryPlanner
+  readonly #catalog: CatalogCache
+  readonly #journal: DdlJournal
+
+  constructor(cluster: Cluster, planner: QueryPlanner, catalog: CatalogCache, journal: DdlJournal) {
+    this.#cluster = cluster
+    this.#planner = planner
+    this.#catalog = catalog
+    this.#journal = journal
+  }
+
+  single(connection: Connection, planned: Planned, unit: Unit): Promise<RawResult> {
+    const { plan, analysis } = planned
+    // A statement that any source can answer stays in the transaction's first source.
+    const isPortable = plan.type === 'single' && plan.isPortable
+    const source = (isPortable ? connection.transaction?.sources[0] : undefined) ?? unit.source
+
+    const migration = this.#journal.migrations.get(connection)
+    if (migration) migration.table ??= analysis.tables[0]?.name
+    const recordsMigration =
+      migration && ast.isWrite(unit.node) && analysis.tables[0]?.name === migration.table
+
+    const result = connection.use(source, this.#planner.accessOf(planned, source), (session) => {
+      checkCurrent(planned)
+      if (!recordsMigration) return this.#run(session, planned, unit)
+      return this.#journal.completeMigration(session, migration, () => this.#run(session, planned, unit))
+    })
+
+    const isDdl = unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql)
+    return isDdl ? result.finally(() => this.#catalog.clear()) : result
+  }
+
+  async *stream(
+    connection: Connection,
+    planned: Planned,
+    unit: Unit,
+    size: number,
+  ): AsyncGenerator<RawResult> {
+    const access = this.#planner.accessOf(planned, unit.source)
+    const stream = await connection.openStream(unit.source, access, (session) => {
+      checkCurrent(planned)
+      return session.stream(this.#planner.statementOf(planned, unit), size)
+    })
+    yield* resultsOf(stream)
+  }
+
+  async write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
+    const sources = [...new Set(units.map(({ source }) => source))]
+    const { name } = planned.analysis.target!
+    return connection.writeAtomically(sources, name, async () => {
+      checkCurrent(planned)
+
+      // One order for all statements, so that two of them cannot deadlock across sources.
+      const ordered = units.toSorted(
+        (a, b) => a.source - b.source || a.suffixOf('').localeCompare(b.suffixOf('')),
+      )
+      const byUnit = new Map<Unit, RawResult>()
+      for (const unit of ordered)
+        byUnit.set(
+          unit,
+          await connection.use(unit.source, {}, (session) => this.#run(session, planned, unit)),
+        )
+
+      const results = units.map((unit) => byUnit.get(unit)!)
+      if (planned.plan.type !== 'broadcast') return combined(units, aligned(results, name))
+      if (units.length > 1) await checkWrittenCopies(this.#cluster, connection, name, planned.analysis.root)
+      return results[0]!
+    })
+  }
+
+  #run(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
+    const { target } = planned.analysis
+    if (target?.type === 'sharded' && (unit.node as InsertQueryNode).onConflict?.constraint)
+      return withActualConstraint(session, target.name, unit).then((named) =>
+        this.#send(session, planned, named),
+      )
+    return this.#send(session, planned, unit)
+  }
+
+  #send(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
+    const { engine } = this.#cluster
+    const emulated = engine.emulate?.(session, unit.node, (node) =>
+      this.#planner.statementOf(planned, { ...unit, node }),
+    )
+
+    const mayPrepare = unit.node.kind === 'SelectQueryNode' && planned.analysis.occurrences.length > 0
+    const version = mayPrepare ? this.#planner.schemaVersion(planned.analysis) : undefined
+    return emulated ?? session.query(this.#planner.statementOf(planned, unit), version)
+  }
+}
+
+/** Adds up the counts. The rows of a batch insert return in the order of the batch, unless some were skipped. */
+function combined(units: readonly Unit[], results: readonly RawResult[]): RawResult {
+  let rows: readonly RawRow[] = results.flatMap((result) => result.rows)
+  const positions = units.flatMap((unit) => unit.positions ?? [])
+  if (positions.length === rows.length) {
+    const ordered = new Array<RawRow>(rows.length)
+    for (const [at, position] of positions.entries()) ordered[position] = rows[at]!
+    rows = ordered
+  }
+
+  const counts = (['numAffectedRows', 'numChangedRows'] as const)
+    .filter((name) => results[0]![name] !== undefined)
+    .map((name) => [name, results.reduce((sum, result) => sum + result[name]!, 0n)])
+  return { columns: results[0]!.columns, rows, ...Object.fromEntries(counts) }
+}
