@@ -1,6 +1,8 @@
 import fc from 'fast-check'
 import { sql } from 'kysely'
-import { describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { compileMysql } from '../../src/dal/compile/compilers.ts'
+import { withUuidMarks } from '../../src/dal/compile/uuid-marks.ts'
 import { raw } from '../../src/dal/core/ast.ts'
 import { bucketOf, bucketOwners } from '../../src/dal/core/hash.ts'
 import { bindsLooserThanAnd } from '../../src/dal/core/raw-sql.ts'
@@ -80,6 +82,115 @@ it('finds an OR outside parentheses among any literals and comments', () => {
     ),
   )
   expect(bindsLooserThanAnd(raw`(b or c) and note = 'this or that'`, false)).toBe(false)
+})
+
+describe('the mark of a uuid column on MySQL', () => {
+  const made = databases('sqlite')
+
+  it.each([
+    [`comment 'it''s \\' as (x)'`, `comment 'it''s \\' as (x); lower-case uuid'`],
+    [`check (id <> 'comment "a"')`, `comment 'lower-case uuid' check (id <> 'comment "a"')`],
+    [`/* comment 'a' */`, `comment 'lower-case uuid' /* comment 'a' */`],
+    ['as (other)', 'as (other)'],
+  ])('is placed correctly beside %s', (attributes, marked) => {
+    const table = made.plain(made.file()).schema.createTable('t')
+    const create = table.addColumn('id', 'uuid', (column) => column.modifyEnd(sql.raw(attributes)))
+    const compiled = compileMysql(withUuidMarks('mysql', create.toOperationNode()))
+    expect(compiled.sql.split('ascii_bin ')[1]).toBe(`${marked})`)
+  })
+})
+
+describe('the refusal of tables that no condition links', () => {
+  const made = databases('sqlite')
+  const tables = {
+    orders: { key: 'o_shop' },
+    line: { key: 'l_shop', boundTo: 'orders' },
+    parcel: { key: 'o_shop', boundTo: 'orders' },
+    review: { key: 'r_shop', boundTo: 'orders' },
+    stock: { key: 's_shop', tablesPerSource: 2 },
+    country: 'broadcast',
+  }
+  let db: ReturnType<typeof made.sharded>
+  beforeAll(async () => {
+    db = made.sharded({ sources: await made.sources(), tables })
+    for (const [name, { key = 'code' }] of Object.entries(tables)) {
+      const keyType = name === 'review' ? 'text' : 'integer'
+      await db.schema.createTable(name).addColumn(key, keyType).addColumn('qty', 'integer').execute()
+    }
+  })
+
+  const lines = (left, right) => db.selectFrom('line').select('l_shop').whereRef(left, '=', right)
+  const orders = (table = 'orders') => db.selectFrom(table).select(sql.lit(1).as('one'))
+  const whereExists = (query, subquery) => query.where((eb) => eb.exists(subquery))
+
+  it.each([
+    ['a subquery', 'orders.o_shop', (key) => whereExists(orders(), lines('l_shop', key))],
+    [
+      'a subquery, on the left',
+      'o.o_shop',
+      (key) => whereExists(orders('orders as o'), lines(key, 'l_shop')),
+    ],
+    [
+      'a subquery of a statement on one key',
+      'orders.o_shop',
+      (key) => whereExists(orders().where('o_shop', '=', 1), lines('l_shop', key)),
+    ],
+    ['a selected subquery', 'orders.o_shop', (key) => orders().select(lines('l_shop', key).as('shop'))],
+    [
+      'a subquery of a delete',
+      'orders.o_shop',
+      (key) => whereExists(db.deleteFrom('orders'), lines('l_shop', key)),
+    ],
+    [
+      'an IN within a subquery',
+      'orders.o_shop',
+      (key) =>
+        whereExists(orders(), orders('country').where(key, 'in', db.selectFrom('line').select('l_shop'))),
+    ],
+    [
+      'a join of equal key names',
+      'orders.o_shop',
+      (key) => orders().innerJoin('parcel', 'parcel.o_shop', key),
+    ],
+  ])('names the table that a key needs in %s, and that advice works', async (_, qualified, queryWith) => {
+    expect(await failure(queryWith('o_shop'))).toMatchObject({
+      code: 'DAL_CROSS_SHARD_QUERY',
+      message: expect.stringContaining(`needs the name of its table; write ${qualified}`),
+    })
+    await expect(preview(queryWith(qualified))).resolves.toHaveProperty('statements')
+  })
+
+  it.each([
+    ['orders and stock are not bound', () => orders().innerJoin('stock', 'orders.o_shop', 'stock.s_shop')],
+    [
+      'stock and orders are not bound',
+      () => whereExists(orders(), orders('stock').whereRef('s_shop', '=', 'o_shop')),
+    ],
+    ['have different types', () => orders().innerJoin('review', 'review.r_shop', 'orders.o_shop')],
+    [
+      'raw SQL is not used for routing; compare line.l_shop',
+      () => orders().innerJoin('line', (join) => join.on(sql`l_shop = o_shop`)),
+    ],
+    [
+      'the derived table d is not used for routing',
+      () => orders().leftJoin(db.selectFrom('line').selectAll().as('d'), 'd.l_shop', 'orders.o_shop'),
+    ],
+    [
+      'write the WITH as one derived table',
+      () =>
+        db
+          .with('w', () => orders())
+          .selectFrom(['w', 'w as again'])
+          .selectAll(),
+    ],
+    ['one value of o_shop, or run separate', () => whereExists(orders('country'), orders())],
+    ['join it on that key', () => whereExists(orders(), lines('l_shop', 'qty'))],
+  ])('says: %s', async (advice, query) => {
+    expect(await failure(query())).toMatchObject({
+      code: 'DAL_CROSS_SHARD_QUERY',
+      message: expect.stringContaining(advice),
+    })
+  })
 })
 
 describe('options', () => {

@@ -76,7 +76,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: sorts text by UTF-16 units',
-    file: 'src/dal/core/sort-keys.ts',
+    file: 'src/dal/core/merge/compare-keys.ts',
     find: 'a.codePointAt(at)! - b.codePointAt(at)!',
     replace: 'a.charCodeAt(at) - b.charCodeAt(at)',
     why: 'A page with emoji would differ from that of one database.',
@@ -84,7 +84,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: rounds the average of MySQL at nine digits',
-    file: 'src/dal/core/decimal.ts',
+    file: 'src/dal/core/merge/decimal.ts',
     find: 'scale % 9 !== 0',
     replace: 'true',
     why: 'The last digit of an average would differ from that of one database.',

@@ -9,10 +9,8 @@ export const READ_SKIPPED = 'select @fenbu_skipped'
 
 /** True for a list of values with a conflict target of plain columns, or none. Other upserts are refused when they run. */
 export function isTranslatable({ onConflict, columns, values }: K.InsertQueryNode): boolean {
-  const { constraint, indexExpression, indexWhere } = onConflict!
-  return (
-    !(constraint || indexExpression || indexWhere) && Boolean(columns?.length) && is(values, 'ValuesNode')
-  )
+  const hasOtherTarget = onConflict?.constraint ?? onConflict?.indexExpression ?? onConflict?.indexWhere
+  return !hasOtherTarget && Boolean(columns?.length) && is(values, 'ValuesNode')
 }
 
 /**
@@ -22,17 +20,22 @@ export function isTranslatable({ onConflict, columns, values }: K.InsertQueryNod
 export function withOnDuplicateKey({ onConflict, ...node }: K.InsertQueryNode): K.InsertQueryNode {
   const { columns = [], updates = [], updateWhere } = onConflict!
   const table = ast.tableName(node.into!)
-  const first = columns[0] ?? node.columns![0]!
+
+  // The conflict is on the target if the new row has the same values there. One on another unique key must fail.
   const isTarget = ast.joined([raw`true`, ...columns.map((each) => raw`${each} = values(${each})`)], ' and ')
-  const applies = updates.length === 0 ? raw`false` : updateWhere ? inserted(updateWhere.where) : raw`true`
+  const failure = raw`(select 1 union all select 2)`
+
+  // The condition is evaluated once, before any column changes. The rows that it skips are counted for the result.
+  const condition = updateWhere ? inserted(updateWhere.where) : raw`true`
+  const applies = updates.length === 0 ? raw`false` : condition
   const decide = raw`if(@fenbu_apply := (${applies}) is true, 1, @fenbu_skipped := @fenbu_skipped + 1)`
-  const guard = raw`if(if(${isTarget}, ${decide}, (select 1 union all select 2)), ${first}, ${first})`
-  const assignments = ordered(table, updates).map(({ column, value }) => {
-    return update(
-      column,
-      updateWhere ? raw`if(@fenbu_apply, ${inserted(value)}, ${column})` : inserted(value),
-    )
-  })
+
+  // The first assignment sets a column to itself, and exists only to evaluate those two.
+  const first = columns[0] ?? node.columns![0]!
+  const guard = raw`if(if(${isTarget}, ${decide}, ${failure}), ${first}, ${first})`
+  const assignments = ordered(table, updates).map(({ column, value }) =>
+    update(column, updateWhere ? raw`if(@fenbu_apply, ${inserted(value)}, ${column})` : inserted(value)),
+  )
   return {
     ...node,
     onDuplicateKey: { kind: 'OnDuplicateKeyNode', updates: [update(first, guard), ...assignments] },
@@ -46,14 +49,12 @@ export function ordered(table: string, updates: readonly K.ColumnUpdateNode[]): 
     ast.nodesOf(value).some((node) => {
       const reference = ast.columnOf(node)
       if (reference) return reference.column === name && (reference.table ?? table) === table
-      return (
-        is(node, 'RawNode') &&
-        codeOf(node)
-          .split(/[^\p{L}\p{N}_]+/u)
-          .includes(name)
-      )
+      const words = is(node, 'RawNode') ? codeOf(node).split(/[^\p{L}\p{N}_]+/u) : []
+      return words.includes(name)
     })
-  const [left, sorted] = [new Set(updates), [] as K.ColumnUpdateNode[]]
+
+  const left = new Set(updates)
+  const sorted: K.ColumnUpdateNode[] = []
   while (left.size > 0) {
     const isUnread = (each: K.ColumnUpdateNode): boolean =>
       ![...left].some((other) => other !== each && reads(other, ast.columnOf(each.column)?.column))

@@ -1,6 +1,6 @@
 // PostgreSQL's binary operators and casts on MySQL and SQLite, which lack some of them and give others a different meaning.
 import type * as K from 'kysely'
-import { ast, dalError, type Node } from '../core/index.ts'
+import { ast, dalError, type EngineRules, type Node, rulesOf } from '../core/index.ts'
 
 const { is, raw, operatorOf } = ast
 
@@ -8,7 +8,9 @@ const { is, raw, operatorOf } = ast
 type Translate = (left: Node, right: Node) => Node | undefined
 
 export interface Operators {
+  /** The name of the engine in error messages. */
   readonly engine: string
+  readonly rules: EngineRules
   readonly translations: ReadonlyMap<string, Translate>
   /** Translated operators that the engine also has, with nearly the same meaning. */
   readonly native: readonly string[]
@@ -29,7 +31,7 @@ const MISSING: readonly (readonly [operators: string[], advice: string])[] = [
 const TAKES_CONDITIONS = /^(?:Where|Having|On|And|Or)Node$/
 
 /** `^` stays a bitwise XOR: nothing tells that use from PostgreSQL's power. */
-export const MYSQL_OPERATORS: Operators = operatorsOf('MySQL', [], {
+export const MYSQL_OPERATORS: Operators = operatorsOf('MySQL', rulesOf('mysql'), [], {
   '||'(left, right) {
     checkNotJson('MySQL', left, right)
     return raw`concat(${left}, ${right})`
@@ -42,40 +44,47 @@ export const MYSQL_OPERATORS: Operators = operatorsOf('MySQL', [], {
   'is not distinct from': (left, right) => raw`((${left}) <=> (${right}))`,
 })
 
-export const SQLITE_OPERATORS: Operators = operatorsOf('SQLite', ['||', 'like', 'not like'], {
-  '^'() {
-    throw unsupported(
-      'SQLite',
-      'the operator ^',
-      "use eb.fn('power', …), or the operator # for a bitwise XOR",
-    )
+export const SQLITE_OPERATORS: Operators = operatorsOf(
+  'SQLite',
+  rulesOf('sqlite'),
+  ['||', 'like', 'not like'],
+  {
+    '^'() {
+      throw unsupported(
+        'SQLite',
+        'the operator ^',
+        "use eb.fn('power', …), or the operator # for a bitwise XOR",
+      )
+    },
+    '||'(left, right) {
+      checkNotJson('SQLite', left, right)
+      // SQLite concatenates before it adds or multiplies.
+      const hasOperation = [left, right].some(
+        (each) => is(each, 'BinaryOperationNode') && operatorOf(each) !== '||',
+      )
+      return hasOperation ? raw`(${left}) || (${right})` : undefined
+    },
+    '#': (left, right) => raw`(((${left}) | (${right})) - ((${left}) & (${right})))`,
+    like: (left, right) => (mayEscape(right) ? raw`${left} like ${right} escape '\\'` : undefined),
+    'not like': (left, right) => (mayEscape(right) ? raw`${left} not like ${right} escape '\\'` : undefined),
+    ilike: (left, right) => raw`${left} glob ${globOf(right)}`,
+    'not ilike': (left, right) => raw`${left} not glob ${globOf(right)}`,
   },
-  '||'(left, right) {
-    checkNotJson('SQLite', left, right)
-    // SQLite concatenates before it adds or multiplies.
-    const hasOperation = [left, right].some(
-      (each) => is(each, 'BinaryOperationNode') && operatorOf(each) !== '||',
-    )
-    return hasOperation ? raw`(${left}) || (${right})` : undefined
-  },
-  '#': (left, right) => raw`(((${left}) | (${right})) - ((${left}) & (${right})))`,
-  like: (left, right) => (mayEscape(right) ? raw`${left} like ${right} escape '\\'` : undefined),
-  'not like': (left, right) => (mayEscape(right) ? raw`${left} not like ${right} escape '\\'` : undefined),
-  ilike: (left, right) => raw`${left} glob ${globOf(right)}`,
-  'not ilike': (left, right) => raw`${left} not glob ${globOf(right)}`,
-})
+)
 
 /** Undefined if the operation stays as it is. `path` leads from the root to the node. Fails with `DAL_UNSUPPORTED`. */
 export function translatedOperation(
   node: K.BinaryOperationNode,
   path: readonly Node[],
-  { engine, translations, native }: Operators,
+  { engine, rules, translations, native }: Operators,
 ): Node | undefined {
   const operator = operatorOf(node) ?? ''
   const translate = translations.get(operator)
-  if (!translate || (operator === '||' && engine === 'MySQL' && isOr(path))) return undefined
+  if (!translate || (operator === '||' && rules.readsPipesAsOr && isOr(path))) return undefined
   const translated = translate(node.leftOperand, node.rightOperand)
   if (!translated) return undefined
+
+  // A translation follows the tree. PostgreSQL follows its precedence, and may read the same query in another way.
   const isRegrouped =
     regroups(node, node.leftOperand) || regroups(node, node.rightOperand) || regroups(path.at(-2), node)
   if (!isRegrouped) return translated
@@ -89,6 +98,7 @@ function isOr(path: readonly Node[]): boolean {
   const at = path.findLastIndex((each) => !isPart(each))
   const operands = operandsOf(path[at + 1]!).map(ast.unwrapRaw)
   if (operands.some((each) => is(each, 'ValueNode') && typeof each.value === 'string')) return false
+
   const user = path[at]
   const isNegated = is(user, 'UnaryOperationNode') && operatorOf(user) === 'not'
   return operands.some(isCondition) || isNegated || TAKES_CONDITIONS.test(user?.kind ?? '')
@@ -108,11 +118,16 @@ function operandsOf(node: Node): Node[] {
 export function checkSqliteCast({ dataType, expression }: K.CastNode): void {
   const type = is(dataType, 'DataTypeNode') ? dataType.dataType : ''
   if (!/^(?:date|time|json|uuid|bytea)/.test(type)) return
+
   const node = ast.unwrapRaw(expression)
-  const text = is(node, 'RawNode') ? node.sqlFragments.join('?').trim() : is(node, 'ValueNode') && node.value
-  const isNumber =
-    typeof text === 'number' || (type.startsWith('json') && /^-?\d+(?:\.\d+)?$/.test(String(text)))
-  if (text === null || isNumber || (is(node, 'RawNode') && /^null$/i.test(String(text)))) return
+  const isJsonNumber = (text: string): boolean => type.startsWith('json') && /^-?\d+(?:\.\d+)?$/.test(text)
+  if (is(node, 'ValueNode')) {
+    const { value } = node
+    if (value === null || typeof value === 'number' || isJsonNumber(String(value))) return
+  } else if (is(node, 'RawNode')) {
+    const text = node.sqlFragments.join('?').trim()
+    if (/^null$/i.test(text) || isJsonNumber(text)) return
+  }
   throw unsupported('SQLite', `a cast to ${type}`, 'leave it out, or convert the value in the application')
 }
 
@@ -179,6 +194,7 @@ function globOf(pattern: Node): Node {
 
 function operatorsOf(
   engine: string,
+  rules: EngineRules,
   native: readonly string[],
   own: Readonly<Record<string, Translate>>,
 ): Operators {
@@ -188,7 +204,7 @@ function operatorsOf(
       translations.set(operator, () => {
         throw unsupported(engine, `PostgreSQL's operator ${operator}`, advice)
       })
-  return { engine, translations, native }
+  return { engine, rules, translations, native }
 }
 
 function unsupported(engine: string, what: string, advice: string): Error {

@@ -17,6 +17,7 @@ import { codeOf, namesIn } from './raw-sql.ts'
 import type { Scope } from './scopes.ts'
 
 const MERGEABLE = /^(?:count|sum|avg|min|max)$/i
+/** The start of a call of such an aggregate, with its name and its DISTINCT. */
 const CALL = /(?<![\p{L}\p{N}_.@])(count|sum|avg|min|max)\s*\((\s*distinct\b)?/iu
 const CALL_START = new RegExp(`${CALL.source}\\s*$`, CALL.flags)
 /** Stands for a parameter in the text of a fragment. */
@@ -56,6 +57,7 @@ export function aggregatesOuterRows(
     ...(subquery.joins ?? []).map((join) => join.table),
   ]
   const tableOf = (item: Node): string => (withoutAlias(item) as K.TableNode).table?.identifier.name ?? ''
+
   // The columns of a derived table are not known.
   const mayHave = (table: string, column: string): boolean => {
     const columns = catalog.get(table)
@@ -69,11 +71,13 @@ export function aggregatesOuterRows(
     table === undefined
       ? [...outer.relations.values()].some(({ name = '' }) => mayHave(name, column))
       : outer.relations.has(table)
+
   const select = withAggregateNodes(subquery)
   return nodesOf(select, (node) => node === select || node.kind !== 'SelectQueryNode').some((node) => {
     if (is(node, 'SelectQueryNode'))
       return node !== select && aggregatesOuterRows(node, outer, catalog, items)
     if (!is(node, 'AggregateFunctionNode')) return false
+
     const columns = nodesOf(node).flatMap((each) =>
       is(each, 'RawNode') ? namesIn(each) : (columnOf(each) ?? []),
     )
@@ -82,15 +86,20 @@ export function aggregatesOuterRows(
   })
 }
 
-/** The same for a subquery in raw SQL, as far as its text shows: it has no FROM, or aggregates a `sql.ref()` to a sharded table. */
+/**
+ * Like `aggregatesOuterRows` for a subquery in raw SQL, as far as its text shows: it has no FROM, or it aggregates a `sql.ref()`
+ * to a sharded table.
+ */
 export function rawAggregatesOuterRows(node: K.RawNode, outer: Scope): boolean {
   const { sqlFragments, parameters } = node
   const code = codeOf(node)
   if (!/\bselect\b/i.test(code) || !CALL.test(code)) return false
-  const isOuterArgument = (parameter: Node, at: number): boolean =>
-    CALL_START.test(sqlFragments[at]!) &&
-    /^\s*\)/.test(sqlFragments[at + 1]!) &&
-    outer.relations.get(columnOf(parameter)?.table ?? '')?.occurrence !== undefined
+
+  const isOuterArgument = (parameter: Node, at: number): boolean => {
+    const [before = '', after = ''] = sqlFragments.slice(at)
+    const relation = outer.relations.get(columnOf(parameter)?.table ?? '')
+    return CALL_START.test(before) && /^\s*\)/.test(after) && relation?.occurrence !== undefined
+  }
   const hasFrom = nodesOf(node).some((each) => is(each, 'RawNode') && /\bfrom\b/i.test(codeOf(each)))
   return !hasFrom || parameters.some(isOuterArgument)
 }
@@ -109,47 +118,70 @@ export function withAggregateNodes(select: K.SelectQueryNode): K.SelectQueryNode
   } as K.SelectQueryNode
 }
 
+/** The tree with aggregate nodes in place of calls, outside its subqueries. */
 function recognised(given: Node): Node {
   const isSubquery = is(given, 'RawNode') && given.sqlFragments.some((text) => /\bselect\b/i.test(text))
   if (isSubquery || is(given, 'SelectQueryNode')) return given
+
   const node = withChildren(given, recognised)
-  if (is(node, 'FunctionNode') && node.arguments.length === 1 && MERGEABLE.test(node.func))
-    return aggregateOf(node.func, node.arguments[0]!, false)
+  if (is(node, 'FunctionNode') && MERGEABLE.test(node.func)) {
+    const [argument, ...others] = node.arguments
+    if (argument && others.length === 0) return aggregateOf(node.func, argument, false)
+  }
   return is(node, 'RawNode') && node.sqlFragments.some((text) => CALL.test(text)) ? split(node) : node
 }
 
-/** Leaves a fragment as it is unless each call in it surely is an aggregate of one argument. */
+/**
+ * Splits a fragment such as sql`sum(a) + 1` into aggregate nodes and the text around them. It stays as it is unless each call in
+ * it surely is an aggregate of one argument.
+ */
 function split(node: K.RawNode): Node {
+  if (node.sqlFragments.some((fragment) => fragment.includes(PARAMETER))) return node
   const text = node.sqlFragments.join(PARAMETER)
-  // Engines disagree on where a literal with a backslash, or after `#` or `$`, ends. Such a text keeps its quotes.
+  const code = withQuotesMasked(text)
+  if (code === undefined) return node
+
+  // The parameters are handed out in their order, to the parts of the text that have their places.
+  const remaining = [...node.parameters]
+  const takeParametersOf = (part: string): Node[] => remaining.splice(0, part.split(PARAMETER).length - 1)
+
+  // `outside` is the text up to `at`, with a parameter in place of each call.
+  const parameters: Node[] = []
+  let outside = ''
+  let at = 0
+  for (let call = CALL.exec(code); call; call = CALL.exec(code.slice(at))) {
+    const [opening, func = '', distinct] = call
+    const start = at + call.index + opening.length
+    const end = endOfArgument(code, start)
+    // `sum(all a)` and `max(a order by b)` have more than an expression.
+    if (end === undefined || /^\s*all\b|\bby\b/i.test(code.slice(start, end))) return node
+
+    const before = text.slice(at, at + call.index)
+    parameters.push(...takeParametersOf(before))
+    const argumentText = text.slice(start, end).trim()
+    const argument = raw(argumentText.split(PARAMETER), ...takeParametersOf(argumentText))
+    parameters.push(aggregateOf(func, argument, Boolean(distinct)))
+    outside += before + PARAMETER
+    at = end + 1
+  }
+  outside += text.slice(at)
+
+  const [first] = parameters
+  if (first && outside.trim() === PARAMETER) return first
+  return raw(outside.split(PARAMETER), ...parameters, ...remaining)
+}
+
+/**
+ * The text with underscores in place of its strings and quoted identifiers, and so with the same positions. Undefined if it has
+ * a comment, or if engines may disagree on where a string ends, as they do with a backslash, `#` or `$`.
+ */
+function withQuotesMasked(text: string): string | undefined {
   const code = mapSql(text, 'common', (span, kind) => {
     const isQuoted = kind === 'string' || kind === 'identifier'
     const isCertain = !span.includes(PARAMETER) && (span.startsWith('`') || !span.includes('\\'))
     return isQuoted && isCertain ? '_'.repeat(span.length) : span
   })
-  const isAmbiguous =
-    /['"`\\#$]|--|\/\*/.test(code) || node.sqlFragments.some((each) => each.includes(PARAMETER))
-  if (isAmbiguous) return node
-  const given = [...node.parameters]
-  const take = (part: string): Node[] => given.splice(0, part.split(PARAMETER).length - 1)
-  const parameters: Node[] = []
-  let [outside, at] = ['', 0]
-  for (let call = CALL.exec(code); call; call = CALL.exec(code.slice(at))) {
-    const start = at + call.index + call[0].length
-    const end = endOfArgument(code, start)
-    if (end === undefined || /^\s*all\b|\bby\b/i.test(code.slice(start, end))) return node
-    const [before, argument] = [text.slice(at, at + call.index), text.slice(start, end).trim()]
-    parameters.push(...take(before))
-    parameters.push(
-      aggregateOf(call[1]!, raw(argument.split(PARAMETER), ...take(argument)), Boolean(call[2])),
-    )
-    outside += before + PARAMETER
-    at = end + 1
-  }
-  outside += text.slice(at)
-  return outside.trim() === PARAMETER && at > 0
-    ? parameters[0]!
-    : raw(outside.split(PARAMETER), ...parameters, ...given)
+  return /['"`\\#$]|--|\/\*/.test(code) ? undefined : code
 }
 
 /** The index of the parenthesis that closes a call; undefined if the call has several arguments. */

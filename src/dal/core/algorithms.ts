@@ -45,12 +45,14 @@ export function algorithmOf(spec: AlgorithmSpec, sources: number, shardFunction?
     const bounds = spec.ranges.map(({ below }) => (below === undefined ? undefined : BigInt(below)))
     return ordered(spec, ['integer'], shards, [undefined, ...bounds])
   }
+
   if (spec.type === 'interval') {
     const periods = periodsOf(spec.unit, spec.from, spec.to)
     const shards = periods.slice(0, -1).map(({ name }, index) => ({ source: index % sources, suffix: name }))
     const bounds = periods.map(({ startMs }) => BigInt(startMs))
     return ordered(spec, ['time', 'instant'], shards, bounds)
   }
+
   if (spec.type === 'source') {
     const shards = Array.from({ length: sources }, (_, source) => ({ source, suffix: '' }))
     const owners = bucketOwners(sources)
@@ -58,6 +60,7 @@ export function algorithmOf(spec: AlgorithmSpec, sources: number, shardFunction?
     const shardOf = (key: string): Shard | undefined => shards[owners[bucketOf(untypedKey(key))]!]
     return { spec, shards, keyKinds: [...HASHABLE, 'folded-text'], shardOf }
   }
+
   const { tablesPerSource } = spec
   const shards = Array.from({ length: sources * tablesPerSource }, (_, index) => ({
     source: Math.floor(index / tablesPerSource),
@@ -65,12 +68,14 @@ export function algorithmOf(spec: AlgorithmSpec, sources: number, shardFunction?
   }))
   if (spec.type === 'function')
     return { spec, shards, keyKinds: HASHABLE, shardOf: (key) => shards[shardFunction!(key, shards.length)] }
+
   const byBucket = bucketOwners(sources).map(
     (source, bucket) => shards[source * tablesPerSource + (bucket % tablesPerSource)]!,
   )
   return { spec, shards, keyKinds: HASHABLE, shardOf: (key) => byBucket[bucketOf(key)] }
 }
 
+/** The results of a function for fixed keys. The layout records them, so these keys must never change. */
 export function fingerprintOf(shardFunction: ShardFunction, shards: number): string {
   const keys = Array.from({ length: 32 }, (_, n) => [
     String(n),
@@ -114,17 +119,29 @@ function periodsOf(unit: IntervalUnit, from: string, to: string): { name: string
   const partsOf = (date: string) => date.split('-').map(Number) as [number, number, number]
   const msOf = (year: number, month: number, day: number): number => (daysOf(year, month) + day - 1) * DAY_MS
   const endMs = msOf(...partsOf(to))
+
   let [year, month, day] = partsOf(from)
   if (unit !== 'day') day = 1
   if (unit === 'year') month = 1
+
   const periods = []
   for (;;) {
     const name = String(year * 10_000 + month * 100 + day).slice(0, { year: 4, month: 6, day: 8 }[unit])
     const startMs = msOf(year, month, day)
     periods.push({ name, startMs })
     if (startMs >= endMs) return periods
-    if (unit === 'day' && startMs + DAY_MS < msOf(year, month + 1, 1)) day++
-    else if (unit !== 'year' && month < 12) [month, day] = [month + 1, 1]
-    else [year, month, day] = [year + 1, 1, 1]
+
+    const staysInMonth = unit === 'day' && startMs + DAY_MS < msOf(year, month + 1, 1)
+    const staysInYear = unit !== 'year' && month < 12
+    if (staysInMonth) {
+      day++
+    } else if (staysInYear) {
+      day = 1
+      month++
+    } else {
+      day = 1
+      month = 1
+      year++
+    }
   }
 }

@@ -145,6 +145,20 @@ export function unwrapRaw(node: Node): Node {
   return isWrapper ? unwrapRaw(node.parameters[0]!) : node
 }
 
+/** The value of a parameter or of `sql.lit()`; undefined for any other expression. */
+export function constantOf(node: Node): unknown {
+  const inner = unwrapRaw(node)
+  return is(inner, 'ValueNode') ? inner.value : undefined
+}
+
+/** Like `constantOf`, and also the number in a fragment such as sql`0`. */
+export function literalOf(node: Node): unknown {
+  const inner = unwrapRaw(node)
+  if (!is(inner, 'RawNode')) return constantOf(inner)
+  const text = inner.sqlFragments.join('?')
+  return text === '' || Number.isNaN(Number(text)) ? undefined : Number(text)
+}
+
 export function operatorOf({ operator }: K.BinaryOperationNode | K.UnaryOperationNode): string | undefined {
   return is(operator, 'OperatorNode') ? operator.operator : undefined
 }
@@ -155,6 +169,12 @@ export function aliasOf(node: Node): string | undefined {
 
 export function withoutAlias(node: Node): Node {
   return is(node, 'AliasNode') ? node.node : node
+}
+
+/** The tables and derived tables of a FROM or JOIN node, with their aliases. Empty for any other node. */
+export function itemsOf(node: Node): readonly Node[] {
+  if (node.kind === 'FromNode') return (node as K.FromNode).froms
+  return node.kind === 'JoinNode' ? [(node as K.JoinNode).table] : []
 }
 
 /** The entries of one row of `values`, each as a node. */

@@ -43,7 +43,7 @@ export interface EngineRules {
    * for one row and `real` for the next.
    */
   readonly hasDynamicTypes: boolean
-  /** The result of `min` and `max` lacks the collation of the argument: `select min('a' collate nocase) = 'A'` is false. */
+  /** `min` and `max` drop the collation of a column: if `x` is 'a' under NOCASE, `x = 'A'` is true and `min(x) = 'A'` false. */
   readonly dropsCollationOfExtremes: boolean
   /** The aggregate that adds as `avg` does. On SQLite, `sum(x)` fails on an integer overflow, but `avg(x)` and `total(x)` do not. */
   readonly sumOfAverage: 'sum' | 'total'

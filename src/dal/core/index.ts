@@ -17,7 +17,6 @@ export {
   MYSQL_UUID_COMMENT,
   SQLITE_UUID_TYPE,
 } from './catalog.ts'
-export { evaluationOf } from './computation.ts'
 export {
   actualConstraintName,
   isLongName,
@@ -52,13 +51,16 @@ export {
   storedUuid,
 } from './keys.ts'
 export { actualName, Layout, type ShardedTable, specOf, type Table, type TableSpec } from './layout.ts'
-export { type Computed, type Group, type KeyedRow, Merger, type Ranking } from './merge.ts'
-export { hiddenName, type MergePlan } from './merge-plan.ts'
+export type { Group } from './merge/aggregator.ts'
+export { evaluationOf } from './merge/computation.ts'
+export { hiddenName, type MergePlan } from './merge/merge-plan.ts'
+export { type Computed, type KeyedRow, Merger, type Ranking } from './merge/merger.ts'
+export type { RawRow, RawValue, ValueType } from './merge/raw-values.ts'
+export type { DefaultCollation } from './merge/sort-keys.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
-export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
+export { type Plan, planQuery, type Unit } from './plan.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { rulesOf } from './rules-by-engine.ts'
-export { Analysis } from './scopes.ts'
-export type { DefaultCollation, RawRow, RawValue, ValueType } from './sort-keys.ts'
+export { Analysis, namesOf } from './scopes.ts'
 export { parseMs } from './time.ts'
 export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

@@ -14,6 +14,7 @@ export interface InsertPart {
   readonly positions: readonly number[]
 }
 
+/** Divides the rows of an insert by their shards. Fails if a row has no key, or one that is not a value. */
 export function splitInsert(
   node: K.InsertQueryNode,
   table: ShardedTable,
@@ -22,37 +23,51 @@ export function splitInsert(
   const index = columnIndex(node, table.key)
   if (index < 0 || !is(node.values, 'ValuesNode')) throw keyMissing(table, 'the insert has no such column')
   const rows = node.values.values
-  const byShard = new Map<Shard, number[]>()
+
+  const byShard = new Map<Shard, { rows: K.ValuesItemNode[]; positions: number[] }>()
   rows.forEach((row, position) => {
-    const entry = row.kind === 'ValueListNode' ? unwrapRaw(row.values[index]!) : value(row.values[index])
-    if (!is(entry, 'ValueNode') || entry.value === null || entry.value === undefined) {
-      const given = is(entry, 'ValueNode') ? 'NULL' : isDefault(entry) ? 'no value' : 'an SQL expression'
-      throw keyMissing(table, `row ${position + 1} has ${given}`)
-    }
+    const entry = entryOf(row, index)
+    if (!is(entry, 'ValueNode') || entry.value === null || entry.value === undefined)
+      throw keyMissing(table, `row ${position + 1} has ${describeMissingKey(entry)}`)
+
     const shard = shardOfValue(entry.value, table, key)
-    if (!byShard.has(shard)) byShard.set(shard, [])
-    byShard.get(shard)!.push(position)
+    const part = byShard.get(shard) ?? { rows: [], positions: [] }
+    part.rows.push(row)
+    part.positions.push(position)
+    byShard.set(shard, part)
   })
-  const partOf = (positions: readonly number[]): InsertPart => ({
-    node:
-      byShard.size === 1
-        ? node
-        : withRows(
-            node,
-            positions.map((position) => rows[position]!),
-          ),
-    positions,
-  })
-  return new Map([...byShard].map(([shard, positions]) => [shard, partOf(positions)]))
+
+  // An insert for one shard keeps its node, so that it need not be compiled again.
+  const parts = new Map<Shard, InsertPart>()
+  for (const [shard, { rows, positions }] of byShard)
+    parts.set(shard, { node: byShard.size === 1 ? node : withRows(node, rows), positions })
+  return parts
+}
+
+function describeMissingKey(entry: Node): string {
+  if (is(entry, 'ValueNode')) return 'NULL'
+  return isDefault(entry) ? 'no value' : 'an SQL expression'
 }
 
 /** True if every row of the insert has this key. */
 export function hasOnlyKey(node: K.InsertQueryNode, key: ColumnInfo, given: unknown): boolean {
-  const [index, canonical] = [columnIndex(node, key.name), canonicalKey(given, key)]
-  if (canonical === undefined || index < 0 || !is(node.values, 'ValuesNode')) return false
-  return node.values.values
-    .map((row) => unwrapRaw(rowNodes(row)[index]!))
-    .every((entry) => is(entry, 'ValueNode') && canonicalKey(entry.value, key) === canonical)
+  const canonical = canonicalKey(given, key)
+  if (canonical === undefined || columnIndex(node, key.name) < 0 || !is(node.values, 'ValuesNode'))
+    return false
+  return entriesOf(node, key.name).every(
+    (entry) => is(entry, 'ValueNode') && canonicalKey(entry.value, key) === canonical,
+  )
+}
+
+/** The entry of each row of VALUES for a column. Empty if the insert has no VALUES, or does not list the column. */
+export function entriesOf(node: K.InsertQueryNode, name: string): Node[] {
+  const index = columnIndex(node, name)
+  if (index < 0 || !is(node.values, 'ValuesNode')) return []
+  return node.values.values.map((row) => entryOf(row, index))
+}
+
+function entryOf(row: K.ValuesItemNode, index: number): Node {
+  return row.kind === 'ValueListNode' ? unwrapRaw(row.values[index]!) : value(row.values[index])
 }
 
 /** The shard in which a row with this key is stored. Fails with `DAL_KEY_INVALID`. */
@@ -61,6 +76,7 @@ export function shardOfValue(given: unknown, table: ShardedTable, key: ColumnInf
     const text = (given as { toJSON?(): string } | null)?.toJSON?.() ?? given
     return dalError('DAL_KEY_INVALID', `${table.name}.${table.key} is ${shown(text)}: ${problem}`)
   }
+
   const canonical = canonicalKey(given, key)
   if (canonical === undefined) throw invalid(`a shard key of type ${key.type} must be ${EXPECTED[key.kind]}`)
   const fitted = fittedKey(canonical, key)
@@ -68,6 +84,8 @@ export function shardOfValue(given: unknown, table: ShardedTable, key: ColumnInf
   const shard = table.algorithm.shardOf(fitted)
   if (!shard)
     throw invalid('no shard holds this key; correct it, or extend the layout and run fenbu dal rebalance')
+
+  // A `datetime(0)` rounds 23:59:59.600 on the last day of a month into the next month.
   if (key.precision !== undefined && key.precision < 3) {
     const stepMs = 10 ** (3 - key.precision)
     if (table.algorithm.shardOf(String(Math.round(Number(canonical) / stepMs) * stepMs)) !== shard)
@@ -95,17 +113,19 @@ export function countDefaults(node: K.InsertQueryNode, name: string): number {
 
 /** The insert with the next of `ids` wherever a row leaves the column to its default. */
 export function withIds(node: K.InsertQueryNode, name: string, ids: readonly unknown[]): K.InsertQueryNode {
+  const listed = node.columns ?? []
   const isListed = columnIndex(node, name) >= 0
-  const columns = isListed ? node.columns! : [...(node.columns ?? []), column(name)]
-  const index = isListed ? columnIndex(node, name) : columns.length - 1
+  const columns = isListed ? listed : [...listed, column(name)]
+  const index = isListed ? columnIndex(node, name) : listed.length
+
+  // DEFAULT VALUES is one row without entries.
+  const givenRows = (node.values as K.ValuesNode | undefined)?.values.map(rowNodes) ?? [[]]
   let used = 0
-  const rows = ((node.values as K.ValuesNode | undefined)?.values.map(rowNodes) ?? [[]]).map(
-    (entries): K.ValueListNode => {
-      const values = [...entries]
-      if (!isListed || isDefault(values[index]!)) values[index] = value(ids[used++])
-      return { kind: 'ValueListNode', values }
-    },
-  )
+  const rows = givenRows.map((entries): K.ValueListNode => {
+    const values = [...entries]
+    if (!isListed || isDefault(values[index]!)) values[index] = value(ids[used++])
+    return { kind: 'ValueListNode', values }
+  })
   return withRows({ ...node, columns, defaultValues: false }, rows)
 }
 

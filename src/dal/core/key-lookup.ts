@@ -5,6 +5,7 @@ import { keyOwner } from './conditions.ts'
 import { comparedKey } from './keys.ts'
 import type { ShardedTable } from './layout.ts'
 import { bindsLooserThanAnd } from './raw-sql.ts'
+import { rulesOf } from './rules-by-engine.ts'
 import type { Analysis } from './scopes.ts'
 
 /** A SELECT of one table with `key = parameter`. Every statement with the same SQL text is routed by that parameter alone. */
@@ -16,19 +17,27 @@ export interface KeyLookup {
 /** Undefined for any other statement, and if another parameter has the same value as the key. */
 export function keyLookupOf(analysis: Analysis, parameters: readonly unknown[]): KeyLookup | undefined {
   const { root, scopes, tables, occurrences } = analysis
+  const [occurrence] = occurrences
   const isSimple = scopes.length === 1 && tables.length === 1 && occurrences.length === 1
-  if (!isSimple || !is(root, 'SelectQueryNode') || !root.where || root.joins) return undefined
+  if (!occurrence || !isSimple || !is(root, 'SelectQueryNode') || !root.where || root.joins) return undefined
   if (bindsLooserThanAnd(root.where.where, true)) return undefined
+
   const conjunctsOf = (node: Node): Node[] =>
     is(node, 'AndNode') ? [...conjunctsOf(node.left), ...conjunctsOf(node.right)] : [node]
   for (const node of conjunctsOf(root.where.where)) {
     if (!is(node, 'BinaryOperationNode') || operatorOf(node) !== '=') continue
     const { leftOperand, rightOperand } = node
-    if (!keyOwner(leftOperand, scopes[0]!) || !is(rightOperand, 'ValueNode') || rightOperand.immediate)
+    if (
+      !keyOwner(leftOperand, analysis.rootScope) ||
+      !is(rightOperand, 'ValueNode') ||
+      rightOperand.immediate
+    )
       continue
+
+    // The tree does not number its parameters, so the key is found by its value.
     const parameter = parameters.indexOf(rightOperand.value)
     if (parameter >= 0 && parameter === parameters.lastIndexOf(rightOperand.value))
-      return { table: occurrences[0]!.table, parameter }
+      return { table: occurrence.table, parameter }
   }
   return undefined
 }
@@ -42,6 +51,6 @@ export function shardOfLookup(
 ): Shard | undefined {
   const column = catalog.get(table.name)?.get(table.key)
   if (!column || !table.algorithm.keyKinds.includes(column.kind)) return undefined
-  const key = comparedKey(parameters[parameter], column, flavor)
+  const key = comparedKey(parameters[parameter], column, rulesOf(flavor))
   return key === undefined ? undefined : table.algorithm.shardOf(key)
 }

@@ -1,5 +1,6 @@
 import type { Shard } from './algorithms.ts'
-import type { Catalog, ColumnInfo, Flavor } from './catalog.ts'
+import type { Catalog, ColumnInfo } from './catalog.ts'
+import type { EngineRules } from './engine-rules.ts'
 import { dalError } from './errors.ts'
 import { integerText, UUID } from './key-text.ts'
 import type { ShardedTable } from './layout.ts'
@@ -31,7 +32,7 @@ export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
   return column
 }
 
-/** The same among the columns of that table. */
+/** Like `keyColumnOf`, given the columns of the table. */
 export function keyColumnIn(table: ShardedTable, columns: readonly ColumnInfo[]): ColumnInfo {
   return keyColumnOf(table, new Map([[table.name, new Map(columns.map((column) => [column.name, column]))]]))
 }
@@ -58,25 +59,29 @@ export function canonicalKey(value: unknown, { kind }: ColumnInfo): string | und
     if (isInteger) return String(value)
     return typeof value === 'string' ? integerText(value) : undefined
   }
+
   if (kind === 'text' || kind === 'folded-text') {
     if (isInteger) return String(value)
     if (typeof value !== 'string') return undefined
     if (kind === 'text' || UNFOLDED.test(value)) return withoutTrailingSpaces(value)
     return UUID.test(value) ? value.toLowerCase() : undefined
   }
+
   if (kind === 'uuid') return typeof value === 'string' && UUID.test(value) ? value.toLowerCase() : undefined
+
+  // The engine would read an instant without Z in the time zone of the session.
   const isUtc = typeof value === 'string' && UTC_TIME.test(value) && (kind === 'time' || value.endsWith('Z'))
   const ms = isUtc ? parseMs(value) : (value as { getTime?(): number } | null)?.getTime?.()
   return Number.isFinite(ms) ? String(ms) : undefined
 }
 
-/** The same for a value in a condition. MySQL compares text with a number numerically, so that 4 also finds '04'. */
-export function comparedKey(value: unknown, column: ColumnInfo, flavor: Flavor): string | undefined {
-  const isNumeric = flavor === 'mysql' && column.kind === 'text' && typeof value !== 'string'
+/** The canonical key of a value in a condition. Undefined if the condition may also find other keys, as 4 finds '04' on MySQL. */
+export function comparedKey(value: unknown, column: ColumnInfo, rules: EngineRules): string | undefined {
+  const isNumeric = rules.comparesTextAsNumber && column.kind === 'text' && typeof value !== 'string'
   return isNumeric ? undefined : canonicalKey(value, column)
 }
 
-/** The same for a value as a session returns it. */
+/** The canonical key of a value as a session returns it. */
 function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
   if (column.kind !== 'time' && column.kind !== 'instant') return canonicalKey(raw, column)
   return parseMs(String(raw))?.toString()
@@ -92,18 +97,25 @@ export function shardOfStored(
   return key === undefined ? undefined : algorithm.shardOf(key)
 }
 
-/** The canonical key that the engine stores for a canonical key. Undefined if it would not store an integer. */
+/**
+ * The canonical key that the engine stores when it is given this one. Outside strict mode, MySQL cuts a text and clamps an
+ * integer that do not fit. Undefined for an integer beyond 64 bits that the engine does not clamp.
+ */
 export function fittedKey(key: string, { kind, type, cutsToFit }: ColumnInfo): string | undefined {
   if (kind === 'text' && cutsToFit) {
     const length = Number(/char\((\d+)\)/.exec(type)?.[1] ?? Infinity)
     return key.length <= length ? key : withoutTrailingSpaces([...key].slice(0, length).join(''))
   }
+
   if (kind !== 'integer' || (!cutsToFit && key.length < INT64_DIGITS)) return key
   const value = BigInt(key)
   if (!cutsToFit) return BigInt.asIntN(64, value) === value ? key : undefined
+
   const count = 1n << (INTEGER_BITS[type.slice(0, type.indexOf('int'))] ?? 64n)
   const min = type.includes('unsigned') ? 0n : -count / 2n
-  return String(value < min ? min : value >= min + count ? min + count - 1n : value)
+  const max = min + count - 1n
+  if (value < min) return String(min)
+  return String(value > max ? max : value)
 }
 
 export function isCapitalUuid(value: unknown): value is string {

@@ -1,3 +1,6 @@
+import type { EngineName } from './engine-rules.ts'
+import { rulesOf } from './rules-by-engine.ts'
+
 /** The tables in which this module keeps its state. `TEXT` stands for text of any length. */
 const COLUMNS = {
   fenbu_layout: 'slot integer primary key, layout TEXT not null',
@@ -12,13 +15,13 @@ export const OWN_TABLES = Object.keys(COLUMNS) as readonly OwnTable[]
 /** The tables of each source of a sharded database, by engine, for `fenbu schema`. */
 export const DAL_TABLES: Readonly<Record<string, readonly { name: string; create: readonly string[] }[]>> =
   Object.fromEntries(
-    ['postgres', 'mysql', 'sqlite'].map((engine) => [
+    (['postgres', 'mysql', 'sqlite'] as const).map((engine) => [
       engine,
       OWN_TABLES.map((name) => ({ name, create: [createOwnTableSql(engine, name)] })),
     ]),
   )
 
-export function createOwnTableSql(engine: string, table: OwnTable): string {
-  const text = engine === 'mysql' ? 'longtext character set utf8mb4 collate utf8mb4_bin' : 'text'
-  return `create table if not exists ${table} (${COLUMNS[table].replaceAll('TEXT', text)})`
+export function createOwnTableSql(engine: EngineName, table: OwnTable): string {
+  const columns = COLUMNS[table].replaceAll('TEXT', rulesOf(engine).longTextType)
+  return `create table if not exists ${table} (${columns})`
 }

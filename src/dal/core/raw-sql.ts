@@ -19,6 +19,7 @@ const SCALAR_FUNCTIONS = new Set(
 const VOLATILE_FUNCTIONS = new Set(['now', 'rand', 'random', 'uuid', 'gen_random_uuid'])
 const CURRENT_TIME = /\b(?:current_(?:timestamp|date|time)|localtime(?:stamp)?|utc_\w+)\b|'now'/i
 const SESSION_VALUE = /\b(?:current_(?:user|role|schema|catalog)|session_user|next\s+value)\b|@@/i
+/** The words of an expression that are no columns: date fields, the types of casts, function names and keywords. */
 const NOT_COLUMNS =
   /\bextract\s*\(\s*\w+\s+from\b|(?:::|\bas\s)\s*\w+(?: precision| integer)?|\w+\s*\(|\b(?:and|between|case|else|end|false|is|like|not|null|or|then|true|when)\b/gi
 const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
@@ -37,16 +38,26 @@ export function codeOf({ sqlFragments }: RawNode): string {
 
 /** The code outside all parentheses; undefined if they are unbalanced or the text cannot be split safely. */
 export function topLevelCodeOf(node: RawNode): string | undefined {
+  // A line comment may extend beyond the fragment, over SQL that Kysely writes.
   if (node.sqlFragments.some((text) => text.includes('--'))) return undefined
+
+  // If `codeOf` has left literals in the text, a parenthesis may be within one. All the text then counts as outside.
   const code = codeOf(node)
   if (/[()]/.test(code) && /['#]|\$\w*\$/.test(code)) return code.replace(/[()]/g, ' ')
-  let [depth, top] = [0, '']
+
+  let depth = 0
+  let top = ''
   for (const char of code) {
     if (char === '(') depth++
     else if (char === ')' && --depth < 0) return undefined
     else if (depth === 0) top += char === ')' ? ' ' : char
   }
   return depth === 0 ? top : undefined
+}
+
+/** True if a fragment may be several expressions with commas between them. */
+export function mayBeList(node: RawNode): boolean {
+  return topLevelCodeOf(node)?.includes(',') ?? true
 }
 
 /**
@@ -62,6 +73,7 @@ export function bindsLooserThanAnd(node: Node, pipesAreOr: boolean): boolean {
     if (pipesAreOr && operatorOf(node) === '||') return true
     return check(node.leftOperand) || check(node.operator) || check(node.rightOperand)
   }
+
   if (!is(node, 'RawNode')) return false
   const top = topLevelCodeOf(node)
   if (top === undefined || /\b(?:or|xor|union)\b|;/i.test(top)) return true
@@ -120,8 +132,10 @@ export function withEmptyStrings(text: string): string {
 
 /** True if the default of a column, as SQL text, may have another value in another database. */
 export function isVolatileDefault(text: string): boolean {
+  // PostgreSQL prints a constant with its cast, as in `'a'::character varying(20)`, which would look like a call.
   const code = withEmptyStrings(text).replace(/::[\w ."]+(?:\([\d, ]*\))?/g, '')
   const calls = [...code.matchAll(/([\w.]+|["`])\(/g)].map(([, name]) => name!.toLowerCase())
+
   // The date functions of SQLite read the clock if they get no time.
   const isKnown = (name: string): boolean => SCALAR_FUNCTIONS.has(name) && !/date|time|day|epoch/.test(name)
   return (
@@ -149,6 +163,7 @@ export function isDirection(text: string | undefined): boolean {
   return text === 'asc' || text === 'desc'
 }
 
+/** The functions that a node itself calls, in lower case. A quoted or interpolated name is given as its last character. */
 function callsOf(node: Node, filter = (code: string): string => code): string[] {
   if (is(node, 'FunctionNode')) return [node.func.toLowerCase()]
   if (!is(node, 'RawNode') || !node.sqlFragments.some((text) => text.includes('('))) return []

@@ -1,25 +1,28 @@
 // The copies of a broadcast table have the same rows, but store them in different places, orders and transactions.
 // These checks find the parts of a write that depend on that.
 import { columnOf, is, type Node, nodesOf, operatorOf } from './ast.ts'
-import type { ColumnInfo, Flavor } from './catalog.ts'
+import type { ColumnInfo } from './catalog.ts'
+import type { EngineRules } from './engine-rules.ts'
 import { codeOf } from './raw-sql.ts'
 
-const POSTGRES_COLUMNS = ['xmin', 'xmax', 'cmin', 'cmax', 'ctid', 'tableoid']
-const SQLITE_COLUMNS = ['rowid', '_rowid_', 'oid']
+/** `name in (select name from` and `name = (select name from` in raw SQL. */
 const RAW_SELF_MATCH = /\b(\w+)(?:\s+in|\s*=)\s*\(\s*select\s+\1\s+from\b/gi
 
 /** The first system column that decides what a write stores. `ctid in (select ctid …)` stays within one copy, and is allowed. */
 export function systemColumnIn(
   write: Node,
   columns: readonly ColumnInfo[],
-  flavor: Flavor,
+  rules: EngineRules,
 ): string | undefined {
-  // An integer primary key is SQLite's rowid.
-  const hasOwnRowId = flavor === 'sqlite' && !columns.some(({ countsFor }) => countsFor)
-  const system = (flavor === 'postgres' ? POSTGRES_COLUMNS : hasOwnRowId ? SQLITE_COLUMNS : []).filter(
+  // The row id is then an ordinary column, which is the same in all copies.
+  if (rules.usesIntegerKeyAsRowId && columns.some(({ countsFor }) => countsFor)) return undefined
+
+  // A declared column hides the system column of its name.
+  const system = rules.systemColumns.filter(
     (name) => !columns.some((column) => column.name.toLowerCase() === name),
   )
   if (system.length === 0) return undefined
+
   const nodes = storingNodesOf(write)
   const matched = new Set(nodes.flatMap(selfMatchOf))
   const namesOf = (node: Node): string[] =>

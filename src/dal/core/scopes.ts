@@ -1,4 +1,5 @@
 import type * as K from 'kysely'
+import { assert } from '../../base/index.ts'
 import { aliasOf, eachChild, is, isWrite, type Node, tableName, withoutAlias } from './ast.ts'
 import { dalError } from './errors.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
@@ -57,6 +58,24 @@ export class Analysis {
     this.#visit(root, undefined, [])
   }
 
+  /** The scope of a statement that is a SELECT or a write. */
+  get rootScope(): Scope {
+    const [scope] = this.scopes
+    assert(scope?.node === this.root, 'the statement is a SELECT or a write')
+    return scope
+  }
+
+  /** The occurrence of `target`, for a write to a sharded table. */
+  get targetOccurrence(): Occurrence {
+    const [occurrence] = this.rootScope.occurrences
+    assert(
+      occurrence !== undefined && occurrence.table === this.target,
+      'the statement writes a sharded table',
+    )
+    return occurrence
+  }
+
+  /** `ctes` are the names of the common table expressions that the node can use. They hide tables of the same name. */
   #visit(node: Node, scope: Scope | undefined, ctes: readonly string[]): void {
     if (node.kind === 'SelectQueryNode' || isWrite(node)) this.#query(node, scope, ctes)
     else {
@@ -69,48 +88,76 @@ export class Analysis {
     const query = node as Partial<Omit<K.SelectQueryNode, 'kind'>>
     const scope: Scope = { node, parent, relations: new Map(), occurrences: [] }
     this.scopes.push(scope)
-    let ctes = outerCtes
-    for (const { name, expression } of query.with?.expressions ?? []) {
-      const inclusive = [...ctes, this.#checkedAlias(tableName(name.table))]
-      this.#visit(expression, parent, query.with!.recursive ? inclusive : ctes)
-      ctes = inclusive
-    }
+    const ctes = query.with ? this.#with(query.with, parent, outerCtes) : outerCtes
+
     const items = fromItemsOf(node)
     for (const item of items) this.#relation(item, scope, ctes, 'InnerJoin')
     if (isWrite(node)) this.#write(node, items)
-    for (const { table, joinType, on } of query.joins ?? []) {
-      const occurrence = this.#relation(table, scope, ctes, joinType)
-      if (!on) continue
-      if (joinType.endsWith('InnerJoin'))
-        this.filters.push({ condition: on.on, scope, targets: [...scope.occurrences] })
-      else if (joinType.endsWith('LeftJoin') && occurrence)
-        this.filters.push({ condition: on.on, scope, targets: [occurrence] })
-      this.#visit(on, scope, ctes)
-    }
+    for (const join of query.joins ?? []) this.#join(join, scope, ctes)
     if (query.where) this.filters.push({ condition: query.where.where, scope, targets: scope.occurrences })
+
+    // The remaining clauses may have subqueries and raw SQL.
     eachChild(node, (child) => {
       const { kind } = child
       if (kind === 'FromNode' || kind === 'UsingNode' || kind === 'WithNode' || items.includes(child)) return
       if (kind === 'JoinNode') {
+        // Kysely holds the USING of a MERGE as a join, which is not among `joins`.
         if (is(node, 'MergeQueryNode')) this.#visit((child as K.JoinNode).on ?? child, scope, ctes)
-      } else this.#visit(child, kind === 'SetOperationNode' ? parent : scope, ctes)
+        return
+      }
+      // The other side of a UNION cannot use the tables of this side.
+      this.#visit(child, kind === 'SetOperationNode' ? parent : scope, ctes)
     })
   }
 
+  /** Visits the common table expressions, and returns the names that the query can use. */
+  #with(
+    { expressions, recursive }: K.WithNode,
+    parent: Scope | undefined,
+    outer: readonly string[],
+  ): readonly string[] {
+    let ctes = outer
+    for (const { name, expression } of expressions) {
+      const withOwnName = [...ctes, this.#checkedAlias(tableName(name.table))]
+      this.#visit(expression, parent, recursive ? withOwnName : ctes)
+      ctes = withOwnName
+    }
+    return ctes
+  }
+
+  #join({ table, joinType, on }: K.JoinNode, scope: Scope, ctes: readonly string[]): void {
+    const occurrence = this.#relation(table, scope, ctes, joinType)
+    if (!on) return
+
+    // The ON of an inner join removes rows of all tables so far. That of a left join keeps every row of the left side.
+    if (joinType.endsWith('InnerJoin'))
+      this.filters.push({ condition: on.on, scope, targets: [...scope.occurrences] })
+    else if (joinType.endsWith('LeftJoin') && occurrence)
+      this.filters.push({ condition: on.on, scope, targets: [occurrence] })
+    this.#visit(on, scope, ctes)
+  }
+
+  /** Adds an item of FROM or JOIN to its scope. Returns its occurrence if it is a sharded table. */
   #relation(item: Node, scope: Scope, ctes: readonly string[], joinType: K.JoinType): Occurrence | undefined {
-    const [node, alias] = [withoutAlias(item), aliasOf(item)]
+    const node = withoutAlias(item)
+    const alias = aliasOf(item)
     const isNullable = joinType.endsWith('LeftJoin') || joinType === 'OuterApply'
+
     if (!is(node, 'TableNode')) {
+      // Only a lateral derived table can use the tables beside it. Its scope is the first that the visit adds.
+      const isLateral = /^Lateral|Apply$/.test(joinType)
       const next = this.scopes.length
-      this.#visit(node, /^Lateral|Apply$/.test(joinType) ? scope : scope.parent, ctes)
+      this.#visit(node, isLateral ? scope : scope.parent, ctes)
       const derived = is(node, 'SelectQueryNode') && !isNullable ? this.scopes[next] : undefined
       if (alias !== undefined) scope.relations.set(this.#checkedAlias(alias), { derived })
       return undefined
     }
+
     const name = tableName(node)
     if (alias !== undefined && alias !== name) this.#checkedAlias(alias)
     const table = ctes.includes(name) ? undefined : this.#table(node)
     const occurrence = table?.type === 'sharded' ? { table, isNullable } : undefined
+
     scope.relations.set(alias ?? name, { name, occurrence })
     if (occurrence) {
       scope.occurrences.push(occurrence)
@@ -124,30 +171,30 @@ export class Analysis {
     const configured = this.#layout.tables.get(name)
     if (configured && node.table.schema)
       throw unsupported(`${name} is named with a schema; select the schema in the URL of each source instead`)
+
     // SQLite would find the first copy of a broadcast table under another case.
     const similar = configured ? undefined : this.#layout.tablesIn(name)[0]
     if (similar?.name.toLowerCase() === name.toLowerCase())
       throw unsupported(`${name} is configured as ${similar.name}; use that spelling`)
+
     const table = configured ?? { type: 'unsharded', name, source: 0 }
     if (!this.tables.includes(table)) this.tables.push(table)
     return table
   }
 
+  /** Sets `target` if a write changes a sharded or a broadcast table. */
   #write(node: Node, items: readonly Node[]): void {
     const tableOf = (item: Node): Table | undefined => {
       const table = withoutAlias(item)
       return is(table, 'TableNode') ? this.#layout.tables.get(tableName(table)) : undefined
     }
-    const count = is(node, 'DeleteQueryNode')
-      ? node.from.froms.length
-      : is(node, 'UpdateQueryNode') && is(node.table, 'ListNode')
-        ? node.table.items.length
-        : 1
+    const count = targetCountOf(node)
     const target = items
       .slice(0, count)
       .map(tableOf)
       .find((table) => table && table.type !== 'unsharded')
     if (!target) return
+
     if (node !== this.root || count > 1 || is(node, 'MergeQueryNode'))
       throw unsupported(
         `${target.name} cannot be written by MERGE, by a nested statement or together with another table; use a separate INSERT, UPDATE or DELETE`,
@@ -155,9 +202,11 @@ export class Analysis {
     this.target = target
   }
 
+  /** Finds the configured tables that a fragment names. */
   #raw(node: K.RawNode): void {
     if (node.sqlFragments.length === 1 && isDirection(node.sqlFragments[0])) return
     this.tableInText ??= this.#layout.tablesIn(codeOf(node)).find((table) => this.#needsRouting(table))
+
     for (const parameter of node.parameters) {
       if (is(parameter, 'IdentifierNode'))
         this.tableInText ??= this.#layout.tablesIn(parameter.name).find((table) => this.#needsRouting(table))
@@ -182,14 +231,28 @@ export class Analysis {
   }
 }
 
-/** The target of a write comes first. */
+/** The tables of a statement, for error messages. */
+export function namesOf({ tables }: Analysis): string {
+  return [...new Set(tables.map(({ name }) => name))].join(', ')
+}
+
+/** The tables that a statement lists outside its joins. The targets of a write come first. */
 function fromItemsOf(node: Node): readonly Node[] {
   if (is(node, 'SelectQueryNode')) return node.from?.froms ?? []
   if (is(node, 'InsertQueryNode')) return node.into ? [node.into] : []
   if (is(node, 'DeleteQueryNode')) return [...node.from.froms, ...(node.using?.tables ?? [])]
   if (is(node, 'MergeQueryNode')) return node.using ? [node.into, node.using.table] : [node.into]
   const { table, from } = node as K.UpdateQueryNode
-  return [...(is(table, 'ListNode') ? table.items : table ? [table] : []), ...(from?.froms ?? [])]
+  const froms = from?.froms ?? []
+  if (is(table, 'ListNode')) return [...table.items, ...froms]
+  return table ? [table, ...froms] : froms
+}
+
+/** The number of tables that a write changes. MySQL allows several, as in `update a, b set …`. */
+function targetCountOf(write: Node): number {
+  if (is(write, 'DeleteQueryNode')) return write.from.froms.length
+  if (is(write, 'UpdateQueryNode') && is(write.table, 'ListNode')) return write.table.items.length
+  return 1
 }
 
 function unsupported(message: string): Error {

@@ -14,6 +14,7 @@ import {
   columnOf,
   identifier,
   is,
+  itemsOf,
   type Node,
   nodesOf,
   tableName,
@@ -26,26 +27,30 @@ import { codeOf, hasClause, unknownCallOf, volatileCallIn } from './raw-sql.ts'
 import type { Scope } from './scopes.ts'
 
 /** A construct that cannot be applied shard by shard, and the way around it. */
-export type Obstacle = readonly [what: string, advice: string]
+export interface Obstacle {
+  readonly what: string
+  readonly advice: string
+}
 
 /** The clause of a statement that would apply to each shard instead of the whole result, if it has one. */
 export function globalClauseOf(root: Node): string | undefined {
   const query = root as K.SelectQueryNode
-  const isSelect = is(root, 'SelectQueryNode')
+  if (query.explain) return 'EXPLAIN'
+  if (query.with) return 'WITH'
+  if (query.setOperations) return 'UNION, INTERSECT or EXCEPT'
+  if (query.distinctOn) return 'DISTINCT ON'
+  if (query.top ?? query.fetch) return 'TOP or FETCH'
+  if (!is(root, 'SelectQueryNode') && (query.limit ?? query.orderBy)) return 'LIMIT or ORDER BY in a write'
+  // Each shard would lock a page of its own rows.
+  if (query.endModifiers && (query.limit ?? query.offset)) return 'a row lock with LIMIT or OFFSET'
+
+  // Raw SQL can hold any of those clauses.
   const modifiers: readonly Node[] = [...(query.frontModifiers ?? []), ...(query.endModifiers ?? [])]
-  const fragments = nodesOf(root, (node) => node === root || node.kind !== 'SelectQueryNode')
-  const clause =
-    (query.explain && 'EXPLAIN') ||
-    (query.with && 'WITH') ||
-    (query.setOperations && 'UNION, INTERSECT or EXCEPT') ||
-    (query.distinctOn && 'DISTINCT ON') ||
-    ((query.top ?? query.fetch) && 'TOP or FETCH') ||
-    (!isSelect && (query.limit ?? query.orderBy) && 'LIMIT or ORDER BY in a write') ||
-    (query.endModifiers && (query.limit ?? query.offset) && 'a row lock with LIMIT or OFFSET') ||
-    (modifiers.some((modifier) => !(modifier as K.SelectModifierNode).modifier) && 'a raw modifier') ||
-    (fragments.some((node) => is(node, 'RawNode') && hasClause(node)) && 'a clause or comment in raw SQL') ||
-    (carriesVariable(fragments) && 'a variable that passes a value from row to row')
-  return clause || undefined
+  if (modifiers.some((modifier) => !(modifier as K.SelectModifierNode).modifier)) return 'a raw modifier'
+  const nodes = nodesOf(root, (node) => node === root || node.kind !== 'SelectQueryNode')
+  if (nodes.some((node) => is(node, 'RawNode') && hasClause(node))) return 'a clause or comment in raw SQL'
+  if (carriesVariable(nodes)) return 'a variable that passes a value from row to row'
+  return undefined
 }
 
 /** True if MySQL's `@name` is both assigned and read, as in the numbering `@n := @n + 1`. */
@@ -61,28 +66,30 @@ export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Ob
   for (const node of ownNodesOf(expression)) {
     const call = unknownCallOf(node)
     if (call)
-      return [
-        `the function ${call}, which may be an aggregate,`,
-        'write aggregates with eb.fn.sum() and the like, or apply the function in the application',
-      ]
+      return {
+        what: `the function ${call}, which may be an aggregate,`,
+        advice: 'write aggregates with eb.fn.sum() and the like, or apply the function in the application',
+      }
+
     const over = is(node, 'AggregateFunctionNode') ? node.over : undefined
     if (over && !over.partitionBy?.items.some(({ partitionBy }) => isKey(partitionBy, scope)))
-      return ['a window function', 'partition it by the shard key']
+      return { what: 'a window function', advice: 'partition it by the shard key' }
+
     const isOuterAggregate = is(node, 'SelectQueryNode')
       ? aggregatesOuterRows(node, scope, catalog)
       : is(node, 'RawNode') && rawAggregatesOuterRows(node, scope)
     if (isOuterAggregate)
-      return ['an aggregate of outer columns in a subquery', 'move it out of the subquery']
+      return { what: 'an aggregate of outer columns in a subquery', advice: 'move it out of the subquery' }
   }
   return undefined
 }
 
-export function hasRawDistinct({ selections }: K.SelectQueryNode): boolean {
-  const fragments =
-    selections?.[0] && nodesOf(withoutAlias(selections[0].selection), (node) => is(node, 'RawNode'))
-  return (
-    fragments?.some((node) => is(node, 'RawNode') && /^\s*distinct(?:row)?\b/i.test(codeOf(node))) ?? false
-  )
+/** True if the select list begins with a fragment such as sql`distinct a`. */
+export function hasRawDistinct({ selections = [] }: K.SelectQueryNode): boolean {
+  const [first] = selections
+  if (!first) return false
+  const nodes = nodesOf(withoutAlias(first.selection), (node) => is(node, 'RawNode'))
+  return nodes.some((node) => is(node, 'RawNode') && /^\s*distinct(?:row)?\b/i.test(codeOf(node)))
 }
 
 export function isDistinct({ frontModifiers }: K.SelectQueryNode): boolean {
@@ -108,14 +115,16 @@ export function nonLocalPartOf(scope: Scope, catalog: Catalog): string | undefin
   const hasRollup = groups
     .flatMap(ownNodesOf)
     .some((node) => is(node, 'RawNode') && /rollup/i.test(codeOf(node)))
+
   if (hasRightJoin(select)) return 'a right or full join'
   if (hasRollup || hasRawDistinct(select)) return 'DISTINCT or ROLLUP in raw SQL'
   if (isAggregated(select) && !groups.some((node) => isKey(node, scope)))
     return 'grouping without the shard key'
   if (isDistinct(select) && !selected.some((node) => isKey(node, scope)))
     return 'DISTINCT without the shard key'
+
   const obstacles = resultExpressionsOf(select).map(
-    (expression) => obstacleIn(expression, scope, catalog)?.[0],
+    (expression) => obstacleIn(expression, scope, catalog)?.what,
   )
   return globalClauseOf(select) ?? obstacles.find(Boolean)
 }
@@ -124,12 +133,13 @@ export function nonLocalPartOf(scope: Scope, catalog: Catalog): string | undefin
 function isKey(node: Node, scope: Scope): boolean {
   const owner = keyOwner(node, scope)
   if (!owner || owner.isNullable || !scope.occurrences.includes(owner)) return false
-  const { table, column } = columnOf(node)!
-  // Engines differ in whether an alias hides a column.
-  const hides = ({ selection }: K.SelectionNode): boolean =>
-    aliasOf(selection)?.toLowerCase() === column.toLowerCase() &&
+  if (columnOf(node)?.table !== undefined) return true
+
+  // In `select a as user_id … group by user_id`, engines differ in whether the name means the alias or the key.
+  const hidesKey = ({ selection }: K.SelectionNode): boolean =>
+    aliasOf(selection)?.toLowerCase() === owner.table.key.toLowerCase() &&
     keyOwner(withoutAlias(selection), scope) !== owner
-  return table !== undefined || !(scope.node as K.SelectQueryNode).selections?.some(hides)
+  return !(scope.node as K.SelectQueryNode).selections?.some(hidesKey)
 }
 
 /**
@@ -139,17 +149,24 @@ function isKey(node: Node, scope: Scope): boolean {
 export function withoutCtes({ with: ctes, ...rest }: K.SelectQueryNode): K.SelectQueryNode | undefined {
   if (!ctes || ctes.recursive) return undefined
   let select: Node = rest
-  // An expression can use only those before it.
+
+  // An expression can use only those before it, so the last is replaced first.
   for (const { name: declared, expression } of ctes.expressions.toReversed()) {
-    const name = tableName(declared.table)
+    if (!is(expression, 'SelectQueryNode') || declared.columns || volatileCallIn(expression)) return undefined
+
+    // A nested WITH could hide the name, and a row lock would extend to a derived table.
     const nodes = nodesOf(select)
+    if (nodes.some((node) => is(node, 'SelectQueryNode') && (node.with ?? node.endModifiers)))
+      return undefined
+
+    // The only mention of the name must be an item of a FROM or a JOIN.
+    const name = tableName(declared.table)
     const [use, ...others] = nodes.filter((node) => mayName(node, name))
+    if (!is(use, 'TableNode') || others.length > 0 || use.table.schema || tableName(use) !== name)
+      return undefined
     const item = nodes.flatMap(itemsOf).find((each) => withoutAlias(each) === use)
-    const isPlain = is(expression, 'SelectQueryNode') && !declared.columns && !volatileCallIn(expression)
-    // A row lock would extend to a derived table.
-    const hasClauses = nodes.some((node) => is(node, 'SelectQueryNode') && (node.with ?? node.endModifiers))
-    if (!isPlain || !item || others.length > 0 || hasClauses) return undefined
-    if (!is(use, 'TableNode') || use.table.schema || tableName(use) !== name) return undefined
+    if (!item) return undefined
+
     const alias = is(item, 'AliasNode') ? item.alias : identifier(name)
     const derived: K.AliasNode = { kind: 'AliasNode', node: expression, alias }
     select = transformed(select, (node) => (node === item ? derived : node))
@@ -157,16 +174,13 @@ export function withoutCtes({ with: ctes, ...rest }: K.SelectQueryNode): K.Selec
   return select as K.SelectQueryNode
 }
 
+/** True if a node is the table of that name in any case, or raw SQL that has the name as whole words. */
 function mayName(node: Node, table: string): boolean {
   const name = table.toLowerCase()
   if (is(node, 'TableNode')) return tableName(node).toLowerCase() === name
   if (!is(node, 'RawNode')) return false
+
   const ids = node.parameters.flatMap((each) => (is(each, 'IdentifierNode') ? each.name : []))
   const words = (text: string): string => ` ${text.toLowerCase().replace(/[^\p{L}\p{N}_]+/gu, ' ')} `
   return words([codeOf(node), ...ids].join(' ')).includes(words(name))
-}
-
-function itemsOf(node: Node): readonly Node[] {
-  if (node.kind === 'FromNode') return (node as K.FromNode).froms
-  return node.kind === 'JoinNode' ? [(node as K.JoinNode).table] : []
 }

@@ -19,13 +19,22 @@ function parseTime(text: string): { seconds: number; micros: number } | undefine
   const match = TIME.exec(text)
   if (!match) return undefined
   const part = (index: number): number => Number(match[index] ?? 0)
-  const [year, month, day] = [match[12] ? 1 - part(1) : part(1), part(2), part(3)]
-  if (month < 1 || month > 12 || day < 1 || part(4) > 23 || part(5) > 59 || part(6) > 59) return undefined
+
+  // The year before 1 AD is 1 BC.
+  const year = match[12] ? 1 - part(1) : part(1)
+  const month = part(2)
+  const day = part(3)
+  const hour = part(4)
+  const minute = part(5)
+  const second = part(6)
+  if (month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 59) return undefined
+
   const days = daysOf(year, month) + day - 1
   if (days >= daysOf(year, month + 1)) return undefined
-  const offset = (match[8] === '-' ? -1 : 1) * (part(9) * 3_600 + part(10) * 60 + part(11))
+
+  const offsetSeconds = (match[8] === '-' ? -1 : 1) * (part(9) * 3_600 + part(10) * 60 + part(11))
   return {
-    seconds: days * 86_400 + part(4) * 3_600 + part(5) * 60 + part(6) - offset,
+    seconds: days * 86_400 + hour * 3_600 + minute * 60 + second - offsetSeconds,
     micros: Number((match[7] ?? '').padEnd(6, '0').slice(0, 6)),
   }
 }

@@ -30,9 +30,13 @@ export function compareDecimals(a: Decimal, b: Decimal): number {
 
 /** PostgreSQL's `avg`: its numeric division picks a scale that gives at least 16 significant digits. */
 export function postgresAverage(sum: Decimal, count: bigint): Decimal {
-  const [dividend, divisor] = [leadingGroup(sum), leadingGroup({ units: count, scale: 0 })]
+  // PostgreSQL stores digits in groups of four, and estimates the size of the quotient from the leading groups.
+  const dividend = leadingGroup(sum)
+  const divisor = leadingGroup({ units: count, scale: 0 })
   const weight = dividend.weight - divisor.weight - (dividend.digits <= divisor.digits ? 1 : 0)
-  return divide(sum, count, Math.min(Math.max(16 - 4 * weight, sum.scale), 1_000), true)
+
+  const scale = Math.min(Math.max(16 - 4 * weight, sum.scale), 1_000)
+  return divide(sum, count, scale, true)
 }
 
 /** MySQL's `avg`: it divides to a multiple of nine digits, truncating, and then rounds to the scale of the result. */
