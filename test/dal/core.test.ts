@@ -100,7 +100,7 @@ describe('the mark of a uuid column on MySQL', () => {
   })
 })
 
-describe('the refusal of tables that no condition links', () => {
+describe('the advice of a refusal', () => {
   const made = databases('sqlite')
   const tables = {
     orders: { key: 'o_shop' },
@@ -190,6 +190,51 @@ describe('the refusal of tables that no condition links', () => {
       code: 'DAL_CROSS_SHARD_QUERY',
       message: expect.stringContaining(advice),
     })
+  })
+
+  const doubled = (alias) => db.selectFrom('orders').select((eb) => eb('qty', '*', 2).as(alias))
+  const plusOne = (name) => (eb) => eb(name, '+', 1)
+  const numbered = (query, key) =>
+    query.select((eb) =>
+      eb.fn
+        .countAll()
+        .over((over) => over.partitionBy(key))
+        .as('n'),
+    )
+  const derived = (query) => db.selectFrom(query.as('d'))
+
+  it.each([
+    [
+      '; write orders.qty if you mean the column',
+      () => doubled('qty').orderBy(plusOne('qty')),
+      () => doubled('qty').orderBy(plusOne('orders.qty')),
+    ],
+    [
+      '; repeat the expression of the alias',
+      () => doubled('twice').orderBy(plusOne('twice')),
+      () => doubled('twice').orderBy((eb) => eb(eb('qty', '*', 2), '+', 1)),
+    ],
+    [
+      'partition it by the shard key, orders.o_shop',
+      () => numbered(doubled('o_shop'), 'o_shop'),
+      () => numbered(doubled('o_shop'), 'orders.o_shop'),
+    ],
+    [
+      'move it into the SELECT that reads the sharded table',
+      () => numbered(derived(db.selectFrom('orders').selectAll()), 'd.o_shop'),
+      () => derived(numbered(db.selectFrom('orders'), 'o_shop')).select('n'),
+    ],
+    [
+      'use DISTINCT only in a count',
+      () => db.selectFrom('orders').select((eb) => eb.fn.sum('qty').distinct().as('n')),
+      () => db.selectFrom('orders').select((eb) => eb.fn.count('qty').distinct().as('n')),
+    ],
+  ])('says "%s" for a merge, and that advice works', async (advice, refused, advised) => {
+    expect(await failure(refused())).toMatchObject({
+      code: 'DAL_MERGE_UNSUPPORTED',
+      message: expect.stringContaining(advice),
+    })
+    await expect(advised().execute()).resolves.toBeInstanceOf(Array)
   })
 })
 

@@ -73,7 +73,7 @@ export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Ob
 
     const over = is(node, 'AggregateFunctionNode') ? node.over : undefined
     if (over && !over.partitionBy?.items.some(({ partitionBy }) => isKey(partitionBy, scope)))
-      return { what: 'a window function', advice: 'partition it by the shard key' }
+      return { what: 'a window function', advice: windowAdviceFor(scope) }
 
     const isOuterAggregate = is(node, 'SelectQueryNode')
       ? aggregatesOuterRows(node, scope, catalog)
@@ -82,6 +82,14 @@ export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Ob
       return { what: 'an aggregate of outer columns in a subquery', advice: 'move it out of the subquery' }
   }
   return undefined
+}
+
+/** Names a key that `isKey` accepts. Neither a left-joined table nor a derived table has one. */
+function windowAdviceFor({ relations }: Scope): string {
+  for (const [alias, { occurrence }] of relations)
+    if (occurrence && !occurrence.isNullable)
+      return `partition it by the shard key, ${alias}.${occurrence.table.key}`
+  return 'move it into the SELECT that reads the sharded table, and partition it by the shard key there'
 }
 
 /** True if the select list begins with a fragment such as sql`distinct a`. */

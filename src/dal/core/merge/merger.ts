@@ -212,7 +212,12 @@ export class Merger {
       // A computed value has no helper that would tell its collation.
       const type = computed?.types[operand.value]
       assert(type !== undefined, 'a source has evaluated the computation before the groups are sorted')
-      if (isText(type)) throw unmergeable(operand, 'sorts by a text that is computed from aggregates')
+      if (isText(type))
+        throw unmergeable(
+          operand,
+          'sorts by a text that is computed from aggregates',
+          'sort in the application',
+        )
       return { term, keyOf: this.#reader.keyOf(operand, 'order', type) }
     })
   }

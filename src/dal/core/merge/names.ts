@@ -87,11 +87,11 @@ function checkUsesNoAlias(select: MergedSelect, node: Node, clause: Clause): voi
     // With `a as a`, both meanings are the same.
     if (columnOf(withoutAlias(selected))?.column === alias) continue
     // In `select sum(a) as a … order by sum(a)`, all engines take the column as the argument.
-    if (is(node, 'AggregateFunctionNode') && select.findColumn({ table: undefined, column: alias })) continue
-    select.refuse(
-      `the alias ${alias} in ${clause}`,
-      'repeat its expression, or choose an alias that no column has',
-    )
+    const declared = select.findColumn({ table: undefined, column: alias })
+    if (declared && is(node, 'AggregateFunctionNode')) continue
+
+    const forColumn = declared ? `write ${declared.alias}.${alias} if you mean the column, or else ` : ''
+    select.refuse(`the alias ${alias} in ${clause}`, `${forColumn}repeat the expression of the alias`)
   }
 }
 

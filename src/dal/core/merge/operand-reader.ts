@@ -56,9 +56,6 @@ export class OperandReader {
 }
 
 /** The refusal of a merge that only the returned types or values show to be inexact. */
-export function unmergeable({ label }: Operand, problem: string): Error {
-  return dalError(
-    'DAL_MERGE_UNSUPPORTED',
-    `${label} ${problem}; cast its argument, or filter by one shard key`,
-  )
+export function unmergeable({ label }: Operand, problem: string, advice = 'cast its argument'): Error {
+  return dalError('DAL_MERGE_UNSUPPORTED', `${label} ${problem}; ${advice}, or filter by one shard key`)
 }

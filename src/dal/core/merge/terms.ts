@@ -88,18 +88,21 @@ export class TermPlanner {
   #distinctTerm(node: K.AggregateFunctionNode, argument: Node, label: string): Term {
     // The argument goes into GROUP BY, which would ignore a FILTER and take a number for a position.
     const canGroupByArgument = !node.filter && literalOf(argument) === undefined
-    if (node.func.toLowerCase() !== 'count' || !canGroupByArgument) this.#refuseAggregate(node, label)
+    if (node.func.toLowerCase() !== 'count' || !canGroupByArgument)
+      this.#refuseAggregate(node, label, 'use DISTINCT only in a count of a column, without FILTER')
 
     this.distinctArguments.push(argument)
     const operand = this.#hidden.addPlain(node, label)
     return { type: 'count-distinct', operand, argument: this.#hidden.addCompared(argument, label) }
   }
 
-  #refuseAggregate({ func, distinct }: K.AggregateFunctionNode, label: string): never {
-    return this.#select.refuse(
-      `the aggregate ${func.toLowerCase()}${distinct ? '(distinct)' : ''} in ${label}`,
-      'use count, sum, avg, min or max, or add the shard key to GROUP BY',
-    )
+  #refuseAggregate(
+    { func, distinct }: K.AggregateFunctionNode,
+    label: string,
+    advice = 'use count, sum, avg, min or max of one argument',
+  ): never {
+    const what = `the aggregate ${func.toLowerCase()}${distinct ? '(distinct)' : ''} in ${label}`
+    return this.#select.refuse(what, `${advice}, or add the shard key to GROUP BY`)
   }
 
   /**
