@@ -1,4 +1,4 @@
-import type { IgnoredReason, Instance } from './core/index.ts'
+import type { IgnoredRecord, Instance } from './core/index.ts'
 import type { RegistryStatus, WaitOptions } from './registry.ts'
 
 /** The engine-specific part of a registry. `EngineRegistry` adds retries, empty-list protection and the cache. */
@@ -40,8 +40,8 @@ export interface OwnRecord {
 export interface ReaderEvents {
   /** The list may have changed. */
   changed(): void
-  /** An invalid record was found; reported once for each version of it. */
-  ignored(reason: IgnoredReason): void
+  /** An invalid record was found; reported once for each version of it. `name` is logged, so it holds no secret. */
+  ignored(name: string, record: IgnoredRecord): void
   /** Aborts when the reader is no longer needed. */
   readonly signal: AbortSignal
 }

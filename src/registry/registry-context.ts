@@ -1,7 +1,13 @@
-import type { IgnoredReason } from './core/index.ts'
+import { warn } from '../telemetry/index.ts'
+import type { IgnoredReason, IgnoredRecord } from './core/index.ts'
 import type { RegistryDriver } from './driver.ts'
 import type { ResolvedRegistryOptions } from './options.ts'
 import { noneIgnored } from './status.ts'
+
+/** A registry warns of at most this many ignored records in one window. */
+const WARNINGS_MAX = 10
+const WARNING_WINDOW_MS = 60_000
+const SHOWN_LENGTH_MAX = 300
 
 /** State shared by the registrations and subscriptions of one registry. */
 export class RegistryContext {
@@ -10,6 +16,7 @@ export class RegistryContext {
   readonly url: string
   readonly ignored: Record<IgnoredReason, number> = noneIgnored()
   readonly #problems = new Map<object, Error>()
+  #warnings = { count: 0, untilMs: 0 }
 
   constructor(driver: RegistryDriver, options: ResolvedRegistryOptions) {
     this.driver = driver
@@ -31,6 +38,25 @@ export class RegistryContext {
   report(owner: object, error: unknown): void {
     this.#problems.delete(owner)
     this.#problems.set(owner, error instanceof Error ? error : new Error(String(error)))
+  }
+
+  /** Counts an ignored record and warns of it. Any client can write records, so the warnings have a rate limit. */
+  reportIgnored(service: string, name: string, { reason, detail }: IgnoredRecord): void {
+    this.ignored[reason]++
+
+    const nowMs = performance.now()
+    if (nowMs >= this.#warnings.untilMs) this.#warnings = { count: 0, untilMs: nowMs + WARNING_WINDOW_MS }
+    const count = ++this.#warnings.count
+    if (count > WARNINGS_MAX) return
+    const shown = (text: string): string => text.slice(0, SHOWN_LENGTH_MAX).replace(/\p{C}/gu, ' ')
+    const more =
+      count === WARNINGS_MAX ? '; for up to a minute, further ones are only counted in status().ignored' : ''
+    warn(
+      `the record ${shown(name)} of ${service} in ${this.url} is ignored (${reason}: ${shown(detail)})${more}`,
+      {
+        type: 'FenbuRegistry',
+      },
+    )
   }
 
   recovered(owner: object): void {

@@ -34,7 +34,7 @@ export class ServiceSubscription {
     this.#context = context
     this.#reader = context.driver.reader(service, {
       changed: () => this.#task.wake(),
-      ignored: (reason) => context.ignored[reason]++,
+      ignored: (name, record) => context.reportIgnored(service, name, record),
       signal: this.#end.signal,
     })
     this.#published = published

@@ -19,7 +19,7 @@ export const springTree: TreeLayout = {
       try {
         return text === undefined ? [] : instancesIn(text)
       } catch {
-        tree.ignored(paths[at]!)
+        tree.ignored(paths[at]!, 'not an instance of Spring Cloud')
         return []
       }
     })
@@ -46,8 +46,10 @@ function folderOf(service: string): string {
 function instancesIn(text: string): SpringInstance[] {
   const { id, address, port, payload, registrationTimeUTC } = JSON.parse(text)
   const metadata = payload?.metadata ?? {}
-  const isUp = (metadata.instance_status ?? 'UP') === 'UP'
+  // Spring Cloud takes a blank status as up, and ignores its case.
+  const isUp = /^(?:\s*|UP)$/i.test(metadata.instance_status ?? '')
   if ((payload && payload['@class'] !== PAYLOAD_CLASS) || !isUp) return []
+  if (typeof id !== 'string') throw new TypeError('the instance has no id')
   const isFenbu = FENBU_ID.test(id)
   return [{ id, host: address, port, state: 'up', registeredMs: registrationTimeUTC ?? 0, metadata, isFenbu }]
 }

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, createServer as createHttp2Server } from 'node:http2'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createDubboServer } from '../../src/dubbo/index.ts'
 import { ClassicFrames, encodeClassic, textOf } from '../../src/dubbo/wire/classic.ts'
 import { firstSeed } from '../effort.ts'
@@ -108,4 +108,24 @@ it('sends each version on one port to its own path, with its own token', async (
     'demo.Stock 1 one',
     'demo.Stock2 2 two',
   ])
+})
+
+it('lists a provider whatever its parameters hold, and warns of one that it cannot call', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warnings.mockRestore())
+  const { registry } = await consumerOf([
+    `tri://127.0.0.1:1/demo.Stock?application=${'a'.repeat(2_000)}&note=two\nlines&zone=a\n`,
+    'tri://127.0.0.1:2/demo.Stock?weight=-1&timestamp=now',
+    'dubbo://127.0.0.1:3/demo.Stock?group=库存&weight=',
+    'rest://127.0.0.1:4/demo.Stock?token=secret',
+    'no-url?token=secret',
+  ])
+  expect((await registry.watch('demo.Stock').ready()).instances).toMatchObject([
+    { port: 1, zone: 'a' },
+    { port: 2, weight: 0, registeredMs: 0 },
+    { port: 3, weight: 100, group: '库存' },
+  ])
+  const texts = warnings.mock.calls.map(([text]) => text).sort()
+  expect(texts).toEqual([expect.stringMatching(/127\.0\.0\.1:4 .*rest:/), expect.stringContaining('no-url')])
+  expect(texts.join()).not.toContain('secret')
 })

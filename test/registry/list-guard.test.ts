@@ -39,9 +39,23 @@ describe('empty-list protection', () => {
     guard.listed(2, 'b', 'c', 'd')
     guard.listed(3, 'c', 'd')
     guard.listed(4, 'd')
-    expect(shown().slice(1)).toEqual(['live b c d', 'live c d', 'kept a b c d'])
+    expect(shown().slice(1)).toEqual(['live b c d', 'live c d', 'kept c d'])
     guard.listed(5, 'a', 'b', 'c', 'd')
     expect(shown().at(-1)).toBe('live a b c d')
+  })
+
+  it('does not list an instance again that has left the list', () => {
+    const { guard, shown } = guarded()
+    guard.connected(0)
+    guard.listed(1, 'a', 'b')
+    guard.listed(2, 'b')
+    guard.listed(3, 'b', 'c')
+    guard.listed(4, 'c')
+    expect(shown().at(-1)).toBe('kept b c')
+    // Another process takes the address of b, and leaves too.
+    guard.listedAs(5, instance('d', { port: instance('b').port }))
+    guard.listed(6)
+    expect(shown().at(-1)).toBe('kept c d')
   })
 
   it('does not count instances that were replaced or have returned', () => {

@@ -54,3 +54,10 @@ it('hides an instance from Spring Cloud while it has the weight 0 or is draining
   await registration.update({ state: 'draining' })
   await expect.poll(ports).toEqual([])
 })
+
+it('lists an instance whose metadata has a line break', async () => {
+  const { service, open, plant } = await setUp()
+  const metadata = { description: 'Keeps the stock\n' }
+  await plant(`${service}-java`, 2, metadata)
+  expect((await (await open('')).watch(service).ready()).instances).toMatchObject([{ metadata }])
+})

@@ -1,6 +1,7 @@
 // Cases that a real Eureka cannot be made to show quickly. `eureka.deep.test.ts` has the real server.
 import { createServer } from 'node:http'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { decodeCache, encodeCache } from '../../src/registry/core/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { listening } from '../dubbo/recording.ts'
@@ -41,6 +42,44 @@ it('reads from the next server while one refuses reads, and calls only plain por
     ['up', {}],
     ['draining', {}],
   ])
+})
+
+async function listing(instance, options = {}) {
+  const body = { application: { instance }, applications: {} }
+  return await open(await serve(() => [200, body]), options)
+}
+
+const instanceAt = (port, metadata = {}) => ({
+  instanceId: `${'host.'.repeat(50)}:${port}`,
+  hostName: 'host',
+  status: 'UP',
+  port: { $: port, '@enabled': 'true' },
+  metadata,
+})
+
+it('lists an instance with all its metadata, and caches the part that fits in a record', async () => {
+  const many = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`key${at}`, 'v']))
+  const metadata = { lines: 'a\nb\n', large: 'x'.repeat(600_000), ...many, tag: 'gray' }
+  const registry = await listing([instanceAt(1, metadata), instanceAt(2)])
+  const { instances } = await registry.watch('order').ready()
+  expect(instances.map((one) => one.metadata)).toEqual([metadata, {}])
+
+  const owner = { registry: 'eureka://host', app: 'shop' }
+  const cached = decodeCache(encodeCache(owner, new Map([['order', instances]])), owner)
+  expect(cached.lists.get('order')).toMatchObject([{ metadata: { key0: 'v', tag: 'gray' } }, { port: 2 }])
+})
+
+it('warns of ten ignored records, and counts all', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warnings.mockRestore())
+  const registry = await listing(Array.from({ length: 30 }, (_, at) => instanceAt(70_000 + at)))
+  await registry.watch('order').ready()
+  expect(registry.status().ignored['invalid-field']).toBe(30)
+  expect(warnings.mock.calls.map(([text]) => text)).toEqual(
+    Array(10).fill(
+      expect.stringMatching(/:700\d\d of order in eureka:.* is ignored \(invalid-field: port\)/),
+    ),
+  )
 })
 
 it('names an instance by its VIPs as Feign does, and by its application only without one', async () => {

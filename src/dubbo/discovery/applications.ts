@@ -56,7 +56,7 @@ export class Applications {
     const revisions = new Map<string, Member[]>()
     for (const [at, text] of texts.entries()) {
       const member = text === undefined ? undefined : parsed(text, memberOf)
-      if (text !== undefined && member === undefined) tree.ignored(paths[at]!)
+      if (text !== undefined && member === undefined) tree.ignored(paths[at]!, 'not an instance of Dubbo')
       if (member === undefined) continue
       const { host, port, endpoints, revision } = member
       if ([{ port }, ...endpoints].some((at) => known.has(formatAddress({ host, port: at.port })))) continue
@@ -77,7 +77,7 @@ export class Applications {
       metadata[STORAGE] === 'remote'
         ? parsed((await tree.text(path)) ?? '', exportsIn)
         : (this.#served.get(path) ?? (await this.#ask(app, path, members)))
-    if (exported === undefined) tree.ignored(path)
+    if (exported === undefined) tree.ignored(path, 'the exports of the application cannot be read')
     return exported ?? []
   }
 

@@ -8,7 +8,15 @@ import { warn } from '../../telemetry/index.ts'
 import { withoutTokenParameter } from '../token.ts'
 import { Applications, REVISION, STORAGE } from './applications.ts'
 import { DubboPaths } from './paths.ts'
-import { instanceOf, paramsOf, parseProviderName, providerName } from './provider-url.ts'
+import {
+  type Export,
+  instanceOf,
+  paramsOf,
+  parseProviderName,
+  providerName,
+  shownProviderName,
+  whyUncallable,
+} from './provider-url.ts'
 
 const NOT_INTERFACES = ['config', 'mapping', 'metadata']
 /** Attempts to add a name to a mapping while other applications change it. */
@@ -43,10 +51,15 @@ export class DubboLayout implements TreeLayout {
   }
 
   async instances(service: string, tree: TreeView): Promise<readonly Instance[]> {
+    const listed = (found: Export): Instance[] => {
+      const problem = whyUncallable(found)
+      if (problem !== undefined) tree.ignored(formatAddress(found), problem)
+      return instanceOf(service, found)
+    }
     const byInterface = (await tree.children(this.#paths.providers(service))).flatMap((name) => {
       const found = parseProviderName(name)
-      if (found === undefined) tree.ignored(name)
-      return found === undefined ? [] : instanceOf(service, found)
+      if (found === undefined) tree.ignored(shownProviderName(name), 'not the URL of a provider')
+      return found === undefined ? [] : listed(found)
     })
     const apps = namesIn(await tree.text(this.#paths.mapping(service)))
     const known = new Set(byInterface.map(formatAddress))
@@ -54,8 +67,8 @@ export class DubboLayout implements TreeLayout {
       apps.map((app) => this.#applications.exportsOf(app, service, known, tree)),
     )
     // The znode of a killed provider outlives it. Its successor on the same port has the same id, and another token.
-    byInterface.sort((one, other) => other.registeredMs - one.registeredMs)
-    return [...byInterface, ...exports.flat().flatMap((found) => instanceOf(service, found))]
+    byInterface.sort((one, other) => (other.registeredMs || 0) - (one.registeredMs || 0))
+    return [...byInterface, ...exports.flat().flatMap(listed)]
   }
 
   znodes(instance: Instance): readonly Znode[] {

@@ -1,4 +1,5 @@
 import { formatAddress } from '../../host/index.ts'
+import { WEIGHT_MAX } from '../../registry/core/index.ts'
 import type { Instance } from '../../registry/index.ts'
 import { DUBBO_TAG } from '../tags.ts'
 import { announcedToken, TOKEN, TOKEN_METADATA } from '../token.ts'
@@ -14,19 +15,21 @@ export interface Export {
 }
 
 /** Dubbo may write an IPv6 address without brackets. */
-const URL_PARTS = /^(\w+):\/\/(?:[^@/]*@)?\[?([^/@[\]]+?)\]?:(\d+)\/([^?]*)(?:\?(.*))?$/
+const URL_PARTS = /^(\w+):\/\/(?:[^@/]*@)?\[?([^/@[\]]+?)\]?:(\d+)\/([^?]*)(?:\?(.*))?$/s
 /** Parameters that become the instance's metadata, for routing rules and retries. */
 const KEPT = ['application', 'group', 'version', 'release', 'idempotent']
 /** Dubbo's default limit on the body of a dubbo:// message, in bytes. */
 const PAYLOAD_DEFAULT = String(8 * 1024 * 1024)
-/** They are sent as HTTP/2 headers. */
-const SELECTOR = /^[!-~]*$/
+/** Triple sends the group and the version as HTTP/2 headers. */
+const HEADER_VALUE = /^(?:[!-~](?:[ -~]*[!-~])?)?$/
+const WEIGHT_DEFAULT = 100
 
 /** Parses the name of a provider's znode. Undefined if it is malformed. */
 export function parseProviderName(name: string): Export | undefined {
   let url: string
   try {
-    url = decodeURIComponent(name)
+    // Java's `URLEncoder` writes a space as `+`.
+    url = decodeURIComponent(name.replaceAll('+', ' '))
   } catch {
     return undefined
   }
@@ -37,10 +40,27 @@ export function parseProviderName(name: string): Export | undefined {
   return { protocol, host: host!, port: Number(port), path: path!, params }
 }
 
+/** The name of a provider's znode without its login and its parameters, which may hold secrets. */
+export function shownProviderName(name: string): string {
+  return name.replace(/(?:%3F|\?).*/is, '').replace(/^.*(?:%40|@)/s, '')
+}
+
+/** Returns the reason why fenbu cannot call an export, or undefined if it can. */
+export function whyUncallable({
+  protocol,
+  params: { group = '', version = '' },
+}: Export): string | undefined {
+  if (protocol === 'dubbo') return undefined
+  if (protocol !== 'tri') return `the protocol ${protocol}:// is not supported`
+  const isSendable = HEADER_VALUE.test(group) && HEADER_VALUE.test(version)
+  return isSendable ? undefined : 'Triple needs a group and a version in printable ASCII'
+}
+
 /** Returns no instance for an export that is disabled or cannot be called. */
-export function instanceOf(service: string, { protocol, host, port, path, params }: Export): Instance[] {
+export function instanceOf(service: string, found: Export): Instance[] {
+  const { protocol, host, port, path, params } = found
   const { group = '', version = '' } = params
-  if ((protocol !== 'tri' && protocol !== 'dubbo') || !SELECTOR.test(group + version)) return []
+  if (whyUncallable(found) !== undefined) return []
   if (params['enabled'] === 'false' || params['disabled'] === 'true') return []
   const metadata: Record<string, string> = { protocol, ...(path && path !== service && { path }) }
   for (const key of KEPT) if (params[key]) metadata[key] = params[key]
@@ -58,13 +78,19 @@ export function instanceOf(service: string, { protocol, host, port, path, params
       port,
       version: fromDubboVersion(version),
       group: group || 'default',
-      weight: Math.min(Number(params['weight'] ?? 100), 10_000),
+      weight: weightOf(params['weight']),
       zone: params['zone'] ?? '',
       state: 'up',
       registeredMs: Number(params['timestamp'] ?? 0),
       metadata,
     },
   ]
+}
+
+/** As in Dubbo, a negative weight counts as 0. */
+function weightOf(text: string | undefined): number {
+  const weight = Math.round(Number(text || WEIGHT_DEFAULT))
+  return Number.isNaN(weight) ? WEIGHT_DEFAULT : Math.min(Math.max(weight, 0), WEIGHT_MAX)
 }
 
 /** The parameters that an own instance announces. Without a serialization, Java consumers send Hessian 2. */

@@ -1,4 +1,5 @@
 import type { Instance } from './instance.ts'
+import { storableMetadata } from './instance-fields.ts'
 import { RECORD_FORMAT, readInstance } from './instance-record.ts'
 
 /**
@@ -22,7 +23,11 @@ export type DecodedCache =
 export function encodeCache(owner: CacheOwner, lists: CachedLists): string {
   const services = [...lists].map(([service, instances]) => [
     service,
-    instances.map((instance) => ({ format: RECORD_FORMAT, ...instance })),
+    instances.map((instance) => ({
+      format: RECORD_FORMAT,
+      ...instance,
+      metadata: storableMetadata(instance.metadata),
+    })),
   ])
   return JSON.stringify({ format: CACHE_FORMAT, ...owner, services: Object.fromEntries(services) })
 }

@@ -1,4 +1,5 @@
 export { type CachedLists, type CacheOwner, decodeCache, encodeCache } from './cache-record.ts'
+export { decodeForeignInstance, readForeignInstance } from './foreign-instance.ts'
 export type {
   Instance,
   InstanceChange,
@@ -13,6 +14,7 @@ export {
   decodeInstance,
   encodeInstance,
   type IgnoredReason,
+  type IgnoredRecord,
   pick,
   RECORD_FORMAT,
   readInstance,

@@ -1,7 +1,7 @@
 import type { Instance } from './instance.ts'
 
-/** Limits of one registration, applied both when writing and when reading. */
-const NAME_LENGTH_MAX = 200
+/** Limits of one registration, applied both when writing and when reading fenbu's own records. */
+export const NAME_LENGTH_MAX = 200
 export const WEIGHT_MAX = 10_000
 const METADATA_ENTRIES_MAX = 64
 const METADATA_VALUE_LENGTH_MAX = 1024
@@ -68,8 +68,17 @@ function isWhole(value: unknown, min: number, max: number): boolean {
 function isMetadata(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
   const entries = Object.entries(value)
-  return (
-    entries.length <= METADATA_ENTRIES_MAX &&
-    entries.every(([key, text]) => isText(key, NAME_LENGTH_MAX) && isText(text, METADATA_VALUE_LENGTH_MAX))
-  )
+  return entries.length <= METADATA_ENTRIES_MAX && entries.every(isMetadataEntry)
+}
+
+function isMetadataEntry([key, text]: readonly [string, unknown]): boolean {
+  return isText(key, NAME_LENGTH_MAX) && isText(text, METADATA_VALUE_LENGTH_MAX)
+}
+
+/** The part of another framework's metadata that fits in a record. The lane is always among it, because it affects routing. */
+export function storableMetadata(metadata: Instance['metadata']): Instance['metadata'] {
+  const entries = Object.entries(metadata).filter(isMetadataEntry)
+  if (entries.length > METADATA_ENTRIES_MAX)
+    entries.sort(([a], [b]) => Number(b === 'tag') - Number(a === 'tag'))
+  return Object.fromEntries(entries.slice(0, METADATA_ENTRIES_MAX))
 }

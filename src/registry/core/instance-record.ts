@@ -12,9 +12,14 @@ const RECORD_BYTES_MAX = 512 * 1024
 /** Reason why a record was ignored. The values are stable metric labels. */
 export type IgnoredReason = 'too-large' | 'not-json' | 'unknown-format' | 'invalid-field' | 'wrong-place'
 
+export interface IgnoredRecord {
+  readonly reason: IgnoredReason
+  readonly detail: string
+}
+
 export type DecodedRecord =
   | { readonly type: 'instance'; readonly instance: Instance }
-  | { readonly type: 'ignored'; readonly reason: IgnoredReason; readonly detail: string }
+  | ({ readonly type: 'ignored' } & IgnoredRecord)
 
 export function encodeInstance(instance: Instance): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ format: RECORD_FORMAT, ...instance }))

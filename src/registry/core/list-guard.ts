@@ -52,9 +52,10 @@ const GRACES_MAX = 3
  * the providers, sends empty or nearly empty lists while all providers are alive. Following them would turn a registry
  * outage into a service outage.
  *
- * A list is therefore suspicious if more instances vanished within one grace period than remain. Callers keep the last
- * good list, plus any new instances, until a read after the grace period confirms the loss. Draining instances do not
- * count as lost, and the loss of one among several is accepted at once.
+ * A list is therefore suspicious if more instances vanished within one grace period than remain. Callers keep the list
+ * that they have, plus any new instances, until a read after the grace period confirms the loss. Draining instances do not
+ * count as lost, and the loss of one among several is accepted at once. Only the registry can bring back an instance that
+ * has left the callers' list, because its address may belong to another service by then.
  *
  * A cached list may be days old, so only an empty list is suspicious against it.
  */
@@ -111,7 +112,7 @@ export class ListGuard {
     const good = this.#good
     if (good === undefined || !this.#looksLikeLoss(good, instances)) this.#accept(instances, nowMs, out)
     else if (begunMs >= this.#confirmAtMs(begunMs, nowMs, out)) this.#confirm(instances, out)
-    else this.#publish(union([...this.#lostInstances(), ...good.instances], instances), 'kept', out)
+    else this.#publish(union(this.#published?.instances ?? [], instances), 'kept', out)
   }
 
   #accept(instances: readonly Instance[], nowMs: number, out: ListGuardOutput): void {
@@ -163,10 +164,6 @@ export class ListGuard {
     const sinceMs = this.#confirmation ? Number.NEGATIVE_INFINITY : nowMs - this.#options.confirmGraceMs
     const isIn = lookup(instances)
     this.#lost = this.#lost.filter((one) => one.goneMs > sinceMs && !isIn(one.instance))
-  }
-
-  #lostInstances(): readonly Instance[] {
-    return this.#lost.map(({ instance }) => instance)
   }
 
   #publish(instances: readonly Instance[], source: ListSource, out: ListGuardOutput): void {

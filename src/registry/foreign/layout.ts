@@ -39,6 +39,6 @@ export interface TreeView {
   children(path: string): Promise<readonly string[]>
   /** Undefined if the znode does not exist. */
   text(path: string): Promise<string | undefined>
-  /** Counts a record that cannot be used, once for each `key`. */
-  ignored(key: string): void
+  /** Counts and logs a record that cannot be used, once for each `name`, which must hold no secret. */
+  ignored(name: string, detail: string): void
 }

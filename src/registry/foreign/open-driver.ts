@@ -1,5 +1,6 @@
 import { withoutCredentials } from '../../base/index.ts'
 import { completeCoordinationUrl, engineUrl, openCoordinationEngine, schemeOf } from '../../engines/index.ts'
+import { decodeForeignInstance } from '../core/index.ts'
 import type { RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
 import { openConsulStore } from '../leased/consul-store.ts'
@@ -14,10 +15,15 @@ export async function openForeignDriver(
   options: ResolvedRegistryOptions,
   layout: ForeignLayout,
 ): Promise<RegistryDriver> {
-  if (layout.eureka && url.startsWith('eureka:')) return new LeaseDriver(layout.eureka(url, options), options)
+  if (layout.eureka && url.startsWith('eureka:'))
+    return new LeaseDriver(layout.eureka(url, options), options, decodeForeignInstance)
   const scheme = schemeOf(url, 'registry')
   if (scheme === 'consul' && layout.consul)
-    return new LeaseDriver(openConsulStore(engineUrl(url), options, layout.consul), options)
+    return new LeaseDriver(
+      openConsulStore(engineUrl(url), options, layout.consul),
+      options,
+      decodeForeignInstance,
+    )
   if (scheme !== 'zookeeper' && scheme !== 'fenbu')
     throw registryError(
       'REGISTRY_URL_INVALID',

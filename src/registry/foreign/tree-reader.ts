@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { CoordinationClient } from '../../engines/index.ts'
-import { byId, type Instance, invalidField, pick } from '../core/index.ts'
+import { byId, type Instance, readForeignInstance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
 import { unlessMissing } from '../zookeeper/tree-errors.ts'
 import type { TreeLayout } from './layout.ts'
@@ -12,7 +12,8 @@ export class TreeReader implements ListReader {
   readonly #service: string
   readonly #events: ReaderEvents
   readonly #texts = new Map<string, Promise<string | undefined>>()
-  #ignored = new Set<string>()
+  /** The problem of each record that the last read ignored, by its name. */
+  #ignored = new Map<string, string>()
 
   constructor(layout: TreeLayout, client: CoordinationClient, service: string, events: ReaderEvents) {
     this.#layout = layout
@@ -26,7 +27,8 @@ export class TreeReader implements ListReader {
     setMaxListeners(0, signal)
     // A lagging server must not confirm a loss.
     if (decisive) await this.#client.sync('/', { signal })
-    const [used, ignored] = [new Set<string>(), new Set<string>()]
+    const used = new Set<string>()
+    const ignored = new Map<string, string>()
     const found = await this.#layout.instances(this.#service, {
       children: async (path) =>
         (await this.#watched(path, signal, (options) => this.#client.children(path, options)))?.children ??
@@ -35,14 +37,18 @@ export class TreeReader implements ListReader {
         used.add(path)
         return this.#text(path, signal)
       },
-      ignored: (key) => ignored.add(key),
+      ignored: (name, detail) => ignored.set(name, detail),
     })
     for (const path of this.#texts.keys()) if (!used.has(path)) this.#texts.delete(path)
+
     const instances = new Map<string, Instance>()
-    for (const instance of found)
-      if (invalidField({ ...instance }) !== undefined) ignored.add(instance.id)
-      else if (!instances.has(instance.id)) instances.set(instance.id, pick(instance))
-    for (const key of ignored) if (!this.#ignored.has(key)) this.#events.ignored('invalid-field')
+    for (const one of found) {
+      const record = readForeignInstance(one)
+      if (record.type === 'ignored') ignored.set(one.id, record.detail)
+      else if (!instances.has(record.instance.id)) instances.set(record.instance.id, record.instance)
+    }
+    for (const [name, detail] of ignored)
+      if (!this.#ignored.has(name)) this.#events.ignored(name, { reason: 'invalid-field', detail })
     this.#ignored = ignored
     return [...instances.values()].sort(byId)
   }

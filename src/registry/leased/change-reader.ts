@@ -1,18 +1,22 @@
-import { byId, type DecodedRecord, decodeInstance, decodeName, type Instance } from '../core/index.ts'
+import { byId, type DecodedRecord, type decodeInstance, decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
 import type { Changes, ReadChanges } from './lease-store.ts'
+
+export type DecodeRecord = typeof decodeInstance
 
 /** Keeps a copy of the records of one service, and applies the changes that the store reports. */
 export class ChangeReader implements ListReader {
   readonly #service: string
   readonly #readChanges: ReadChanges
+  readonly #decodeRecord: DecodeRecord
   readonly #events: ReaderEvents
   readonly #records = new Map<string, { readonly bytes: Uint8Array; readonly decoded: DecodedRecord }>()
   #isStale = true
 
-  constructor(service: string, readChanges: ReadChanges, events: ReaderEvents) {
+  constructor(service: string, readChanges: ReadChanges, decodeRecord: DecodeRecord, events: ReaderEvents) {
     this.#service = service
     this.#readChanges = readChanges
+    this.#decodeRecord = decodeRecord
     this.#events = events
   }
 
@@ -45,8 +49,8 @@ export class ChangeReader implements ListReader {
 
   #decode(name: string, bytes: Uint8Array): DecodedRecord {
     // No record has an empty id, so one under a name that is not encoded is in the wrong place.
-    const decoded = decodeInstance(bytes, { service: this.#service, id: decodeName(name) ?? '' })
-    if (decoded.type === 'ignored') this.#events.ignored(decoded.reason)
+    const decoded = this.#decodeRecord(bytes, { service: this.#service, id: decodeName(name) ?? '' })
+    if (decoded.type === 'ignored') this.#events.ignored(decodeName(name) ?? name, decoded)
     return decoded
   }
 }

@@ -1,13 +1,13 @@
 import { type BackgroundTask, boundedWait, isFenbuError } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
-import { decodeName, type Instance } from '../core/index.ts'
+import { decodeInstance, decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, OwnRecord, ReaderEvents, RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { RegistryStatus, WaitOptions } from '../registry.ts'
 import { BACKOFF_MS_MAX, registryTask } from '../registry-task.ts'
-import { ChangeReader } from './change-reader.ts'
+import { ChangeReader, type DecodeRecord } from './change-reader.ts'
 import type { LeaseStore } from './lease-store.ts'
 
 /** Renewals in one lease time. After one that times out, the next still reaches another server in time. */
@@ -27,6 +27,7 @@ export class LeaseDriver implements RegistryDriver {
   problem: Error | undefined
   readonly #store: LeaseStore
   readonly #options: ResolvedRegistryOptions
+  readonly #decodeRecord: DecodeRecord
   readonly #log: ConnectionLog
   readonly #timeoutMs: number
   readonly #prober: BackgroundTask
@@ -38,12 +39,17 @@ export class LeaseDriver implements RegistryDriver {
   #connections = 0
   #answeredMs = Number.NEGATIVE_INFINITY
 
-  constructor(store: LeaseStore, options: ResolvedRegistryOptions) {
+  constructor(
+    store: LeaseStore,
+    options: ResolvedRegistryOptions,
+    decodeRecord: DecodeRecord = decodeInstance,
+  ) {
     const renewMs = Math.ceil(options.sessionTimeoutMs / RENEWALS_PER_LEASE)
     this.url = store.url
     this.repairIntervalMs = Math.min(renewMs, options.verifyMs)
     this.#store = store
     this.#options = options
+    this.#decodeRecord = decodeRecord
     this.#log = new ConnectionLog('registry', store.url)
     this.#timeoutMs = Math.min(TIMEOUT_MS_MAX, Math.max(TIMEOUT_MS_MIN, renewMs))
     this.#prober = registryTask({
@@ -115,7 +121,8 @@ export class LeaseDriver implements RegistryDriver {
   }
 
   reader(service: string, events: ReaderEvents): ListReader {
-    return new ChangeReader(service, this.#store.follow(service, events.changed, events.signal), events)
+    const readChanges = this.#store.follow(service, events.changed, events.signal)
+    return new ChangeReader(service, readChanges, this.#decodeRecord, events)
   }
 
   isRefusal(error: unknown): boolean {

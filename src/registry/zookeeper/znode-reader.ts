@@ -96,7 +96,7 @@ export class ZnodeReader implements ListReader {
 
   #take(name: string, record: DecodedRecord): void {
     this.#records.set(name, record)
-    if (record.type === 'ignored') this.#events.ignored(record.reason)
+    if (record.type === 'ignored') this.#events.ignored(name, record)
   }
 
   #forget(name: string): void {
