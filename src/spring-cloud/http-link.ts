@@ -34,6 +34,7 @@ export function encodeRequest({ path, headers, body }: HttpRequest): Uint8Array 
 
 /** A pool of HTTP/1.1 connections to one instance. HTTP/1.1 has no ping, so a TCP handshake serves as one. */
 export class HttpLink implements Link {
+  readonly isFull = false
   readonly #peer: LinkPeer
   readonly #events: LinkEvents
   readonly #maxFrameBytes: number
@@ -61,18 +62,39 @@ export class HttpLink implements Link {
       ...headers,
       ...(body.length > 0 && { 'content-length': String(body.length) }),
     })
-    const lost = (cause: Error): void => {
-      const isUnsent = (cause as NodeJS.ErrnoException).syscall === 'connect'
-      if (!isUnsent) reply.lost(rpcError('RPC_CONNECTION_LOST', `${name}: ${cause.message}`, { cause }))
+
+    // Node writes the request as soon as it has a connected socket. Any error before that leaves it unsent.
+    let isWritten = false
+    let isCancelled = false
+    outgoing.on('socket', (socket) => {
+      if (!socket.connecting) {
+        isWritten = socket.writable
+        return
+      }
+      reply.connecting()
+      socket.once('connect', () => {
+        isWritten = true
+        reply.connected()
+      })
+    })
+    const lost = (cause: NodeJS.ErrnoException): void => {
+      // Cancelling causes an error too, which says nothing about the instance.
+      if (isCancelled) return
+      // The error for a host with several addresses has only a code.
+      const message = `${name}: ${cause.message || cause.code}`
+      if (isWritten) reply.lost(rpcError('RPC_CONNECTION_LOST', message, { cause }))
       else {
         this.#events.goAway()
-        reply.refused(rpcError('RPC_UNREACHABLE', `${name}: ${cause.message}`, { cause }))
+        reply.refused(rpcError('RPC_UNREACHABLE', message, { cause }))
       }
     }
     outgoing.on('error', lost)
     outgoing.on('response', (incoming) => this.#read(name, incoming.on('error', lost), reply))
     outgoing.end(body)
-    return () => outgoing.destroy()
+    return () => {
+      isCancelled = true
+      outgoing.destroy()
+    }
   }
 
   ping(): void {

@@ -1,5 +1,6 @@
+import dns from 'node:dns'
 import { createServer } from 'node:http'
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { createSpringClient, openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { listening, readZnodes, writeZnodes } from '../dubbo/recording.ts'
@@ -78,6 +79,68 @@ it('retries a GET that was cut off, and never a POST', async () => {
   expect((await flaky.fetch('/')).status).toBe(200)
   await expect(flaky.fetch('/', { method: 'POST' })).rejects.toMatchObject({ code: 'RPC_CONNECTION_LOST' })
   expect(methods).toEqual(['GET', 'GET', 'POST'])
+})
+
+/** A service whose first instance has a name that resolves until `fail` is called. Its responses close their connection. */
+async function failingByName(service, lookUp, options = {}) {
+  let isFailing = false
+  const { lookup: original } = dns
+  const lookup = vi.spyOn(dns, 'lookup').mockImplementation((host, ...rest) => {
+    if (host !== 'localhost') return original(host, ...rest)
+    const [{ all }, done] = rest
+    if (isFailing) lookUp(done)
+    else process.nextTick(done, null, all ? [{ address: '127.0.0.1', family: 4 }] : '127.0.0.1', 4)
+  })
+  onTestFinished(() => lookup.mockRestore())
+  const server = await listening(
+    createServer((_request, response) => response.setHeader('connection', 'close').end('named')),
+  )
+  onTestFinished(server.close)
+  await registry.register({ service, host: 'localhost', port: server.port })
+  const own = createSpringClient({ registry, timeoutMs: 60_000, ...options })
+  onTestFinished(() => own.close())
+  const post = async (init = {}) =>
+    (
+      await own.service(service, { loadBalance: 'round-robin' }).fetch('/', { method: 'POST', ...init })
+    ).text()
+  expect(await post()).toBe('named')
+  return { post, fail: () => (isFailing = true) }
+}
+
+it.each([
+  [
+    'is not found',
+    (done) => process.nextTick(done, Object.assign(new Error('not found'), { syscall: 'getaddrinfo' })),
+  ],
+  ['fails at all its addresses', (done) => process.nextTick(done, new AggregateError([]))],
+  ['does not answer', () => {}],
+])('moves a POST to another instance if its host %s', async (title, lookUp) => {
+  const { post, fail } = await failingByName(title, lookUp, { connectTimeoutMs: 500 })
+  await serve(title, (_request, response) => response.setHeader('connection', 'close').end('other'))
+  await expect.poll(post).toBe('other')
+  fail()
+  expect(await Promise.all([post(), post()])).toEqual(['other', 'other'])
+})
+
+it('reports a POST as not executed if its deadline passes while it connects', async () => {
+  const { post, fail } = await failingByName('connecting', () => {})
+  fail()
+  await expect(post({ timeoutMs: 100 })).rejects.toMatchObject({ outcome: 'not-executed' })
+})
+
+it('lists an instance whatever its metadata holds', async () => {
+  const record = JSON.parse(RECORDED)
+  record.payload.metadata = {
+    instance_status: 'up',
+    zone: 'east\n',
+    text: 'x\n'.repeat(1_000),
+    port: 1,
+    none: null,
+  }
+  await writeZnodes(zookeeper.url, { '/services/odd/a': JSON.stringify(record) })
+  const [{ zone, metadata }] = (await registry.watch('odd').ready()).instances
+  const { none: _, ...texts } = record.payload.metadata
+  expect([zone, metadata]).toEqual(['east', { ...texts, port: '1' }])
 })
 
 it('does not open a breaker for shortened timeouts', async () => {

@@ -29,8 +29,6 @@ const STATUS_BAD_REQUEST = 40
 const STATUS_THREAD_POOL_EXHAUSTED = 100
 /** The message of Dubbo's `ExceedPayloadLimitException`. */
 const TOO_LARGE = /Data length too large: \d+, max payload: \d+/
-/** Unsent bytes above which requests are refused. Cancelled requests cannot be taken out of the socket's buffer. */
-const UNSENT_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** One TCP connection to a dubbo:// provider. The protocol has no cancellation. */
 export class ClassicLink implements Link {
@@ -50,8 +48,9 @@ export class ClassicLink implements Link {
     const frames = new ClassicFrames(maxFrameBytes)
     this.#socket = connect({ host: peer.host, port: peer.port, noDelay: true })
       .on('connect', () => events.ready())
+      .on('drain', () => events.drained())
       .on('error', (error) => events.closed(error))
-      .on('close', () => events.closed(new Error('the provider closed the connection')))
+      .on('end', () => events.closed(new Error('the provider closed the connection')))
       .on('data', (chunk: Buffer) => {
         events.received()
         try {
@@ -63,10 +62,13 @@ export class ClassicLink implements Link {
       })
   }
 
+  /** A request cannot be taken out of the socket's buffer, so from there on it counts as sent. */
+  get isFull(): boolean {
+    return this.#socket.writableNeedDrain || !this.#socket.writable
+  }
+
   send({ method, args, metadata, timeoutMs }: LinkRequest, reply: LinkReply): () => void {
     const target = this.#targets.of(method)
-    if (this.#socket.writableLength > UNSENT_BYTES_MAX)
-      throw rpcError('RPC_QUEUE_FULL', `${target.name}: the provider does not read its requests`)
     // The arguments were encoded for Triple, as one stream each. Here they share one.
     const { values, types } = decodeTriple(args)
     const { path, group, version = NO_VERSION } = target

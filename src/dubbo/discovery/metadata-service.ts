@@ -24,9 +24,9 @@ export async function fetchMetadata(
   const args = encodeArguments(types, SERVICE, METHOD, [revision])
   let link: Link | undefined
   const answer = new Promise((answered, failed) => {
-    const reply = { answered, failed, refused: failed, lost: failed }
+    const reply = { answered, failed, refused: failed, lost: failed, connecting() {}, connected() {} }
     const ready = (): void => void link!.send({ method, args, metadata: {}, timeoutMs: TIMEOUT_MS }, reply)
-    const events = { ready, received() {}, goAway() {}, closed: failed }
+    const events = { ready, received() {}, drained() {}, goAway() {}, closed: failed }
     link = openLink(
       { ...at, listed: new Map([['', instance]]) },
       events,

@@ -11,6 +11,8 @@ import { HessianReader, objectBudget } from '../hessian/reader.ts'
 import type { HessianValue } from '../hessian/value.ts'
 import { HessianWriter } from '../hessian/writer.ts'
 
+/** Identifies a fenbu consumer, which unlike Java's retries a refused call and reads exceptions of any class. */
+export const USER_AGENT = 'fenbu'
 export const CONTENT_TYPE = 'application/grpc+proto'
 /** A response header. With it, the body is an exception although the status is 0. */
 export const EXCEPTION_HEADER = 'tri-exception-code'

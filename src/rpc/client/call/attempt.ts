@@ -76,6 +76,7 @@ export class Attempt implements ChannelCall {
   /** The connection that the request was written to. Undefined until then. */
   #connection: CallConnection | undefined
   #callId = 0
+  #awaitsSocket = false
   /** Start of the latency measurement. Time spent connecting does not count as the instance's latency. */
   #startMs: number
   #sending = false
@@ -138,7 +139,7 @@ export class Attempt implements ChannelCall {
   }
 
   get written(): boolean {
-    return this.#connection !== undefined
+    return this.#connection !== undefined && !this.#awaitsSocket
   }
 
   /** Arrival time of the response bytes, in monotonic ms. Decoding does not count as the instance's latency. */
@@ -182,6 +183,11 @@ export class Attempt implements ChannelCall {
     this.mayHaveRun = true
     if (!this.#sending) this.#startMs = nowMs
     this.record?.sent()
+  }
+
+  awaitsSocket(isWaiting: boolean): void {
+    this.#awaitsSocket = isWaiting
+    this.mayHaveRun = !isWaiting
   }
 
   opened(multiplexer: Multiplexer, callId: number, handlerMicros: number): void {

@@ -62,6 +62,8 @@ export interface ChannelCall extends WrittenCall {
   /** Returns the timeout to send to the provider, in ms. */
   remainingMs(nowMs: number): number
   sent(connection: CallConnection, callId: number, nowMs: number): void
+  /** Follows `sent` in a protocol with a socket for each request: true while that socket connects, and then false. */
+  awaitsSocket(isWaiting: boolean): void
   /**
    * Resends the same attempt on another connection, after a retired connection returned it unprocessed. After too many
    * resends the attempt fails with `refusal`.

@@ -12,6 +12,14 @@ const IN_FLIGHT_MAX = 1_024
 /** HTTP/2 has 2^30 stream ids for a client. */
 const CALLS_MAX: number = 2 ** 29
 
+/** A call that was handed to the link. */
+interface Pending {
+  readonly call: ChannelCall
+  readonly cancel: () => void
+  /** Runs while the request waits for a socket of its own, and so has not been sent. */
+  connectTimer: Timer | undefined
+}
+
 /** Adapts a link of a foreign protocol to a channel, which adds queueing, reconnection and health tracking. */
 export class ForeignConnection implements ChannelConnection, LinkEvents {
   established = false
@@ -20,7 +28,7 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
   readonly #connect: () => Link
   readonly #owner: ConnectionOwner
   readonly #world: ChannelWorld
-  readonly #calls = new Map<number, { readonly call: ChannelCall; readonly cancel: () => void }>()
+  readonly #calls = new Map<number, Pending>()
   #link: Link | undefined
   #connectTimer: Timer | undefined
   #lastCallId = 0
@@ -36,7 +44,7 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
   }
 
   get acceptsCalls(): boolean {
-    return this.established && !this.#retiring && this.#calls.size < IN_FLIGHT_MAX
+    return this.established && !this.#retiring && this.#calls.size < IN_FLIGHT_MAX && !this.#link!.isFull
   }
 
   get inFlight(): number {
@@ -44,11 +52,8 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
   }
 
   open(): void {
-    const { connectTimeoutMs } = this.#world.options
     runDetached(() => {
-      this.#connectTimer = this.#world.unrefTimers.after(connectTimeoutMs, () =>
-        this.closed(new Error(`no answer within ${connectTimeoutMs} ms (connectTimeoutMs)`)),
-      )
+      this.#connectTimer = this.#limitConnect((reason) => this.closed(new Error(reason)))
       try {
         this.#link = this.#connect()
       } catch (error) {
@@ -74,6 +79,8 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
     const cancel = this.#link!.send(
       { method, args, metadata: decodeMetadata(call.metadata), timeoutMs },
       {
+        connecting: () => this.#connecting(id, name),
+        connected: () => this.#connected(id),
         // Foreign providers do not report the time of their handler.
         answered: (value) => this.#end(id, () => call.answered(value, 0)),
         failed: (error) => this.#end(id, () => call.answeredError(error, 0)),
@@ -81,7 +88,7 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
         lost: (error) => this.#end(id, () => call.lost(error)),
       },
     )
-    this.#calls.set(id, { call, cancel })
+    this.#calls.set(id, { call, cancel, connectTimer: undefined })
     return id
   }
 
@@ -111,11 +118,18 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
     this.#closed = true
     this.#retiring = true
     this.#connectTimer?.cancel()
-    const sent = [...this.#calls.values()].map(({ call }) => call)
+
+    const unsent: ChannelCall[] = []
+    const sent: ChannelCall[] = []
+    for (const { call, connectTimer } of this.#calls.values()) {
+      connectTimer?.cancel()
+      if (connectTimer === undefined) sent.push(call)
+      else unsent.push(call)
+    }
     this.#calls.clear()
     this.#link?.close()
     // Asynchronously, as with a socket: the channel may be in the middle of closing its connections.
-    queueMicrotask(() => this.#owner.onClosed(this, reason, { unsent: [], sent }))
+    queueMicrotask(() => this.#owner.onClosed(this, reason, { unsent, sent }))
   }
 
   ready(): void {
@@ -131,6 +145,10 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
     if (!this.#retiring) this.#owner.onAlive()
   }
 
+  drained(): void {
+    this.#owner.onCapacity(this)
+  }
+
   goAway(): void {
     if (this.#retiring) return
     if (this.established) this.#owner.onGoAway(this, [])
@@ -141,7 +159,34 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
     this.destroy(isFenbuError(cause) ? cause : rpcError('RPC_CONNECTION_LOST', cause.message, { cause }))
   }
 
+  #connecting(id: number, name: string): void {
+    const pending = this.#calls.get(id)
+    if (pending === undefined) return
+    pending.call.awaitsSocket(true)
+    pending.connectTimer = this.#limitConnect((reason) => {
+      pending.cancel()
+      this.goAway()
+      this.#end(id, () => pending.call.unsent(rpcError('RPC_UNREACHABLE', `${name}: ${reason}`), true))
+    })
+  }
+
+  #connected(id: number): void {
+    const pending = this.#calls.get(id)
+    if (pending === undefined) return
+    pending.call.awaitsSocket(false)
+    pending.connectTimer?.cancel()
+    pending.connectTimer = undefined
+  }
+
+  #limitConnect(timedOut: (reason: string) => void): Timer {
+    const { connectTimeoutMs } = this.#world.options
+    return this.#world.unrefTimers.after(connectTimeoutMs, () =>
+      timedOut(`no answer within ${connectTimeoutMs} ms (connectTimeoutMs)`),
+    )
+  }
+
   #end(id: number, report: () => void): void {
+    this.#calls.get(id)?.connectTimer?.cancel()
     if (!this.#calls.delete(id)) return
     report()
     if (this.#retiring) this.retire()

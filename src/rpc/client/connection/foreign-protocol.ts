@@ -24,6 +24,11 @@ export interface LinkPeer extends Address {
 
 /** One connection in a foreign protocol. */
 export interface Link {
+  /**
+   * True if a further request would only wait in the link. Calls then wait in the channel's queue, from where they can move
+   * to another instance. It is asked again after each reply, and after `drained`.
+   */
+  readonly isFull: boolean
   /** Sends a request, and returns a function that cancels it. Never replies synchronously. Throws a `FenbuError`. */
   send(request: LinkRequest, reply: LinkReply): () => void
   /** Sends a heartbeat, whose reply the link reports as `received`. */
@@ -36,6 +41,8 @@ export interface LinkEvents {
   ready(): void
   /** The peer has sent something. */
   received(): void
+  /** The link is no longer full. */
+  drained(): void
   /** The peer is about to stop, and finishes only the requests in flight. */
   goAway(): void
   closed(cause: Error): void
@@ -49,8 +56,11 @@ export interface LinkRequest {
   readonly timeoutMs: number
 }
 
-/** Receives the end of one request. Only the first report counts. */
+/** Receives the progress and the end of one request. Only the first end counts. */
 export interface LinkReply {
+  /** The request waits for a socket of its own, and nothing of it is written until `connected`. Cancelling it is final. */
+  connecting(): void
+  connected(): void
   answered(value: unknown): void
   /** The request failed, and is not retried. `evidenceOf` decides by the code whether it counts against the instance. */
   failed(error: FenbuError): void
