@@ -46,6 +46,9 @@ export const dubboError: (
 
 export const JAVA_NAME: RegExp = /^[\p{L}_$][\p{L}\p{N}_$]*(?:\.[\p{L}_$][\p{L}\p{N}_$]*)*$/u
 
+/** Exceptions in one chain of causes, in either direction. */
+export const CAUSES_MAX = 16
+
 export interface JavaExceptionDetails {
   readonly javaClass: string
   /** The result of `getMessage()`. */

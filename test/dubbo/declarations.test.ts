@@ -37,6 +37,21 @@ it('sends a subclass with the field types of the declared class', () => {
   expect(sent(order, 'demo.Order')).toEqual(objectNode('demo.VipOrder', { id: 9007199254740993n }))
 })
 
+it.each([
+  ['demo.Rows<Long>', [1], { kind: 'list', type: 'demo.Rows', items: [1n] }],
+  ['demo.Tags', new Set([1]), { kind: 'list', type: 'demo.Tags', items: [1] }],
+  [
+    'demo.Index<Long, Double>',
+    new Map([[1, 2]]),
+    { kind: 'map', type: 'demo.Index', items: [1n, { kind: 'double' }] },
+  ],
+  ['demo.Reply<Long>', new Map([['a', 1]]), { kind: 'map', type: 'demo.Reply', items: ['a', 1] }],
+  ['Stack<Long>', [1], { kind: 'list', type: 'java.util.Stack', items: [1n] }],
+  ['java.util.concurrent.ConcurrentNavigableMap', {}, { type: 'java.util.concurrent.ConcurrentSkipListMap' }],
+])('sends a collection as the declared %s', (type, value, expected) => {
+  expect(sent(value, type)).toMatchObject(expected)
+})
+
 it('fills in the type arguments of a generic class', () => {
   const page = { last: 1, rows: [{ id: 2 }] }
   const [data] = sent({ data: page }, 'demo.Result<demo.Page<Long, demo.Order>>').items
@@ -94,6 +109,8 @@ it.each([
   ['Locale', 'zh-CN'],
   ['EnumSet', ['ADMIN']],
   ['java.net.URI', { string: 'a:b' }],
+  ['java.net.URI', ['a']],
+  ['demo.Order', [1]],
 ])('refuses to send as %s the value %s', (type, value) => {
   expect(() => sent(value, type)).toThrow(expect.objectContaining({ code: 'DUBBO_TYPE_UNMAPPABLE' }))
 })

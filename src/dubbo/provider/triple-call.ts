@@ -9,7 +9,7 @@ import { checkToken, TOKEN } from '../token.ts'
 import { fromJava } from '../types/from-java.ts'
 import type { JavaType } from '../types/java-type.ts'
 import type { JavaTypes } from '../types/java-types.ts'
-import { exceptionFor, toJava } from '../types/to-java.ts'
+import { toJava } from '../types/to-java.ts'
 import { fromDubboVersion } from '../versions.ts'
 import { attachmentsOf } from '../wire/attachments.ts'
 import {
@@ -20,7 +20,9 @@ import {
   FRAME_HEADER_BYTES,
   PUSHBACK_HEADER,
   REFUSAL_HEADER,
+  USER_AGENT,
 } from '../wire/triple.ts'
+import { exceptionFor } from './exception.ts'
 
 /** State shared by the calls of one server. */
 export interface Serving {
@@ -105,12 +107,18 @@ export class TripleCall implements CallAnswer {
   }
 
   /** A handler's error becomes a Java exception. A refusal or an expired deadline becomes a gRPC status. */
-  failure(failure: RemoteFailure): void {
+  failure(failure: RemoteFailure, thrown?: unknown): void {
     if (failure.outcome === 'not-executed' && STATUSES.has(failure.code)) this.#refuse(failure)
     else if (failure.code === 'RPC_DEADLINE_EXCEEDED' && failure.outcome === 'unknown')
       this.#respond(statusOf(failure))
     else {
-      const body = encodeTriple({ values: [exceptionFor(failure, this.#serving.types)], types: [] })
+      const exception = exceptionFor(
+        failure,
+        thrown,
+        this.#serving.types,
+        this.#headers['user-agent'] !== USER_AGENT,
+      )
+      const body = encodeTriple({ values: [exception], types: [] })
       this.#respond({ [EXCEPTION_HEADER]: BUSINESS_EXCEPTION }, body)
     }
   }

@@ -1,6 +1,6 @@
 import { isFenbuError } from '../../base/index.ts'
 import { DEPTH_MAX, keysCollide } from '../../rpc/core/index.ts'
-import { dubboError, JAVA_NAME, JavaException } from '../errors.ts'
+import { CAUSES_MAX, dubboError, JAVA_NAME, JavaException } from '../errors.ts'
 import { fieldOf, type HessianNode, type HessianValue, isNode } from '../hessian/value.ts'
 import { withJavaClass } from './java-object.ts'
 import type { JavaTypes } from './java-types.ts'
@@ -13,7 +13,6 @@ import { ENUM_SET, VALUE_CLASSES_ON_WIRE } from './value-classes.ts'
  * prints or forwards them visits each use, and a few hundred bytes can describe billions of uses.
  */
 const REPEATED_MAX = 10_000_000
-const CAUSES_MAX = 16
 const SKIPPED_FIELDS_MAX = 16
 const THROWABLE_FIELDS = ['detailMessage', 'cause', 'stackTrace', 'suppressedExceptions']
 

@@ -38,7 +38,7 @@ const IMPORTS: ReadonlyMap<string, string> = new Map(
     'java.util':
       'Collection List ArrayList LinkedList Vector Queue Deque ArrayDeque Set HashSet LinkedHashSet SortedSet NavigableSet ' +
       'TreeSet EnumSet Map HashMap LinkedHashMap SortedMap NavigableMap TreeMap EnumMap Hashtable Properties BitSet ' +
-      'Calendar Currency Date Locale UUID',
+      'Stack PriorityQueue Calendar Currency Date Locale UUID',
     'java.util.concurrent': 'CompletableFuture ConcurrentHashMap ConcurrentMap CopyOnWriteArrayList TimeUnit',
   }).flatMap(([home, names]) => names.split(' ').map((name) => [name, `${home}.${name}`] as const)),
 )

@@ -70,6 +70,15 @@ export class JavaTypes {
     return this.#classes.get(name) === 'enum'
   }
 
+  isDeclared(name: string): boolean {
+    return this.#classes.has(name)
+  }
+
+  hasFields(name: string): boolean {
+    const declared = this.#classes.get(name)
+    return typeof declared === 'object' && declared.fields.size > 0
+  }
+
   /** The declared type of a field, with the type arguments of its class filled in. */
   fieldType({ name, args }: JavaType, field: string): JavaType | undefined {
     const declared = this.#classes.get(name)

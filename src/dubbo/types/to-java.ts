@@ -1,7 +1,7 @@
-import { builtInTypeOf, isFenbuError, opaqueTypeOf, shown } from '../../base/index.ts'
-import { DEPTH_MAX, type RemoteFailure } from '../../rpc/core/index.ts'
-import { dubboError, type JavaExceptionDetails } from '../errors.ts'
-import { type HessianValue, node, objectNode } from '../hessian/value.ts'
+import { builtInTypeOf, opaqueTypeOf, shown } from '../../base/index.ts'
+import { DEPTH_MAX } from '../../rpc/core/index.ts'
+import { dubboError } from '../errors.ts'
+import { type HessianNode, type HessianValue, node, objectNode } from '../hessian/value.ts'
 import { javaClassOf } from './java-object.ts'
 import { isPrimitive, type JavaType } from './java-type.ts'
 import type { JavaTypes } from './java-types.ts'
@@ -68,7 +68,10 @@ const SCALARS: ReadonlyMap<string, Scalar> = new Map([
   ...VALUE_CLASSES,
 ])
 
-/** For each declared collection, the class that Java creates. Hessian has no name for `ArrayList` and `HashMap`. */
+/**
+ * For each declared collection, the class that Java creates. Hessian has no name for `ArrayList` and `HashMap`. An
+ * interface is listed only if Dubbo's default allow list has a class that implements it.
+ */
 const COLLECTIONS = implementations({
   '': 'Collection List ArrayList',
   HashSet: 'Set HashSet',
@@ -77,7 +80,17 @@ const COLLECTIONS = implementations({
   LinkedList: 'Queue Deque LinkedList',
   ArrayDeque: 'ArrayDeque',
   Vector: 'Vector',
+  Stack: 'Stack',
+  PriorityQueue: 'PriorityQueue',
   'concurrent.CopyOnWriteArrayList': 'concurrent.CopyOnWriteArrayList',
+  'concurrent.CopyOnWriteArraySet': 'concurrent.CopyOnWriteArraySet',
+  'concurrent.ConcurrentSkipListSet': 'concurrent.ConcurrentSkipListSet',
+  'concurrent.ConcurrentLinkedQueue': 'concurrent.ConcurrentLinkedQueue',
+  'concurrent.ConcurrentLinkedDeque': 'concurrent.ConcurrentLinkedDeque',
+  'concurrent.LinkedBlockingQueue': 'concurrent.LinkedBlockingQueue',
+  'concurrent.LinkedBlockingDeque': 'concurrent.LinkedBlockingDeque',
+  'concurrent.LinkedTransferQueue': 'concurrent.LinkedTransferQueue',
+  'concurrent.PriorityBlockingQueue': 'concurrent.PriorityBlockingQueue',
 })
 const MAPS = implementations({
   '': 'Map HashMap',
@@ -86,6 +99,9 @@ const MAPS = implementations({
   EnumMap: 'EnumMap',
   Hashtable: 'Hashtable',
   Properties: 'Properties',
+  IdentityHashMap: 'IdentityHashMap',
+  WeakHashMap: 'WeakHashMap',
+  'concurrent.ConcurrentSkipListMap': 'concurrent.ConcurrentNavigableMap concurrent.ConcurrentSkipListMap',
   'concurrent.ConcurrentHashMap': 'concurrent.ConcurrentMap concurrent.ConcurrentHashMap',
 })
 
@@ -110,18 +126,9 @@ export function toJava(
   return type?.name === 'void' ? null : new Mapping(root, types).map(value, type)
 }
 
-/** The exception for a handler's error: a `JavaException` as its class, and any other as a `RuntimeException`. */
-export function exceptionFor({ code, message, details }: RemoteFailure, types: JavaTypes): HessianValue {
-  const thrown = code === 'DUBBO_JAVA_EXCEPTION' ? (details as JavaExceptionDetails | undefined) : undefined
-  if (typeof thrown?.javaClass !== 'string')
-    return objectNode('java.lang.RuntimeException', { detailMessage: `${code}: ${message}` })
-  try {
-    const fields = { ...thrown.fields, detailMessage: thrown.message }
-    return new Mapping('exception', types).object(thrown.javaClass, fields)
-  } catch (error) {
-    const reason = isFenbuError(error) ? error.message : 'a field could not be read'
-    return objectNode('java.lang.RuntimeException', { detailMessage: `${message} (${reason})` })
-  }
+/** Maps the fields of an exception to an object of its class. Throws as `toJava` does. */
+export function toJavaException(javaClass: string, fields: object, types: JavaTypes): HessianNode {
+  return new Mapping('exception', types).object(javaClass, fields)
 }
 
 class Mapping {
@@ -146,7 +153,7 @@ class Mapping {
   }
 
   /** `declared` is the type of the object's place. A subclass inherits the field types of that class. */
-  object(javaClass: string, value: object, declared?: JavaType): HessianValue {
+  object(javaClass: string, value: object, declared?: JavaType): HessianNode {
     const own = declared?.name === javaClass ? declared : { name: javaClass, args: [] }
     const typeOf = (field: string): JavaType | undefined =>
       this.#types.fieldType(own, field) ?? (declared && this.#types.fieldType(declared, field))
@@ -180,6 +187,14 @@ class Mapping {
         : this.#misfit(value, type, 'a string')
     if (isPlatformClass(name) && !(isRecord(value) && javaClassOf(value) !== undefined))
       this.#fail(`is declared as ${name}, which has no mapping; only a value that came from Java can be sent`)
+
+    // A class without declared fields may extend a collection. Its type arguments are taken as those of that collection if
+    // there are as many.
+    if (!this.#types.hasFields(name)) {
+      if (value instanceof Map) return this.#map(name, value, args.length === 2 ? args : [])
+      if (Array.isArray(value) || value instanceof Set)
+        return this.#list(name, value, args.length === 1 ? args[0] : undefined)
+    }
     if (!isRecord(value)) this.#misfit(value, type, `an object; or declare it as 'enum' in classes`)
     return this.object(javaClassOf(value) ?? name, value, type)
   }

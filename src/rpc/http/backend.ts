@@ -30,7 +30,8 @@ export interface AnswerStream {
 export interface CallAnswer {
   /** Throws if the value cannot be sent. */
   result(value: unknown): void
-  failure(failure: RemoteFailure): void
+  /** `thrown` is the handler's error, if there is one. It may hold what must stay hidden from the caller. */
+  failure(failure: RemoteFailure, thrown?: unknown): void
   stream(messages: AnswerStream): void
 }
 

@@ -192,8 +192,8 @@ class HttpCall implements CallOwner, OpenedCall {
     }
   }
 
-  failure(_call: ServerCall, _handlerMicros: number, failure: RemoteFailure): void {
-    this.#answer.failure(failure)
+  failure(_call: ServerCall, _handlerMicros: number, failure: RemoteFailure, thrown?: unknown): void {
+    this.#answer.failure(failure, thrown)
   }
 
   refused(_call: ServerCall, refusal: FenbuError): void {

@@ -1,4 +1,5 @@
 export { type DedupeStatus, declareOutcome } from '../core/index.ts'
+export { publicFailureOf } from '../public-failure.ts'
 export {
   type Authenticate,
   bearerTokens,

@@ -271,7 +271,7 @@ export class Invoker {
     call.failed(error)
     // The error probably comes from the expired deadline. Expire the call, so that the caller reports its own timeout.
     if (this.#clock.monotonicMs() >= call.deadline) call.owner.expire(call)
-    this.end(call, (micros) => call.owner.failure(call, micros, this.failureOf(call, error)))
+    this.end(call, (micros) => call.owner.failure(call, micros, this.failureOf(call, error), error))
   }
 }
 

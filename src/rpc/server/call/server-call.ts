@@ -33,7 +33,8 @@ export interface CallOwner {
   ended(call: ServerCall): boolean
   /** Sends the result. If it cannot be encoded, calls `ServerCall.failed` and sends the error. */
   result(call: ServerCall, handlerMicros: number, value: unknown): void
-  failure(call: ServerCall, handlerMicros: number, failure: RemoteFailure): void
+  /** `thrown` is the handler's error, of which `failure` is the wire form. */
+  failure(call: ServerCall, handlerMicros: number, failure: RemoteFailure, thrown?: unknown): void
   /** Admission failed after waiting. The handler did not run, so another instance may take the call. */
   refused(call: ServerCall, refusal: FenbuError): void
   /** The handler returned a stream. The owner ends the call with `Invoker.end`. */
