@@ -25,7 +25,7 @@ export const DUBBO_VERSIONS = { '3.3.4': '5.7.1', '3.2.16': '5.7.1', '2.7.23': '
 
 /**
  * Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server. `settings` may have `group`,
- * `token` and `tag`.
+ * `token`, `tag` and `threads`.
  */
 export async function startDubboPeer(
   registry,
@@ -62,7 +62,6 @@ export async function startSpringPeer(discovery, address, more = {}) {
     'spring.main.banner-mode': 'off',
     'server.address': '127.0.0.1',
     'server.port': port,
-    'spring.cloud.loadbalancer.cache.enabled': false,
     'spring.cloud.zookeeper.enabled': discovery === 'zookeeper',
     'spring.cloud.zookeeper.connect-string': address,
     'spring.cloud.zookeeper.discovery.instance-host': '127.0.0.1',
@@ -74,7 +73,6 @@ export async function startSpringPeer(discovery, address, more = {}) {
     'spring.cloud.consul.discovery.health-check-interval': '1s',
     'eureka.client.enabled': discovery === 'eureka',
     'eureka.client.service-url.defaultZone': `http://${address}/eureka`,
-    'eureka.client.registry-fetch-interval-seconds': 1,
     'eureka.instance.hostname': '127.0.0.1',
     'eureka.instance.ip-address': '127.0.0.1',
     ...more,
@@ -95,7 +93,6 @@ export async function startEurekaServer(more = {}) {
     // Its own address, so that it has no peer to replicate to.
     'eureka.client.service-url.defaultZone': `http://127.0.0.1:${port}/eureka/`,
     'eureka.server.my-url': `http://127.0.0.1:${port}/eureka/`,
-    'eureka.server.response-cache-update-interval-ms': 1_000,
     ...more,
   }
   const server = await startSpringBoot('eureka', 'demo.EurekaServer', settings)

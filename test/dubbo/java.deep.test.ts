@@ -5,7 +5,12 @@ import { writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { DUBBO_VERSIONS, LOOPBACK, startDubboPeer } from '../../examples/java-interop/peers.js'
-import { createDubboClient, createDubboServer, openDubboRegistry } from '../../src/dubbo/index.ts'
+import {
+  createDubboClient,
+  createDubboServer,
+  JavaException,
+  openDubboRegistry,
+} from '../../src/dubbo/index.ts'
 import { currentCall } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { freePort } from '../free-port.ts'
@@ -84,6 +89,49 @@ describe.each(Object.keys(DUBBO_VERSIONS))('Dubbo %s', (version) => {
           await expect(generous.hello('x'.repeat(9_000_000))).rejects.toMatchObject(tooLarge)
         }
         expect(await Promise.all(others)).toEqual([null, null])
+      },
+    )
+
+    it.each([{}, CLASSIC])(
+      'sends subclasses of collections, and declared doubles, in %o',
+      async (options) => {
+        const [page, result] = ['demo.Containers$Page<Long>', 'demo.Containers$Result']
+        const interfaces = {
+          [GREETER]: { describeContainers: `String describeContainers(${page}, ${result}, demo.Containers)` },
+        }
+        const fields = {
+          page,
+          result,
+          stack: 'Stack<Long>',
+          heap: 'PriorityQueue<Long>',
+          set: 'java.util.concurrent.CopyOnWriteArraySet<Long>',
+          queue: 'java.util.concurrent.LinkedBlockingQueue<Long>',
+          sorted: 'java.util.concurrent.ConcurrentNavigableMap<String, Long>',
+          prices: 'List<Double>',
+        }
+        const greeterWith = async (classes) =>
+          (await clientAt(server.url, { interfaces, classes })).service(GREETER, options)
+        const map = new Map([['code', 3]])
+        const others = {
+          page: [1],
+          result: map,
+          stack: [1],
+          heap: [1],
+          set: new Set([1]),
+          queue: [1],
+          sorted: map,
+          prices: [9.5, 10],
+        }
+        expect(
+          await (await greeterWith({ 'demo.Containers': fields })).describeContainers([2], map, others),
+        ).toBe(
+          'Page(Long:2) Result(Integer:3) Page(Long:1) Result(Integer:3) Stack(Long:1) PriorityQueue(Long:1) ' +
+            'CopyOnWriteArraySet(Long:1) LinkedBlockingQueue(Long:1) ConcurrentSkipListMap(Long:3) ArrayList(Double:9.5,Double:10.0)',
+        )
+        // The guide's reason for declaring a double. Dubbo 2.7 converts the element.
+        expect(await (await greeterWith({})).describeContainers([], map, { prices: [9.5, 10] })).toBe(
+          `Page() Result(Integer:3) ArrayList(Double:9.5,${hasTriple(version) ? 'Integer:10' : 'Double:10.0'})`,
+        )
       },
     )
 
@@ -211,6 +259,28 @@ describe.each(Object.keys(DUBBO_VERSIONS))('Dubbo %s', (version) => {
         expect(await java.ask('cycle node:2.0')).toMatch(/^threw .*RpcException.*UNIMPLEMENTED/)
       })
 
+      it('and gets the causes of an exception', async () => {
+        const provider = kept(
+          await createDubboServer({
+            advertiseHost: LOOPBACK,
+            registry: await registryAt(server.url),
+            ...TYPES,
+          }),
+        )
+        const fail = (javaClass) => {
+          const cause = new JavaException(javaClass, 'sold out', { cause: new Error('secret') })
+          throw new JavaException('java.lang.IllegalStateException', 'not bought', { cause })
+        }
+        await provider.provide(GREETER, { fail }, { group: 'causes' })
+        const chain = (javaClass) =>
+          `[java.lang.IllegalStateException: not bought, ${javaClass}: sold out, java.lang.RuntimeException: RPC_INTERNAL: the provider does not disclose this cause]`
+        for (const [sent, read] of [
+          ['java.lang.NullPointerException', 'java.lang.NullPointerException'],
+          ['java.io.IOException', 'java.lang.RuntimeException: java.io.IOException'],
+        ])
+          expect(await java.ask(`causes causes ${sent}`)).toBe(chain(read))
+      })
+
       it('with an argument that exceeds the default window of HTTP/2, and with one that is too large', async () => {
         const registry = await registryAt(server.url)
         const provider = kept(await createDubboServer({ advertiseHost: LOOPBACK, registry, ...TYPES }))
@@ -254,6 +324,20 @@ describe.each(Object.keys(DUBBO_VERSIONS))('Dubbo %s', (version) => {
         expect(await exit).toEqual([null, 'SIGKILL'])
       })
     })
+
+  it('names a full thread pool', { timeout: 120_000 }, async () => {
+    const { url, port } = await newServer()
+    const small = await startDubboPeer(`127.0.0.1:${port}`, { version, threads: 2 })
+    kept({ close: small.kill })
+    const own = await clientAt(url)
+    for (const options of hasTriple(version) ? [{}, CLASSIC] : [CLASSIC]) {
+      const calls = Array.from({ length: 8 }, () => own.service(GREETER, options).sleep(2_000))
+      const failures = (await Promise.allSettled(calls)).filter(({ status }) => status === 'rejected')
+      expect(failures.length).toBeGreaterThan(0)
+      for (const { reason } of failures) expect(reason.message).toMatch(/thread ?pool/i)
+    }
+    await small.kill()
+  })
 
   it('listens on loopback only', async () => {
     const { stdout } = await promisify(execFile)('ss', ['-Hltnp'])

@@ -12,11 +12,12 @@ import { freePort } from '../free-port.ts'
 
 const SLOW = { timeout: 60_000, interval: 100 }
 const LONG = { timeout: 400_000 }
+const SHORT_CACHE = { 'eureka.server.response-cache-update-interval-ms': 1_000 }
 const HOST = '127.0.0.1'
 
 let eureka: Awaited<ReturnType<typeof startEurekaServer>>
 beforeAll(async () => {
-  eureka = await startEurekaServer()
+  eureka = await startEurekaServer(SHORT_CACHE)
 }, 400_000)
 afterAll(() => eureka.kill())
 
@@ -118,7 +119,7 @@ it('keeps its list while a restarted server is empty, and registers again', LONG
   const watch = registry.watch('slow')
   await expect.poll(() => watch.current?.instances, SLOW).toHaveLength(1)
   await eureka.kill()
-  eureka = await startEurekaServer({ 'server.port': eureka.port })
+  eureka = await startEurekaServer({ ...SHORT_CACHE, 'server.port': eureka.port })
   await expect.poll(() => statusOf(registration), SLOW).toBe('UP')
   await expect.poll(await listOf(registry, 'quick'), SLOW).toHaveLength(1)
   expect(watch.current).toMatchObject({ source: 'kept', instances: [{ port: 7001 }] })
@@ -127,6 +128,7 @@ it('keeps its list while a restarted server is empty, and registers again', LONG
 it('loses the lease of a frozen provider, which registers again when it resumes', LONG, async () => {
   await eureka.kill()
   eureka = await startEurekaServer({
+    ...SHORT_CACHE,
     'eureka.server.enable-self-preservation': false,
     'eureka.server.eviction-interval-timer-in-ms': 1_000,
   })

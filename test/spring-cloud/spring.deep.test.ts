@@ -15,6 +15,7 @@ const IDS = [1234567890123456789n, 1152921504606847000n]
 const EVICTING = {
   'eureka.server.enable-self-preservation': false,
   'eureka.server.eviction-interval-timer-in-ms': 1_000,
+  'eureka.server.response-cache-update-interval-ms': 1_000,
 }
 
 function kept(resource, end = 'close') {
@@ -47,6 +48,9 @@ it.each([
     await provide('light', 100)
     const heavy = await provide('heavy', 300)
     const properties = {
+      // `restart.deep.test.ts` keeps the default caches.
+      'spring.cloud.loadbalancer.cache.enabled': false,
+      'eureka.client.registry-fetch-interval-seconds': 1,
       'spring.cloud.zookeeper.discovery.metadata.weight': 2,
       'spring.cloud.consul.discovery.metadata.weight': 2,
       'spring.cloud.consul.discovery.query-passing': true,

@@ -45,6 +45,11 @@ export interface DubboServerOptions
   /** Time after which a silent connection is closed, in ms. Default 180 000; Dubbo's consumers ping every minute. */
   readonly keepAliveMs?: number
   /**
+   * Time for which `close` and `withdraw` keep serving after they have deregistered, in ms. If it is too short, calls of
+   * Java consumers fail. Default: until all Java consumers have disconnected, at most 6 000; 0 without a registry.
+   */
+  readonly drainDelayMs?: number
+  /**
    * Dubbo's `token`: a text, or true for a random one. It is published in the registry, and calls without it are
    * refused. Default none.
    */
@@ -60,8 +65,22 @@ const KEEP_ALIVE_MS_DEFAULT = 180_000
  */
 export async function createDubboServer(options: DubboServerOptions = {}): Promise<RpcServer> {
   const where = 'createDubboServer'
-  checkKnownOptions(where, options, [...SHARED_OPTIONS, 'interfaces', 'classes', 'keepAliveMs', 'token'])
-  const { interfaces: _interfaces, classes: _classes, keepAliveMs, token: _token, ...serverOptions } = options
+  checkKnownOptions(where, options, [
+    ...SHARED_OPTIONS,
+    'interfaces',
+    'classes',
+    'keepAliveMs',
+    'drainDelayMs',
+    'token',
+  ])
+  const {
+    interfaces: _interfaces,
+    classes: _classes,
+    keepAliveMs,
+    drainDelayMs: _drainDelayMs,
+    token: _token,
+    ...serverOptions
+  } = options
   const types = new JavaTypes(where, options)
   const token = tokenOption(where, options.token)
   const { maxConnections } = LISTENER_DEFAULTS
@@ -71,6 +90,7 @@ export async function createDubboServer(options: DubboServerOptions = {}): Promi
     insecure: booleanOption(where, 'insecure', options.insecure, false),
     maxConnections: wholeNumberOption(where, 'maxConnections', options.maxConnections, maxConnections, 1),
     keepAliveMs: wholeNumberOption(where, 'keepAliveMs', keepAliveMs, KEEP_ALIVE_MS_DEFAULT, 1, TIMER_MS_MAX),
+    drainDelayMs: drainDelayOption(where, options),
   }
   return await createForeignServer(
     where,
@@ -88,6 +108,12 @@ export async function createDubboServer(options: DubboServerOptions = {}): Promi
     },
     serverOptions,
   )
+}
+
+/** Without a registry there is no deregistration that consumers could learn of, so the default delay would not help. */
+function drainDelayOption(where: string, { drainDelayMs, registry }: DubboServerOptions): number | undefined {
+  if (drainDelayMs === undefined && registry !== undefined) return undefined
+  return wholeNumberOption(where, 'drainDelayMs', drainDelayMs, 0, 0, TIMER_MS_MAX)
 }
 
 /** Other metadata than the tag is not published, because Java would read a key such as `cluster` as a setting. */

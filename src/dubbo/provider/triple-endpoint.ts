@@ -4,6 +4,7 @@ import { withTimeout } from '../../base/index.ts'
 import { checkExposure, listen, nodeTimers, peerShareOf, SocketAdmission } from '../../host/index.ts'
 import type { Endpoint } from '../../rpc/server/index.ts'
 import { CONNECTION_WINDOW_BYTES } from '../wire/triple.ts'
+import { DrainDelay } from './drain-delay.ts'
 import { type Serving, TripleCall } from './triple-call.ts'
 
 /** Time in which a client must send its HTTP/2 settings, in ms. */
@@ -15,6 +16,8 @@ export interface TripleEndpointOptions {
   readonly insecure: boolean
   readonly maxConnections: number
   readonly keepAliveMs: number
+  /** Undefined for the default, which depends on the connected consumers. */
+  readonly drainDelayMs: number | undefined
   /** Streams that one connection may have open. */
   readonly maxInFlight: number
 }
@@ -27,6 +30,7 @@ export async function openTripleEndpoint(
   const { host, maxConnections, maxInFlight } = options
   checkExposure(host, options)
   const sessions = new Set<ServerHttp2Session>()
+  const delay = new DrainDelay(options.drainDelayMs)
   const http2 = createHttp2Server({
     // In MB. It includes responses that the client has not read yet.
     maxSessionMemory: 256,
@@ -34,6 +38,7 @@ export async function openTripleEndpoint(
   })
   http2.on('session', (session) => {
     sessions.add(session)
+    delay.connected(session)
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     const { remoteAddress, remotePort } = session.socket
     const peer = `${remoteAddress}:${remotePort}`
@@ -56,7 +61,9 @@ export async function openTripleEndpoint(
   await listen(server, options)
   return {
     address: { host, port: (server.address() as AddressInfo).port },
+    awaitConsumers: (maxMs) => delay.wait(maxMs),
     async close({ drainTimeoutMs = 10_000 } = {}) {
+      delay.close()
       const closed = new Promise((resolve) => server.close(resolve))
       // Sends GOAWAY, and closes each session when its calls have finished.
       const drained = [...sessions].map(

@@ -47,7 +47,10 @@ const LAST_ANSWERS_MS = 1_000
 
 /** Options of `RpcServer.drain`. */
 export interface DrainOptions {
-  /** Time that calls in flight get to finish, in ms. Default 10 000. */
+  /**
+   * Time that calls in flight get to finish, in ms. Default 10 000. If it is given, it includes the `drainDelayMs` of a
+   * Dubbo server, which then takes at most half of it.
+   */
   readonly timeoutMs?: number | undefined
   /**
    * Other work of this process that may call its own services, such as message handlers. Until it has settled and the
@@ -135,7 +138,13 @@ export async function createRpcServer(options: RpcServerOptions = {}): Promise<R
 
 /** The listener of a server. Only that of fenbu's own protocol has in-process connections and TLS. */
 export type Endpoint = Pick<Listener, 'address' | 'close'> &
-  Partial<Pick<Listener, 'connectInProcess' | 'setTls'>>
+  Partial<Pick<Listener, 'connectInProcess' | 'setTls'>> & {
+    /**
+     * For a protocol whose consumers do not retry a refused call: waits after a deregistration, at most `maxMs`, until
+     * they have learned of it. Resolves at once when the endpoint has closed.
+     */
+    awaitConsumers?(maxMs: number): Promise<void>
+  }
 
 /** The server side of another protocol. */
 export interface ForeignEndpoint {
@@ -237,6 +246,7 @@ class ListeningServer implements RpcServer {
       const handle: ProvidedServiceRegistration = new ProvidedServiceRegistration(
         provided,
         registration,
+        () => this.#listener.awaitConsumers?.(TIMER_MS_MAX),
         () => {
           this.#services.delete(handle)
           this.#provider.withdraw(provided)
@@ -268,7 +278,10 @@ class ListeningServer implements RpcServer {
       0,
       TIMER_MS_MAX,
     )
-    this.#closing ??= this.#drain(timeoutMs, options.ownWork)
+    this.#closing ??=
+      this.#listener.awaitConsumers === undefined
+        ? this.#drain(timeoutMs, options.ownWork)
+        : this.#drainAfterDelay(options)
     return this.#closing
   }
 
@@ -286,6 +299,19 @@ class ListeningServer implements RpcServer {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** Deregisters, and goes on serving until the consumers have learned of that. */
+  async #drainAfterDelay({ timeoutMs, ownWork }: DrainOptions): Promise<void> {
+    const { clock } = nodeRpcWorld
+    await this.#announceDrain()
+
+    // A time that the caller has set limits the whole shutdown, and the calls accepted last need a part of it.
+    const begunMs = clock.monotonicMs()
+    await this.#listener.awaitConsumers?.(timeoutMs === undefined ? TIMER_MS_MAX : Math.floor(timeoutMs / 2))
+    const delayMs = Math.floor(clock.monotonicMs() - begunMs)
+    const leftMs = timeoutMs === undefined ? DRAIN_TIMEOUT_MS_DEFAULT : Math.max(timeoutMs - delayMs, 0)
+    await this.#drain(leftMs, ownWork)
   }
 
   async #drain(timeoutMs: number, ownWork: Promise<unknown> | undefined): Promise<void> {

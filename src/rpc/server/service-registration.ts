@@ -10,7 +10,7 @@ export interface ServiceRegistration {
   readonly registration: Registration | undefined
   /** Size of the idempotency-key store. Undefined with `deduplicate: false`. */
   readonly deduplication: DedupeStatus | undefined
-  /** Deregisters the service, then rejects further calls. Idempotent. */
+  /** Deregisters the service, then rejects further calls; a Dubbo server does so after its `drainDelayMs`. Idempotent. */
   withdraw(): Promise<void>
   /** The same as `withdraw`. */
   close(): Promise<void>
@@ -22,15 +22,22 @@ export class ProvidedServiceRegistration implements ServiceRegistration {
   readonly group: string
   readonly version: string
   readonly registration: Registration | undefined
+  readonly #awaitConsumers: () => Promise<void> | undefined
   readonly #remove: () => void
   readonly #deduplication: Deduplication | undefined
   #withdrawing: Promise<void> | undefined
 
-  constructor(provided: ProvidedService, registration: Registration | undefined, remove: () => void) {
+  constructor(
+    provided: ProvidedService,
+    registration: Registration | undefined,
+    awaitConsumers: () => Promise<void> | undefined,
+    remove: () => void,
+  ) {
     this.service = provided.service
     this.group = provided.group
     this.version = provided.version
     this.registration = registration
+    this.#awaitConsumers = awaitConsumers
     this.#remove = remove
     this.#deduplication = provided.deduplication
   }
@@ -55,6 +62,7 @@ export class ProvidedServiceRegistration implements ServiceRegistration {
   async #withdraw(): Promise<void> {
     try {
       await this.registration?.deregister()
+      await this.#awaitConsumers()
     } finally {
       this.#remove()
     }

@@ -5,6 +5,7 @@ import java.io.InputStreamReader;
 import java.math.BigDecimal;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
+import java.util.concurrent.*;
 import org.apache.dubbo.common.Version;
 import org.apache.dubbo.config.*;
 import org.apache.dubbo.config.bootstrap.DubboBootstrap;
@@ -14,7 +15,8 @@ import org.apache.dubbo.rpc.RpcException;
 /**
  * Provides Greeter, and calls other providers on command. Arguments: registry address, Triple port, dubbo:// port.
  * Reads one command per line from standard input, and answers with a line that starts with "= ". The system properties
- * `peer.group`, `peer.token` and `peer.tag` set the registry group, and the token and tag of the providers.
+ * `peer.group`, `peer.token`, `peer.tag` and `peer.threads` set the registry group, and the token, tag and thread pool of
+ * the providers.
  * It uses only API that Dubbo 2.7, 3.2 and 3.3 share.
  */
 public class DubboPeer {
@@ -31,6 +33,7 @@ public class DubboPeer {
     // Dubbo 2.7 has no Triple.
     boolean hasTriple = !Version.getVersion().startsWith("2.");
     ProtocolConfig triple = hasTriple ? new ProtocolConfig("tri", Integer.parseInt(args[1])) : classic;
+    for (ProtocolConfig protocol : List.of(triple, classic)) protocol.setThreads(Integer.getInteger("peer.threads"));
     DubboBootstrap.getInstance()
         .application(application)
         .registry(registry)
@@ -79,9 +82,33 @@ public class DubboPeer {
       case "fail":
         greeter.fail(words[2]);
         return "no exception";
+      case "causes": return causes(greeter, words[2]);
+      case "parallel": return parallel(greeter, Integer.parseInt(words[2]));
       case "load": return load(greeter, Integer.parseInt(words[2]));
       default: throw new IllegalArgumentException("unknown command " + words[0]);
     }
+  }
+
+  /** Lists the exception that `fail` throws, and its causes. */
+  private static List<String> causes(Greeter greeter, String message) {
+    List<String> chain = new ArrayList<>();
+    try {
+      greeter.fail(message);
+    } catch (RuntimeException error) {
+      for (Throwable next = error; next != null; next = next.getCause()) chain.add(next.toString());
+    }
+    return chain;
+  }
+
+  /** Runs `load` on four threads, and adds up their counts. */
+  private static Map<String, Integer> parallel(Greeter greeter, int calls) {
+    ExecutorService threads = Executors.newFixedThreadPool(4);
+    List<CompletableFuture<Map<String, Integer>>> loads = new ArrayList<>();
+    for (int i = 0; i < 4; i++) loads.add(CompletableFuture.supplyAsync(() -> load(greeter, calls), threads));
+    threads.shutdown();
+    Map<String, Integer> counts = new TreeMap<>();
+    for (var load : loads) load.join().forEach((answer, count) -> counts.merge(answer, count, Integer::sum));
+    return counts;
   }
 
   /** Counts the answers. */

@@ -30,6 +30,9 @@ public interface Greeter {
 
   String describeValues(Values values);
 
+  /** Returns the classes and contents of its arguments as text. */
+  String describeContainers(Containers.Page<Long> page, Containers.Result result, Containers others);
+
   /** Returns the attachment `dubbo.tag`. */
   String lane();
 

@@ -64,6 +64,10 @@ public class JavaGreeter implements Greeter {
     return values.toString();
   }
 
+  public String describeContainers(Containers.Page<Long> page, Containers.Result result, Containers others) {
+    return Containers.describe(page) + " " + Containers.describe(result) + " " + others;
+  }
+
   public String lane() {
     return RpcContext.getContext().getInvocation().getAttachment("dubbo.tag");
   }
