@@ -1,3 +1,4 @@
+export { WEIGHT_MAX } from './core/index.ts'
 export { registryError } from './errors.ts'
 export type { ForeignLayout, TreeLayout, TreeView, Znode } from './foreign/layout.ts'
 export type { ConsulEntry, ConsulLayout } from './leased/consul-layout.ts'

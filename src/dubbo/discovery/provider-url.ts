@@ -1,6 +1,6 @@
 import { formatAddress } from '../../host/index.ts'
-import { WEIGHT_MAX } from '../../registry/core/index.ts'
 import type { Instance } from '../../registry/index.ts'
+import { WEIGHT_MAX } from '../../registry/internal.ts'
 import { DUBBO_TAG } from '../tags.ts'
 import { announcedToken, TOKEN, TOKEN_METADATA } from '../token.ts'
 import { fromDubboVersion, toDubboVersion } from '../versions.ts'
