@@ -157,6 +157,11 @@ describe('the source', () => {
     expect(files.filter((file) => SQL_MODULES.test(file))).toEqual([])
   })
 
+  it('asks the rules of an engine in the DAL, and never compares its name', () => {
+    const found = Object.entries(findings((file) => file.engineNameTests()))
+    expect(Object.fromEntries(found.filter(([file]) => file.startsWith('dal/')))).toEqual({})
+  })
+
   it('has no import cycle at run time', () => {
     expect(cyclesOf(sources, false)).toEqual([])
   })
@@ -187,6 +192,9 @@ describe('the checks find', () => {
     ['sqlErrorCodes', '/^(08|57P)/.test(code)'],
     ['sqlErrorCodes', 'const { errno } = error'],
     ['quotePatterns', "text.replace(/'[^']*'/g, '')"],
+    ['engineNameTests', "engine.name !== 'postgres'"],
+    ['engineNameTests', "switch (flavor) { case 'mysql': break }"],
+    ['engineNameTests', "['mysql', 'sqlite'].includes(flavor)"],
     ['sqlErrorNumbers', 'const DUPLICATE_KEY = 1_062'],
   ])('%s in %s', (check, source) => {
     expect(new Syntax(source)[check]()).toHaveLength(1)

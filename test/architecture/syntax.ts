@@ -3,6 +3,7 @@ import { parseAst } from 'rolldown/parseAst'
 
 const FUNCTIONS = ['FunctionDeclaration', 'FunctionExpression', 'ArrowFunctionExpression']
 const LOOPS = ['WhileStatement', 'DoWhileStatement', 'ForStatement']
+const ENGINE_NAMES = ['postgres', 'mysql', 'sqlite', 'mssql']
 
 /** A parsed file. */
 export class Syntax {
@@ -77,6 +78,18 @@ export class Syntax {
   /** Regular expressions that skip the text between single quotes. */
   quotePatterns(): string[] {
     return this.#findings((node) => /'(\(\?:)?\[\^'/.test(node.regex?.pattern ?? node.value?.raw ?? ''))
+  }
+
+  /** Comparisons with the name of an SQL engine, also by `case` and by `[…].includes()`. */
+  engineNameTests(): string[] {
+    const isName = (node): boolean => ENGINE_NAMES.includes(node?.value)
+    return this.#findings((node) => {
+      if (node.type === 'BinaryExpression')
+        return /^[!=]==?$/.test(node.operator) && (isName(node.left) || isName(node.right))
+      if (node.type === 'SwitchCase') return isName(node.test)
+      const isIncludes = node.type === 'MemberExpression' && node.property.name === 'includes'
+      return isIncludes && (node.object.elements ?? []).some(isName)
+    })
   }
 
   /** Numbers in the range of the errors of MySQL and SQL Server, except round ones. */
