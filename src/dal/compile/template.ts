@@ -35,7 +35,8 @@ export interface CompileOptions {
 export type Compile = (node: Node | RootOperationNode, options?: CompileOptions) => Template
 
 export function render({ sql, parameters, holes }: Template, suffixOf: (table: string) => string): Statement {
-  let [text, start] = ['', 0]
+  let text = ''
+  let start = 0
   for (const { at, table } of holes) {
     text += `${sql.slice(start, at)}_${suffixOf(table)}`
     start = at

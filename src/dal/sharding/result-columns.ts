@@ -11,6 +11,9 @@ export function schemaChanging(tables: string, problem: string, cause?: unknown)
   return dalError('DAL_SCHEMA_CHANGING', message, cause === undefined ? {} : { cause })
 }
 
+/** Turns the rows of one result into rows with the shared columns. */
+type PickColumns = (rows: readonly RawRow[]) => readonly RawRow[]
+
 /**
  * The columns that the results of several shards share, and for each result the function that picks them from its rows. If
  * columns were added or dropped in some shards, the narrowest result is that of one database before or after the change.
@@ -18,29 +21,38 @@ export function schemaChanging(tables: string, problem: string, cause?: unknown)
 export function sharedColumns(
   results: readonly RawResult[],
   tables: string,
-): { columns: RawResult['columns']; pick: readonly ((rows: readonly RawRow[]) => readonly RawRow[])[] } {
+): { columns: RawResult['columns']; pick: readonly PickColumns[] } {
   const narrowest = results.reduce((a, b) => (b.columns.length < a.columns.length ? b : a))
+
+  // If any source reports a column as an enum, the merge must not sort it as text: see `isSameColumn`.
   const enums = results.flatMap((result) => result.columns.filter(({ type }) => type === 'enum'))
   const columns = narrowest.columns.map(
     (column) => enums.find((each) => isSameColumn(each, column)) ?? column,
   )
-  const pick = results.map(({ columns: own }) => {
-    const isSame = own.length === columns.length && own.every((each, at) => isSameColumn(each, columns[at]!))
-    if (isSame) return (rows: readonly RawRow[]) => rows
+
+  return { columns, pick: results.map((result) => pickerOf(result.columns, columns, tables)) }
+}
+
+function pickerOf(
+  own: readonly ResultColumn[],
+  shared: readonly ResultColumn[],
+  tables: string,
+): PickColumns {
+  const isSame = own.length === shared.length && own.every((each, at) => isSameColumn(each, shared[at]!))
+  if (isSame) return (rows) => rows
+
+  const indexes = shared.map(({ name }) => {
+    const ownNamed = own.filter((column) => column.name === name)
+    const sharedNamed = shared.filter((column) => column.name === name)
+
     // Of several columns with one name, a row gets the last.
-    const last = (list: RawResult['columns'], name: string) =>
-      list.findLastIndex((each) => each.name === name)
-    const count = (list: RawResult['columns'], name: string) =>
-      list.filter((each) => each.name === name).length
-    const indexes = columns.map(({ name }) => {
-      const at = last(own, name)
-      if (count(own, name) === count(columns, name) && isSameColumn(own[at]!, columns[last(columns, name)]!))
-        return at
+    const found = ownNamed.at(-1)
+    const wanted = sharedNamed.at(-1)
+    if (!found || !wanted || ownNamed.length !== sharedNamed.length || !isSameColumn(found, wanted))
       throw schemaChanging(tables, `disagree on the name or type of the column ${name}`)
-    })
-    return (rows: readonly RawRow[]) => rows.map((row) => indexes.map((at) => row[at] ?? null))
+    return own.lastIndexOf(found)
   })
-  return { columns, pick }
+  return (rows) => rows.map((row) => indexes.map((at) => row[at] ?? null))
 }
 
 /** The results with the columns that they share. */
@@ -53,6 +65,7 @@ function isSameColumn(a: ResultColumn, b: ResultColumn): boolean {
   // On MariaDB and MySQL, an enum can become text in a UNION, which only a source with several of the shards runs.
   const typeOf = ({ type }: ResultColumn): string => (type === 'enum' ? 'text' : type)
   if (a.name !== b.name || typeOf(a) !== typeOf(b)) return false
+
   // A type of PostgreSQL that the application has defined has another id in each database, and so its own parser.
   return a.decode === b.decode || (a.type === 'other' && String(a.decode) === String(b.decode))
 }
@@ -78,6 +91,7 @@ export async function checkEnums(
     const sql = `select column_type from information_schema.columns
   where table_schema = database() and column_name = ? and table_name in (${shards.map(() => '?')})`
     const statement = statementOf(sql, column.name, ...shards.map((shard) => actualName(table, shard)))
+
     const { rows } = await sources[source]!.check((session) => session.query(statement))
     if (rows.some(([type]) => String(Buffer.from(type as string)) !== column.type))
       throw schemaChanging(table, `disagree on the values of the enum ${column.name}`)
@@ -92,6 +106,7 @@ export async function checkEnums(
 export class StarColumns {
   readonly #cluster: Cluster
   readonly #layout: Layout
+  /** The column names that all actual tables of a source had, by `source table`. */
   readonly #names = new Map<string, readonly string[]>()
 
   constructor(cluster: Cluster, layout: Layout) {
@@ -113,24 +128,28 @@ export class StarColumns {
     const expected = new Map<string, readonly string[]>()
     for (const table of isUnion ? tables : [])
       expected.set(table, this.#names.get(`${source} ${table}`) ?? (await this.#read(table, source)))
+
     return async ({ columns }) => {
       const found = columns.map(({ name }) => name)
       for (const [table, names] of expected) {
-        if (found.some((_, start) => names.every((name, at) => found[start + at] === name))) continue
-        if ((await this.#read(table, source)).join('\0') !== names.join('\0'))
+        const hasAllInOrder = found.some((_, start) => names.every((name, at) => found[start + at] === name))
+        if (hasAllInOrder) continue
+
+        if (!areSameNames(await this.#read(table, source), names))
           throw schemaChanging(table, 'changed their columns during the statement')
-        // The others are invisible columns of MySQL.
-        this.#names.set(
-          `${source} ${table}`,
-          names.filter((name) => found.includes(name)),
-        )
+
+        // Nothing has changed, so the missing ones are invisible columns of MySQL, which `*` does not select.
+        const visible = names.filter((name) => found.includes(name))
+        this.#names.set(`${source} ${table}`, visible)
       }
     }
   }
 
+  /** Reads the names from the catalog. Fails if the actual tables of the source disagree. */
   async #read(table: string, source: number): Promise<readonly string[]> {
     const { engine } = this.#cluster
     this.#names.delete(`${source} ${table}`)
+
     const lists: string[][] = []
     for (const shard of this.#layout.shardsOf(this.#layout.tables.get(table)!)) {
       if (shard.source !== source) continue
@@ -140,10 +159,15 @@ export class StarColumns {
       // The statement itself reports a table that it needs and that is missing.
       if (columns.length > 0) lists.push(columns.map(({ name }) => name))
     }
+
     const [names = []] = lists
-    const other = lists.find((list) => list.join('\0') !== names.join('\0'))
+    const other = lists.find((list) => !areSameNames(list, names))
     if (other) throw schemaChanging(table, `have the columns (${names.join(', ')}) and (${other.join(', ')})`)
     this.#names.set(`${source} ${table}`, names)
     return names
   }
+}
+
+function areSameNames(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((name, at) => name === b[at])
 }
