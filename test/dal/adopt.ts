@@ -40,6 +40,7 @@ function firstMigration(isPostgres) {
       constraint of_user foreign key (user_id) references users (id) on delete cascade,
       region integer, constraint in_region foreign key (region) references regions (id), constraint once unique (user_id, at))`,
     'create index by_time on orders (at)',
+    'create index by_time_0 on orders (at, cents)',
     ...(isPostgres
       ? [
           'create function touch() returns trigger language plpgsql as $$ begin new.touched = 1; return new; end $$',
@@ -102,6 +103,7 @@ export async function existingDatabase(made, engine, tables = TABLES) {
 export const SECOND_MIGRATION = (isPostgres) => ({
   async up({ schema }) {
     for (const [index, table] of [
+      ['by_time_0', 'orders'],
       ['by_time', 'orders'],
       ['regions_by_name', 'regions'],
     ])

@@ -164,6 +164,13 @@ export class DdlJournal {
     const { name } = node.name.identifier
     const table = entries.findLast(({ change }) => change.index === name)?.change.table
     if (table === undefined || !this.#sharded.has(table)) return table
+
+    // In the first source, `a_0` is also the actual name of the index `a`.
+    const isActual = ({ change }: Entry): boolean =>
+      change.index !== undefined &&
+      this.shardsOf(change).some(({ suffix }) => `${change.index}_${suffix}` === name)
+    if (entries.some(isActual)) return table
+
     const isPlain = await this.#cluster.sources[0]!.control.use((session) => tableExists(session, name))
     return isPlain ? undefined : table
   }

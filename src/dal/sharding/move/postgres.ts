@@ -159,13 +159,13 @@ export const postgresMoves: MoveEngine = {
 
   unfence: (session) => runAll(session, [`drop function if exists ${FENCE}() cascade`]),
 
-  /** PostgreSQL checks foreign keys at the end of a statement. */
+  /** PostgreSQL checks foreign keys at the end of a statement. With an array of keys, it cannot choose a join that reads a whole referrer. */
   async deleteKeys(session, { table, column, keys, referrers }) {
     const rows = `from ${quote(table)} where ${quote(column.name)} in (${keys.map((_, at) => `$${at + 1}`).join(', ')})`
     const others = referrers.map(({ table: other, key }, at) => {
       // In a plain layout, one key can be a UUID or an integer in one table and text in another.
       const cast = key.kind === column.kind ? '' : '::text'
-      return `fenbu_${at} as (delete from ${quote(other)} where ${quote(key.name)}${cast} in (select ${quote(column.name)}${cast} ${rows}))`
+      return `fenbu_${at} as (delete from ${quote(other)} where ${quote(key.name)}${cast} = any (array(select ${quote(column.name)}${cast} ${rows})))`
     })
 
     await runAll(session, [USE_INDEXES])
