@@ -143,7 +143,11 @@ async function adoptDatabase({ config, json, dryRun, timeoutMs }: Flags): Promis
 }
 
 function adoptedLines({ name, actualTables, renamed }: AdoptResult['tables'][number]): string[] {
-  return [`${name} -> ${actualTables.join(', ')}`, ...renamed.map(({ from, to }) => `  ${from} -> ${to}`)]
+  const names = actualTables.join(', ')
+  return [
+    names === name ? `${name} keeps its name` : `${name} -> ${names}`,
+    ...renamed.map(({ from, to }) => `  ${from} -> ${to}`),
+  ]
 }
 
 async function verifyShards({ config, json }: Flags): Promise<void> {

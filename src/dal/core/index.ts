@@ -62,5 +62,13 @@ export { type Plan, planQuery, type Unit } from './plan.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { rulesOf } from './rules-by-engine.ts'
 export { Analysis, namesOf } from './scopes.ts'
+export {
+  counterError,
+  foreignKeyError,
+  keyChangeError,
+  nameError,
+  uniqueError,
+  viewError,
+} from './table-rules.ts'
 export { parseMs } from './time.ts'
 export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

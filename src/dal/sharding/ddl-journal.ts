@@ -91,6 +91,7 @@ export class DdlJournal {
     const change = await this.#compile(node, entries)
     const migration = this.migrations.get(connection)
     const access = accessOf(change)
+
     const isLocal = change.table !== undefined && !this.#layout.tables.has(change.table)
     if (isLocal && (connection.transaction || !migration)) {
       const statement = statementOf(change.sql)
@@ -100,6 +101,7 @@ export class DdlJournal {
         (session) => createUnlessExists(session, node, () => statement) ?? session.query(statement),
       ))
     }
+
     if (connection.transaction)
       throw dalError(
         'DAL_UNSUPPORTED',
@@ -108,6 +110,7 @@ export class DdlJournal {
     const texts = [change.sql, this.#cluster.engine.compile(untyped, { asReleased: true }).sql]
     const isSame = (entry: Entry): boolean => texts.includes(entry.change.sql)
     if (!migration && (await this.#isCreated(connection, node, change, entries.findLast(isSame)))) return
+
     await connection.use(0, access, async (session) => {
       await session.setMigrationLock!(true, 'change')
       try {
@@ -116,6 +119,7 @@ export class DdlJournal {
         await session.setMigrationLock!(false, 'change')
       }
     })
+
     // Other processes cannot tell such a change from a result. After this time they check the schema before a statement.
     const earlier = entries.flatMap((entry) =>
       entry.change.table === change.table ? [entry.change.sql] : [],
@@ -223,11 +227,13 @@ export class DdlJournal {
     const entries = await this.entries()
     const use = <Result>({ source }: Shard, action: (session: Session) => Promise<Result>): Promise<Result> =>
       connection.use(source, accessOf(compiled), action)
-    const [shards, targets] = [this.shardsOf(compiled), targetsOf(node, compiled.table)]
+    const shards = this.shardsOf(compiled)
+    const targets = targetsOf(node, compiled.table)
     const open = entries.filter(
       ({ seq, state }) =>
         state === 'started' || (state === 'applied' && migration && !migration.seen.has(seq)),
     )
+
     let resumed = open.find(isSame)
     if (resumed?.state === 'applied' && migration) {
       const later = open.slice(open.indexOf(resumed) + 1)
@@ -237,6 +243,7 @@ export class DdlJournal {
         if (!migration.maySkip(resumed, later, targets, now)) undone.push(shard)
       }
       if (undone.length === 0) return void migration.seen.add(resumed.seq)
+
       // A rebalance replays the entries in their order, so a change that a later entry has undone needs a new one.
       const { seq } = resumed
       const isLast = entries.every(
@@ -252,6 +259,7 @@ export class DdlJournal {
         resumed = undefined
       }
     }
+
     const unfinished = open.find((entry) => entry.state === 'started' && entry !== resumed)
     if (unfinished && resumed?.state !== 'applied') await this.#discard(unfinished)
     // A change that has reached some shards keeps its SQL, so that all end equal. Its names can no longer be looked up.
@@ -261,6 +269,7 @@ export class DdlJournal {
     }
     const seq = resumed?.seq ?? (await this.#append(change, entries))
     migration?.seen.add(seq)
+
     try {
       for (const shard of shards) await use(shard, (session) => applyChange(session, seq, change, shard))
     } catch (cause) {
@@ -274,9 +283,11 @@ export class DdlJournal {
         throw cause
       throw incomplete(entry, `: ${shownError(cause)}`, cause)
     }
+
     const after =
       migration && (await use(shards[0]!, (session) => readSnapshot(session, targets, shards[0]!)))
-    const [state, entry] = [migration ? 'applied' : 'done', entryOf({ ...change, after })]
+    const state = migration ? 'applied' : 'done'
+    const entry = entryOf({ ...change, after })
     await this.#inFirstSource(
       raw`update fenbu_ddl set state = ${value(state)}, entry = ${value(entry)} where seq = ${value(seq)}`,
     )
@@ -372,6 +383,7 @@ export async function applyChange(
   const send = (): Promise<unknown> => session.query(renderChange(change, shard))
   const apply = () =>
     change.fills === undefined ? send() : whileEmpty(session, change.table!, change.fills, send)
+
   if (rulesOf(session.engine.name).commitsDdl) {
     if (!isDone) {
       const before = await definitionOf(session, change, shard)

@@ -83,6 +83,7 @@ export class TableMove {
   async survey(isCleaning: boolean): Promise<void> {
     const { table } = this
     if (table.type === 'unsharded') return
+
     const present = []
     for (const shard of table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
       const columns = await this.#columnsOf(shard)
@@ -91,12 +92,14 @@ export class TableMove {
       if (columns.length > 0) present.push(shard)
     }
     if (this.#columns.length === 0) return
+
     if (table.type === 'broadcast') {
       const from = this.old[0]!
       const rows = Number(await this.#scalar(from, `select count(*) from ${this.#nameOf(from)}`))
       this.#transfers.push(...this.added.map((to) => ({ from, to, rows })))
       return
     }
+
     this.#key = keyColumnIn(table, this.#columns)
     for (const from of present)
       await this.#eachMovedKey(from, async (moved) => {
@@ -112,6 +115,7 @@ export class TableMove {
       const like = this.old.find(({ suffix }) => suffix === shard.suffix) ?? this.old.at(-1)!
       const model = models.get(like) ?? (await this.#modelOf(like))
       models.set(like, model)
+
       const columns = await this.#columnsOf(shard)
       const step = this.#steps.nameOf(name, 'create', shard)
       if (columns.length === 0 || (await this.#use(shard, (session) => stateOfStep(session, step)))) {
@@ -123,10 +127,12 @@ export class TableMove {
         this.newTables.push(new NewTable(this.#sources, this.#steps, model, shard))
         continue
       }
+
       if (!hasCopies(shard.source)) await this.#checkEmpty(shard)
       this.#checkColumns(shard, columns)
       this.prepared.push(shard)
     }
+
     const [model] = models.values()
     for (const from of this.#origins())
       for (const { condition, reason, mayMoveInSource = false } of model!.definition.refusedRows)
@@ -147,6 +153,7 @@ export class TableMove {
       const isFilled = withRows && transfers.length > 1 && !table.hasInEveryUnique(this.#key!.name)
       if ((at > 0 && !isFilled) || (await tableExists(session, actualName(this.table.name, table.shard))))
         continue
+
       await table.tryCreate(session, async (name) => {
         for (const transfer of isFilled ? transfers : [])
           await this.#transfer(session, transfer, name, () => {})
@@ -202,6 +209,7 @@ export class TableMove {
       await this.#scan(from, this.#selectAll(from), async (chunk) => {
         for (const row of chunk) for (const to of this.#destinations(from, row)) expected.get(to)!.add(row)
       })
+
     for (const [shard, checksum] of expected) {
       this.#checkColumns(shard, await this.#columnsOf(shard))
       const actual = new Checksum()
@@ -225,6 +233,7 @@ export class TableMove {
       const others = referrers.flatMap((other) =>
         other.#key ? [{ table: actualName(other.table.name, from), key: other.#key }] : [],
       )
+
       await this.#eachMovedKey(from, async (moved) => {
         const table = actualName(this.table.name, from)
         const keys = moved.map(({ key }) => key)
@@ -235,6 +244,7 @@ export class TableMove {
         left -= count
         step(count)
       })
+
       // These were deleted together with the rows to which they refer.
       if (left > 0) step(left)
     }
@@ -261,6 +271,7 @@ export class TableMove {
   async #movesAny(from: Shard, condition: string, ignoresOwnSource: boolean): Promise<boolean> {
     if (!this.#key)
       return !!(await this.#scalar(from, `select 1 from ${this.#nameOf(from)} where ${condition} limit 1`))
+
     let isFound = false
     const note = async (moved: readonly { readonly to: Shard }[]): Promise<void> => {
       isFound ||= moved.some(({ to }) => !ignoresOwnSource || to.source !== from.source)
@@ -317,6 +328,7 @@ export class TableMove {
     const to = this.table.type === 'sharded' ? shardOfStored(this.table, stored, this.#key!) : undefined
     if (to && isSameShard(to, from)) return []
     if (to && this.added.includes(to)) return [to]
+
     const problem = to
       ? `would move to ${this.#labelOf(to)}, which exists already; rows can move only to new shards`
       : 'has no shard in the new layout'

@@ -78,6 +78,7 @@ export async function verify(
       done += rows
       onProgress(done, total)
     }
+
     const tables = []
     for (const [table, scans] of planned) tables.push(await verifyTable(sources, table, scans, step))
     // The copies of a rebalance that has begun meanwhile would count as misplaced.

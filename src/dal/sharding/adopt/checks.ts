@@ -5,20 +5,18 @@ import { statementOf } from '../../compile/template.ts'
 import {
   actualName,
   type ColumnInfo,
-  keyColumnIn,
-  type Layout,
-  type ShardedTable,
-  shardOfStored,
-  type Table,
-} from '../../core/index.ts'
-import {
   counterError,
   foreignKeyError,
   keyChangeError,
+  keyColumnIn,
+  type Layout,
   nameError,
+  type ShardedTable,
+  shardOfStored,
+  type Table,
   uniqueError,
   viewError,
-} from '../../core/table-rules.ts'
+} from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { type ForeignKey, textRows } from '../move/engine.ts'
 import { PLAIN_ENGINES } from '../move/plain-engines.ts'

@@ -126,6 +126,7 @@ export const mysqlMoves: MoveEngine = {
     await checkPrivilege(session, 'list prepared transactions', 'grant it XA_RECOVER_ADMIN', () =>
       session.scalar('xa recover'),
     )
+
     const drop = `drop table if exists ${PROBE}`
     await checkPrivilege(session, 'change tables', 'grant it all privileges on the database', () =>
       runAll(session, [drop, `create table ${PROBE} (id integer primary key)`, `delete from ${PROBE}`]),
@@ -185,7 +186,8 @@ export const mysqlMoves: MoveEngine = {
   },
 
   async insert(session, table, columns, rows) {
-    const [tuples, variables] = [[] as string[], [] as string[]]
+    const tuples: string[] = []
+    const variables: string[] = []
     for (const row of rows) {
       const values = []
       for (const [at, value] of row.entries()) {
@@ -202,6 +204,7 @@ export const mysqlMoves: MoveEngine = {
       }
       tuples.push(`(${values.join(', ')})`)
     }
+
     await runAll(session, [
       `insert into ${quote(table)} (${columns.map(({ name }) => quote(name)).join(', ')}) values ${tuples.join(', ')}`,
       ...variables.map((variable) => `set ${variable} = null`),
@@ -245,6 +248,7 @@ async function definitionOf(session: Session, table: string): Promise<Definition
       `set sql_mode = '${SQL_MODE}'`,
     )
   }
+
   const probe = create
     .replace(quote(table), PROBE)
     .replace(/,\n {2}CONSTRAINT `(?:[^`]|``)*` FOREIGN KEY .*?(?=,?\n)/g, '')

@@ -42,6 +42,7 @@ export async function checkPlainSources(
         `the schemas of ${names[0]} and ${name} differ: ${differences.join(', and ')}. Run the same migrations in every source, or configure a table that may differ as 'local'`,
       )
   }
+
   for (const table of first.tables.filter((each) => !Object.hasOwn(old.tables, each)))
     for (const [source, name] of old.sources.entries()) {
       const sql = `select 1 from ${quoted(sources.flavor, table)} limit 1`

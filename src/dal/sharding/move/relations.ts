@@ -27,6 +27,7 @@ export async function checkRelations(
     for (const move of moves)
       for (const shard of [...move.old, ...move.added])
         if (shard.source === source) places.set(actualName(move.table.name, shard), { move, shard })
+
     await sources.use(source, async (session) => {
       for (const key of await engine.foreignKeys(session)) {
         const [child, parent] = [places.get(key.table), places.get(key.parent)]
@@ -34,6 +35,7 @@ export async function checkRelations(
         const [from, to] = [child?.move.table, parent?.move.table]
         if (isPlain && source > 0 && to?.type === 'broadcast' && child?.move.loses(child.shard))
           await checkSameParents(sources, session, key)
+
         if (canMove(key, child, parent)) continue
         if (isPlain && from?.type === 'sharded' && to?.type === 'sharded')
           await checkSameKeys(sources, session, key, from, to)
@@ -42,11 +44,13 @@ export async function checkRelations(
             `the foreign key from ${name}.${key.table} to ${key.parent} would cross shards after the move; ${isPlain ? "give both tables a key, make the parent 'broadcast', or " : ''}drop it`,
           )
       }
+
       for (const trigger of await engine.triggers(session))
         if (wouldFire(trigger, places.get(trigger.table)))
           throw failed(
             `moving the rows would fire the ${trigger.event} trigger ${trigger.name} on ${name}.${trigger.table}; drop it, and create it again after the rebalance`,
           )
+
       for (const [table, { move, shard }] of places) {
         const [dependent] = move.removed.includes(shard) ? await engine.dependentsOf(session, table) : []
         if (dependent)
@@ -55,6 +59,7 @@ export async function checkRelations(
       }
     })
   }
+
   // Only a table that the rebalance creates gets its foreign keys after its rows. Those of a plain layout are deferred.
   for (const move of engine.alwaysChecksForeignKeys && !isPlain ? moves : [])
     if (move.prepared.length > 0 && ancestorsOf(move, parents).has(move))
@@ -85,6 +90,7 @@ function canMove(
   if (from?.type === 'sharded' && to?.type === 'sharded' && from.algorithm === to.algorithm)
     if (child!.shard.suffix === parent!.shard.suffix && targets[columns.indexOf(from.key)] === to.key)
       return true
+
   const staysInSource = !child || child.move.added.every(({ source }) => source === child.shard.source)
   return (
     staysInSource &&
@@ -98,6 +104,7 @@ async function checkSameParents(sources: MoveSources, session: Session, key: For
   const all = `select ${key.targets.map((target) => textOf(sources, 'p', target)).join(', ')} from ${parent} p`
   const copied = await sources.use(0, (first) => textRows(first, all))
   const known = new Set(copied.map((row) => JSON.stringify(row)))
+
   const used = await textRows(
     session,
     `${all} where exists (select 1 from ${child} c where ${joinOf(session, key)})`,

@@ -20,6 +20,7 @@ export async function undoMove(sources: MoveSources, entries: readonly Entry[]):
     if (record?.state === 'copying' && record.target!.run === 'forward')
       await writeRecord(session, record, { ...record, target: { ...record.target!, run: 'backward' } })
   })
+
   for (const source of [...sources.names.keys()].reverse())
     await sources.write(source, async (session) => {
       const record = await readRecord(session)
@@ -43,9 +44,12 @@ async function discardCopies(
   const states = new Map(
     (await textRows(session, 'select step, state from fenbu_step')) as [string, string][],
   )
-  const [target, created, filled] = [record.target!, [] as string[], [] as string[]]
+  const target = record.target!
+  const created: string[] = []
+  const filled: string[] = []
   const steps = new MoveSteps(record, target)
   const replayed = []
+
   for (const table of Object.keys(record.tables)) {
     const old = shardsIn(record, table)
     for (const shard of without(shardsIn(target, table), old)) {
@@ -55,6 +59,7 @@ async function discardCopies(
       )
       replayed.push(...changes.filter((step) => states.has(step)))
       if (!(await tableExists(session, actualName(table, shard)))) continue
+
       // Release cb9c403 created the tables by replaying their schema changes.
       const isReplayed =
         !target.run && changes.some((step) => /^(?:done|absent)$/.test(states.get(step) ?? ''))
