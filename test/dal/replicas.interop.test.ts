@@ -2,7 +2,8 @@ import { sql } from 'kysely'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type DalDialect, dialect, route, sharded } from '../../src/dal/index.ts'
 import { type RealPostgres, startRealPostgres, startRealPostgresReplica } from '../interop/real-postgres.ts'
-import { databases } from './databases.ts'
+import { databases, failure, streamed } from './databases.ts'
+import { startRelay } from './relay.ts'
 
 describe('read/write splitting with a PostgreSQL streaming replica', () => {
   const made = databases('postgres')
@@ -108,6 +109,138 @@ describe('read/write splitting with a PostgreSQL streaming replica', () => {
     await read(db)
     await expect.poll(() => own.replicas[0].problem).toMatch(/check that it replicates/)
     expect((await read(db)).standby).toBe('off')
+  })
+
+  const KINDS = [
+    ['dialect()', dialect],
+    ['sharded()', (source, options) => sharded({ sources: { ds0: source }, tables: {}, ...options })],
+  ]
+
+  it.each(KINDS)('%s repeats on the primary a read or stream that the replica fails', async (_, make) => {
+    const { db } = open({ maxLagMs: 600_000 }, make)
+    await untilOnReplica(db)
+    await whilePaused(async () => {
+      await sql`create table recent as select 1 as id`.execute(made.plain(shared.primary.url))
+      const recent = db.selectFrom('recent').selectAll()
+      expect([await recent.execute(), await streamed(recent)]).toEqual([[{ id: 1 }], [{ id: 1 }]])
+      expect((await read(db)).standby).toBe('on')
+      await sql`drop table recent`.execute(made.plain(shared.primary.url))
+    })
+  })
+
+  it('accepts a position without a timeline, and none of a later timeline', async () => {
+    const { own, db } = open()
+    await untilOnReplica(db)
+    const readAfter = async (position) => (await read(db.withPlugin(route({ after: position })))).standby
+    // Release 0.2.0 writes and reads only these two parts.
+    const [identity, lsn] = (await own.position()).split('@', 2)
+    expect(lsn).toMatch(/^[\dA-F]+\/[\dA-F]+$/)
+    await expect.poll(() => readAfter(`${identity}@${lsn}`)).toBe('on')
+    expect([await readAfter(`${identity}@${lsn}@2`), await readAfter(`${identity}@nonsense`)]).toEqual([
+      'off',
+      'off',
+    ])
+  })
+
+  it.concurrent.for(KINDS)(
+    '%s repeats the reads that wait for a silent replica, and closes',
+    async ([, make], { expect }) => {
+      const relay = await startRelay(made, shared.replica.url)
+      const source = { primary: shared.primary.url, replicas: [relay.url], maxLagMs: 600_000 }
+      const db = made.kysely(make(source, { connectTimeoutMs: 1_000 }))
+      await expect.poll(async () => (await read(db)).standby).toBe('on')
+      relay.silence()
+      const [row, rows] = await Promise.all([read(db), streamed(db.selectFrom('whereabouts').selectAll())])
+      expect([row, ...rows]).toMatchObject([{ standby: 'off' }, { standby: 'off' }])
+      await db.destroy()
+    },
+  )
+
+  it.concurrent('leaves a read on a healthy replica that outlasts the deadline of a check', async ({
+    expect,
+  }) => {
+    await sql`create view slow as select standby from whereabouts, pg_sleep(6.5)`.execute(
+      made.plain(shared.primary.url),
+    )
+    const source = { primary: shared.primary.url, replicas: [shared.replica.url], maxLagMs: 600_000 }
+    const db = made.kysely(dialect(source, { connectTimeoutMs: 1_000 }))
+    await expect.poll(async () => (await read(db)).standby).toBe('on')
+    expect(await db.selectFrom('slow').selectAll().execute()).toEqual([{ standby: 'on' }])
+  })
+
+  it.concurrent.for(KINDS.flatMap((kind) => ['refuse', 'silence'].map((fault) => [fault, ...kind])))(
+    'without its primary (%s), %s reads from a replica within maxLagMs, also in a new process',
+    async ([fault, , make], { expect }) => {
+      const relay = await startRelay(made, shared.primary.url)
+      const start = (maxLagMs) =>
+        made.kysely(
+          make({ primary: relay.url, replicas: [shared.replica.url], maxLagMs }, { connectTimeoutMs: 3_000 }),
+        )
+      const running = start(600_000)
+      await add(running)
+      await expect.poll(async () => (await read(running)).standby).toBe('on')
+
+      relay[fault]()
+      expect((await read(start(600_000))).standby).toBe('on')
+      expect(await failure(() => read(running.withPlugin(route({ primary: true }))))).toMatchObject({
+        code: expect.stringMatching(/^DAL_(?:UNAVAILABLE|CONNECTION_LOST)$/),
+      })
+      expect((await read(running.withPlugin(route({ stale: true })))).standby).toBe('on')
+      relay.restore()
+    },
+  )
+
+  it('without its primary, refuses a replica that lags too far or has the record of a rebalance', async () => {
+    const primary = made.plain(shared.primary.url)
+    const relay = await startRelay(made, shared.primary.url)
+    const [, make] = KINDS[1]
+    const { db } = open({ primary: relay.url, maxLagMs: 600_000 }, make)
+    await untilOnReplica(db)
+    relay.refuse()
+
+    const setState = (from, to) =>
+      sql`update fenbu_layout set layout = replace(layout, ${from}, ${to})`.execute(primary)
+    await setState('"ready"', '"cleaning"')
+    await expect.poll(() => read(db).catch(({ code }) => code)).toBe('DAL_REBALANCING')
+    await setState('"cleaning"', '"ready"')
+
+    const age = sql`select now() - pg_last_xact_replay_timestamp() > '0.2 s' as is_old`
+    const replica = made.plain(shared.replica.url)
+    await untilOnReplica(open({}, make).db)
+    await expect.poll(async () => (await age.execute(replica)).rows[0].is_old).toBe(true)
+    const late = open({ primary: relay.url, maxLagMs: 40 }).db
+    expect(await failure(() => read(late))).toMatchObject({ code: 'DAL_UNAVAILABLE' })
+  })
+
+  it('after a failover, uses the replica that follows the new timeline, and not the one that has passed its start', async () => {
+    const start = async (of) => {
+      const server = await startRealPostgresReplica(of, ['fsync=off'])
+      made.onClose(() => server.stop())
+      return server
+    }
+    const standby = await start(shared.primary)
+    const follower = await start(standby)
+    const relay = await startRelay(made, shared.primary.url)
+    const { own, db } = open({
+      primary: relay.url,
+      replicas: [shared.replica.url, follower.url],
+      maxLagMs: 600_000,
+    })
+    await sql`select pg_promote()`.execute(made.plain(standby.url))
+
+    // The old timeline gets far ahead of the new one.
+    await sql`insert into notes default values; select pg_switch_wal()`.execute(db)
+    await add(db)
+    await expect.poll(() => own.replicas[0].isCurrent).toBe(true)
+    relay.moveTo(standby.url)
+
+    await expect.poll(() => own.replicas[0].problem).toMatch(/on timeline 1 .* the primary on timeline 2/)
+    await add(db)
+    await expect.poll(() => own.replicas[1].isCurrent).toBe(true)
+    expect(own.replicas[0].isAvailable).toBe(false)
+    const { notes } = await read(db.withPlugin(route({ primary: true })))
+    expect([await read(db), await read(db)]).toEqual(Array(2).fill({ standby: 'on', notes }))
+    await db.destroy()
   })
 
   it('answers from the primary when the replica dies, and uses it again after its restart', async () => {

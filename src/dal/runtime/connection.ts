@@ -269,8 +269,10 @@ export class Connection implements DatabaseConnection, Lender {
 
   async borrow(source: number, isKept: boolean): Promise<Session> {
     const { sources } = this.#cluster
-    // The check fails sooner than an attempt to connect, during which a transaction would hold its other sources.
-    if (sources[source]!.health.isOverdue) await this.#cluster.checkLayout(source)
+    // A check that is due comes first, because it notices a silent source. From then on it fails sooner than an attempt to
+    // connect, during which a transaction would hold its other sources.
+    const due = this.#cluster.checkLayout(source)
+    if (due) await due
 
     // A caller that keeps its session beyond one statement may wait for another source meanwhile, so it needs admission.
     const needsAdmission = isKept && sources.length > 1

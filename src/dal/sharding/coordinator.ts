@@ -110,7 +110,17 @@ export class ShardCoordinator implements Coordinator {
       await Promise.all([this.#own?.close(), this.#retired])
     })()
     // A manager waits for its transactions. Those on a silent source end when its connections are destroyed.
-    await Promise.all([closing, ...this.#cluster.sources.map(({ health }) => health.drain(closing))])
+    const drains = this.#cluster.sources.map(({ health }) => health.drain(closing))
+    void Promise.allSettled(drains)
+
+    // Without its log, a manager can neither commit across sources nor release its lease, which expires by itself.
+    await (drains[this.#logSource] ?? closing)
+  }
+
+  /** The source whose URL is also that of the decision log, or -1. */
+  get #logSource(): number {
+    const { log } = this.#options.transactions as Partial<ConnectOptions>
+    return this.#cluster.sources.findIndex(({ url }) => url === String(log))
   }
 
   get #isComplete(): boolean {
@@ -153,7 +163,7 @@ export class ShardCoordinator implements Coordinator {
     const down = sources.filter((_, source) => !reachable.includes(source))
     // One source needs no manager, and an attempt with a log that is down could only wait for its timeout.
     if (down.length > 0 && reachable.length < 2) return
-    const logSource = down.find(({ url }) => url === String(options.log))
+    const logSource = down.find((source) => source === sources[this.#logSource])
     if (logSource)
       throw dalError('DAL_UNAVAILABLE', `the decision log is in ${logSource.name}, which is down`)
 

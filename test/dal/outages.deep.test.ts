@@ -1,0 +1,4 @@
+import { outagesContract } from './outages.ts'
+
+outagesContract('mariadb')
+outagesContract('mysql')

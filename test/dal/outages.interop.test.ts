@@ -1,0 +1,3 @@
+import { outagesContract } from './outages.ts'
+
+outagesContract('postgres')

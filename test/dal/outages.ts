@@ -1,0 +1,147 @@
+import { sql } from 'kysely'
+import { describe, it } from 'vitest'
+import { route } from '../../src/dal/index.ts'
+import { databases, failure } from './databases.ts'
+import { startRelay } from './relay.ts'
+
+const OUTAGE = /^DAL_(?:CONNECTION_LOST|UNAVAILABLE)$/
+
+/** The tests mostly wait for the limits after which a source counts as silent, so they run side by side. */
+export function outagesContract(engine) {
+  describe.concurrent(`a source that is down or silent, on ${engine}`, () => {
+    const made = databases(engine)
+    const tables = {
+      account: { key: 'id', ranges: [0, 1, 2].map((n) => ({ below: 10 * (n + 1), source: `ds${n}` })) },
+    }
+    const read = (db, id) => db.selectFrom('account').select('id').where('id', '=', id).execute()
+    const add = (db, ...ids) =>
+      db
+        .insertInto('account')
+        .values(ids.map((id) => ({ id })))
+        .execute()
+
+    /** Three sources for the keys 0-9, 10-19 and 20-29, of which one is behind a relay. The log is in `ds0`. */
+    async function threeSources(relayed) {
+      const direct = await made.sources(3)
+      const first = made.sharded({ sources: direct, tables, crossSourceWrites: 'best-effort' })
+      await first.schema.createTable('account').addColumn('id', 'integer').execute()
+      await add(first, 0, 10, 20)
+      await first.destroy()
+
+      const relay = await startRelay(made, direct[relayed])
+      const sources = { ...direct, [relayed]: relay.url }
+      const open = (options) =>
+        made.sharded({ sources, tables, transactions: { log: sources.ds0 }, ...options })
+      return { relay, direct, open }
+    }
+
+    it.for(['refuse', 'silence'])(
+      'a new process commits across the other sources, and across all once it is back (%s)',
+      async (fault, { expect }) => {
+        const { relay, open } = await threeSources('ds2')
+        relay[fault]()
+        // Nothing may wait for this timeout.
+        const db = open({ connectTimeoutMs: 600_000 })
+        expect(await read(db, 10)).toEqual([{ id: 10 }])
+        await add(db, 1, 11)
+
+        relay.restore()
+        await expect.poll(() => read(db, 20)).toEqual([{ id: 20 }])
+        await db.transaction().execute((tx) => add(tx, 2, 22))
+        const ids = await db.selectFrom('account').select('id').orderBy('id').execute()
+        expect(ids.map(({ id }) => id)).toEqual([0, 1, 2, 10, 11, 20, 22])
+      },
+    )
+
+    it('without the source of the log, a new process runs the transactions that need only one source', async ({
+      expect,
+    }) => {
+      const { relay, open } = await threeSources('ds0')
+      relay.silence()
+      const db = open({ connectTimeoutMs: 600_000 })
+      await db.transaction().execute((tx) => add(tx, 11))
+      expect(await read(db, 11)).toEqual([{ id: 11 }])
+      expect(await failure(() => add(db, 12, 22))).toMatchObject({
+        code: 'DAL_UNAVAILABLE',
+        message: expect.stringContaining('the decision log is in ds0'),
+      })
+      expect(await read(db, 12)).toEqual([])
+      await db.destroy()
+    })
+
+    it.for(['refuse', 'silence'])(
+      'a running process commits in one source without the source of the log, and closes (%s)',
+      async (fault, { expect }) => {
+        const { relay, open } = await threeSources('ds0')
+        const db = open()
+        await db.transaction().execute((tx) => add(tx, 1, 11))
+        relay[fault]()
+        await db.transaction().execute((tx) => add(tx, 12))
+        expect(await read(db, 12)).toEqual([{ id: 12 }])
+        await db.destroy()
+      },
+    )
+
+    it('refuses a source that returns as another database', async ({ expect }) => {
+      const { relay, direct, open } = await threeSources('ds2')
+      relay.refuse()
+      const swapped = Object.assign(new URL(direct.ds1), { port: new URL(relay.url).port }).href
+      const db = open({ sources: { ...direct, ds2: swapped } })
+      await add(db, 1)
+      relay.restore()
+      for (const ids of [[21], [2, 22]])
+        expect(await failure(() => add(db, ...ids))).toMatchObject({ code: 'DAL_LAYOUT_MISMATCH' })
+    })
+
+    it('a transaction that waits for a silent source fails, and frees its connection to another', async ({
+      expect,
+    }) => {
+      const { relay, open } = await threeSources('ds2')
+      const db = open({ transactions: undefined, crossSourceWrites: 'best-effort', connectTimeoutMs: 1_000 })
+      const dropped = relay.dropped('')
+      let hasEnded = false
+      const stuck = failure(() =>
+        db.transaction().execute(async (tx) => {
+          await add(tx, 1, 21)
+          relay.silence()
+          await add(tx, 22)
+        }),
+      ).finally(() => (hasEnded = true))
+      await dropped
+
+      // Other requests for that source go on, and their checks notice the silence.
+      const others = []
+      await expect
+        .poll(() => others.push(failure(() => read(db, 20))) && hasEnded, { interval: 500 })
+        .toBe(true)
+      for (const error of await Promise.all([stuck, ...others])) expect(error.code).toMatch(OUTAGE)
+      expect(await read(db, 1)).toEqual([])
+    })
+
+    it('destroy() fails a statement on a silent source, and waits for a long one on another', async ({
+      expect,
+    }) => {
+      const { relay, open } = await threeSources('ds2')
+      const db = open()
+      const on = (source) => db.withPlugin(route({ source }))
+      await sql`select 1`.execute(on('ds2'))
+
+      const sleep = sql.raw(engine === 'postgres' ? 'pg_sleep(6)' : 'sleep(6)')
+      const long = sql`select 7 as answer, ${sleep} as slept_for_destroy`.execute(on('ds1'))
+      const running = sql.raw(
+        engine === 'postgres'
+          ? `select 1 from pg_stat_activity where query like 'select 7%slept_for_destroy'`
+          : `select 1 from information_schema.processlist where info like 'select 7%slept_for_destroy'`,
+      )
+      await expect.poll(async () => (await running.execute(on('ds0'))).rows).toHaveLength(1)
+
+      const dropped = relay.dropped('')
+      relay.silence()
+      const stuck = failure(() => read(db, 20))
+      await dropped
+      await db.destroy()
+      expect((await stuck).code).toMatch(OUTAGE)
+      expect((await long).rows).toMatchObject([{ answer: 7 }])
+    })
+  })
+}
