@@ -20,7 +20,7 @@ export function outagesContract(engine) {
         .values(ids.map((id) => ({ id })))
         .execute()
 
-    /** Three sources for the keys 0-9, 10-19 and 20-29, of which one is behind a relay. The log is in `ds0`. */
+    /** Three sources for the keys 0-9, 10-19 and 20-29, of which one is behind a relay. On PostgreSQL, the log is in `ds0`. */
     async function threeSources(relayed) {
       const direct = await made.sources(3)
       const first = made.sharded({ sources: direct, tables, crossSourceWrites: 'best-effort' })
@@ -30,8 +30,8 @@ export function outagesContract(engine) {
 
       const relay = await startRelay(made, direct[relayed])
       const sources = { ...direct, [relayed]: relay.url }
-      const open = (options) =>
-        made.sharded({ sources, tables, transactions: { log: sources.ds0 }, ...options })
+      const log = engine === 'postgres' ? sources.ds0 : made.file()
+      const open = (options) => made.sharded({ sources, tables, transactions: { log }, ...options })
       return { relay, direct, open }
     }
 
@@ -50,35 +50,6 @@ export function outagesContract(engine) {
         await db.transaction().execute((tx) => add(tx, 2, 22))
         const ids = await db.selectFrom('account').select('id').orderBy('id').execute()
         expect(ids.map(({ id }) => id)).toEqual([0, 1, 2, 10, 11, 20, 22])
-      },
-    )
-
-    it('without the source of the log, a new process runs the transactions that need only one source', async ({
-      expect,
-    }) => {
-      const { relay, open } = await threeSources('ds0')
-      relay.silence()
-      const db = open({ connectTimeoutMs: 600_000 })
-      await db.transaction().execute((tx) => add(tx, 11))
-      expect(await read(db, 11)).toEqual([{ id: 11 }])
-      expect(await failure(() => add(db, 12, 22))).toMatchObject({
-        code: 'DAL_UNAVAILABLE',
-        message: expect.stringContaining('the decision log is in ds0'),
-      })
-      expect(await read(db, 12)).toEqual([])
-      await db.destroy()
-    })
-
-    it.for(['refuse', 'silence'])(
-      'a running process commits in one source without the source of the log, and closes (%s)',
-      async (fault, { expect }) => {
-        const { relay, open } = await threeSources('ds0')
-        const db = open()
-        await db.transaction().execute((tx) => add(tx, 1, 11))
-        relay[fault]()
-        await db.transaction().execute((tx) => add(tx, 12))
-        expect(await read(db, 12)).toEqual([{ id: 12 }])
-        await db.destroy()
       },
     )
 
@@ -143,5 +114,37 @@ export function outagesContract(engine) {
       expect((await stuck).code).toMatch(OUTAGE)
       expect((await long).rows).toMatchObject([{ answer: 7 }])
     })
+
+    // A decision log cannot be in MySQL.
+    if (engine !== 'postgres') return
+
+    it('without the source of the log, a new process runs the transactions that need only one source', async ({
+      expect,
+    }) => {
+      const { relay, open } = await threeSources('ds0')
+      relay.silence()
+      const db = open({ connectTimeoutMs: 600_000 })
+      await db.transaction().execute((tx) => add(tx, 11))
+      expect(await read(db, 11)).toEqual([{ id: 11 }])
+      expect(await failure(() => add(db, 12, 22))).toMatchObject({
+        code: 'DAL_UNAVAILABLE',
+        message: expect.stringContaining('the decision log is in ds0'),
+      })
+      expect(await read(db, 12)).toEqual([])
+      await db.destroy()
+    })
+
+    it.for(['refuse', 'silence'])(
+      'a running process commits in one source without the source of the log, and closes (%s)',
+      async (fault, { expect }) => {
+        const { relay, open } = await threeSources('ds0')
+        const db = open()
+        await db.transaction().execute((tx) => add(tx, 1, 11))
+        relay[fault]()
+        await db.transaction().execute((tx) => add(tx, 12))
+        expect(await read(db, 12)).toEqual([{ id: 12 }])
+        await db.destroy()
+      },
+    )
   })
 }
