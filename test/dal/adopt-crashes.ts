@@ -40,7 +40,7 @@ export function adoptionCrashes(engine, pattern, tables?) {
         writeFileSync(hook, killer(pattern, seen))
         const result = await node(['--import', hook, 'dist/cli/main.js', 'dal', 'adopt', '--config', config])
         if (!result.signal) {
-          expect(result, `after ${seen.at(-1)}`).toMatchObject({ code: 0 })
+          expect(result.code, `after ${seen.at(-1)}: ${result.stderr}`).toBe(0)
           break
         }
         seen.push(result.stderr.split('\0')[1])

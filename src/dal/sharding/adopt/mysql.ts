@@ -75,6 +75,9 @@ export const mysqlAdoption: AdoptEngine = {
   async renameParts(session, table, renames) {
     const indexes = await renamedIndexesOf(session, table)
     const constraints = await renamedConstraintsOf(session, table)
+    // An earlier run has renamed them, if an old name is gone.
+    if (renames.some(({ from }) => !indexes.includes(from) && !constraints.has(from))) return
+
     const changes = renames.flatMap(({ from, to }) => {
       const ofIndex = indexes.includes(from) ? [`rename index ${quote(from)} to ${quote(to)}`] : []
       const definition = constraints.get(from)
