@@ -49,6 +49,18 @@ describe('the pools of sharded()', () => {
     expect([first.error, second.error]).toEqual([undefined, undefined])
   })
 
+  it('serve statements on db in the callbacks of ten times as many transactions', async () => {
+    const { db, inTransaction } = await open('best-effort', { poolSize: 4 })
+    const nesting = (key) =>
+      inTransaction(async (tx) => {
+        await read(tx, key)
+        await read(db, key)
+        return (await sql`select 1 as one`.execute(db)).rows[0]
+      })
+    const keys = Array.from({ length: 40 }, (_, caller) => (caller % 2 ? IN_DS0 : IN_DS1))
+    expect(await Promise.all(keys.map(nesting))).toEqual(keys.map(() => ({ one: 1 })))
+  })
+
   it('are shared by statements and a coordinator', async () => {
     const named = withParameter('application_name', 'counted')
     const { db, inTransaction } = await openShop(made, named, 'log', { poolSize: 4 })
@@ -75,7 +87,7 @@ describe('the pools of sharded()', () => {
     'are named in the error when they are exhausted, with %s',
     async (setup) => {
       const { db, inTransaction } = await open(setup, { poolSize: 1, connectTimeoutMs: 700 })
-await connected(db, [IN_DS0])
+      await connected(db, [IN_DS0])
       const error = await inTransaction(async (tx) => {
         await read(tx, IN_DS0)
         return failure(() => inTransaction((inner) => read(inner, IN_DS0)))

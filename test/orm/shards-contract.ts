@@ -105,6 +105,21 @@ export function shardsContract(orm: string, engine: string, made): void {
         expect(await ids()).toEqual([[3], [7], []])
       })
 
+    if (engine !== 'sqlite')
+      it('completes ten times as many transactions as a pool has connections, in either order of the sources', async () => {
+        const { open, helpers, ids } = await threeSources(made, orm)
+        const db = await open()
+        const transactions = await closing(connect({ log: made.file(), databases: db.clients }))
+        const [first, second] = (await keysBySource(db, range(300))).map((keys) => keys.slice(0, 100))
+        const pairs = range(100).map((at) => (at % 2 ? [first[at], second[at]] : [second[at], first[at]]))
+        const write = (pair) =>
+          transactions.run(async (tx) => {
+            for (const id of pair) await helpers.insert(await tx.use(await db.of(id)), id)
+          })
+        await Promise.all(pairs.map(write))
+        expect(await ids()).toEqual([first, second, []])
+      })
+
     it('a rebalance resumes after kill -9, and an outdated process cannot write during or after it', async () => {
       const note = `create table note (id int primary key, owner int not null, item_id int not null,
         foreign key (item_id) references item (item_id))`

@@ -88,11 +88,15 @@ export class JoinedTransaction extends Transaction {
     const cause = this.#tx.abortCause
     if (cause === undefined) return super.explain(error, kind)
 
-    if (isFenbuError(error, 'TX_OVER')) return txError('TX_OVER', `${error.message}; ${cause.message}`, { cause })
+    if (isFenbuError(error, 'TX_OVER'))
+      return txError('TX_OVER', `${error.message}; ${cause.message}`, { cause })
 
     // Nothing of a transaction that is rolled back takes effect, so the outcome is known also for a lost connection.
     if (isFenbuError(error, 'DAL_CONNECTION_LOST') || isFenbuError(error, 'DAL_TRANSACTION_ABORTED'))
-      return dalError(error.code, `${error.message}; ${cause.message}`, { cause: error.cause, outcome: 'not-executed' })
+      return dalError(error.code, `${error.message}; ${cause.message}`, {
+        cause: error.cause,
+        outcome: 'not-executed',
+      })
     return error
   }
 

@@ -105,7 +105,7 @@ export class ServerHealth {
     const timedOut = (): Error =>
       dalError(
         'DAL_UNAVAILABLE',
-        `${label} has not answered a check of its layout or schema within ${timeoutMs} ms; check that it is running, and retry`,
+        `${label} has not answered a check of its layout or schema within ${timeoutMs} ms; check that it is running and that a pooler in front of it has free server connections, and retry`,
       )
 
     const startMs = performance.now()

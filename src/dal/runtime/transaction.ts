@@ -114,7 +114,8 @@ export abstract class Transaction {
   }
 
   protected checkNotAborted(): void {
-    for (const session of this.sessions.values()) if (session.isAborted) throw this.explain(abortedError(session), 'other')
+    for (const session of this.sessions.values())
+      if (session.isAborted) throw this.explain(abortedError(session), 'other')
   }
 
   /** Called when a source has joined, and when a rollback to a savepoint may have undone an earlier call. */
