@@ -128,6 +128,16 @@ describe('read/write splitting with a PostgreSQL streaming replica', () => {
     })
   })
 
+  it('needs no privileges to use a replica', async () => {
+    await sql`create role reader login; grant select on whereabouts to reader`.execute(
+      made.plain(shared.primary.url),
+    )
+    const asReader = ({ url }) => Object.assign(new URL(url), { username: 'reader' })
+    const { own, db } = open({ primary: asReader(shared.primary), replicas: [asReader(shared.replica)] })
+    await untilOnReplica(db)
+    expect(own.replicas).toMatchObject([{ isCurrent: true, problem: undefined }])
+  })
+
   it('accepts a position without a timeline, and none of a later timeline', async () => {
     const { own, db } = open()
     await untilOnReplica(db)
