@@ -12,6 +12,7 @@ const connected = (db, keys) =>
 
 describe('the pools of sharded()', () => {
   const made = databases('postgres')
+  const ids = { last: 0 }
   let sources: Record<string, string>
   const open = (setup, options) => openShop(made, sources, setup, options)
   const withParameter = (name, value) =>
@@ -27,7 +28,7 @@ describe('the pools of sharded()', () => {
     ['log', 1],
     ['connect', 2],
   ])('serve ten times as many callers with %s and a poolSize of %i', async (setup, poolSize) => {
-    await expectAllToComplete(await open(setup, { poolSize }), 10 * poolSize)
+    await expectAllToComplete(await open(setup, { poolSize }), 10 * poolSize, ids)
   })
 
   it('run transactions on different sources at the same time', async () => {
@@ -45,7 +46,7 @@ describe('the pools of sharded()', () => {
     const up = (db) => db.schema.alterTable('items').addColumn('added', 'integer').execute()
     const provider = { getMigrations: async () => ({ first: { up } }) }
     const migrate = () => new Migrator({ db: shop.db, provider }).migrateToLatest()
-    const [first, second] = await Promise.all([migrate(), migrate(), expectAllToComplete(shop, 10)])
+    const [first, second] = await Promise.all([migrate(), migrate(), expectAllToComplete(shop, 10, ids)])
     expect([first.error, second.error]).toEqual([undefined, undefined])
   })
 
@@ -188,7 +189,7 @@ describe('the pools of sharded()', () => {
         await openShop(made, pooled, 'log', { poolSize: 2 }),
         await openShop(made, pooled, 'best-effort', { poolSize: 2 }),
       ]
-      await Promise.all(shops.map((shop) => expectAllToComplete(shop, 20)))
+      await Promise.all(shops.map((shop) => expectAllToComplete(shop, 20, ids)))
     })
 
     it('end a deadlock on its server connections with an error that names it', async () => {

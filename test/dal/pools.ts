@@ -47,22 +47,23 @@ export async function newSources(made) {
   return sources
 }
 
-let lastId = 0
-
-/** No two callers write the same row. Half of them reach the sources in the opposite order. */
-export async function expectAllToComplete({ db, inTransaction }, callers: number) {
+/** No two callers write the same row. Half of them reach the sources in the opposite order. `ids` counts the rows' ids. */
+export async function expectAllToComplete({ db, inTransaction }, callers: number, ids = { last: 0 }) {
   const sorted = (on) => on.selectFrom('orders').select('id').orderBy('id').limit(3)
   const transfer = (from, to) =>
     inTransaction(async (tx) => {
-      await insert(tx, from, ++lastId)
-      await insert(tx, to, ++lastId)
+      await insert(tx, from, ++ids.last)
+      await insert(tx, to, ++ids.last)
     })
   const kinds = [
     (from) =>
       inTransaction(async (tx) => {
         await read(tx, from)
         await sorted(tx).execute()
-        await tx.insertInto('regions').values({ id: ++lastId }).execute()
+        await tx
+          .insertInto('regions')
+          .values({ id: ++ids.last })
+          .execute()
       }),
     (from, to) =>
       db
@@ -72,7 +73,7 @@ export async function expectAllToComplete({ db, inTransaction }, callers: number
     (from, to) =>
       db
         .insertInto('orders')
-        .values([from, to].map((user_id) => ({ user_id, id: ++lastId })))
+        .values([from, to].map((user_id) => ({ user_id, id: ++ids.last })))
         .execute(),
     () => streamed(sorted(db), 1),
     (from) => read(db, from),
