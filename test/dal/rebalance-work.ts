@@ -9,7 +9,6 @@ import { databases } from './databases.ts'
 import { runSql } from './rebalance.ts'
 import { interrupt } from './rebalance-safety.ts'
 
-const USERS = 8_000
 /** The survey, the copy, the checksums, the new indexes and the cleanup each read a table a few times. */
 const PASSES_MAX = 18
 
@@ -17,6 +16,8 @@ export function rebalanceWork(engine) {
   describe(`the work of a rebalance on ${engine}`, () => {
     const made = databases(engine, { ownMySql: true })
     const isPostgres = engine === 'postgres'
+    // MySQL prefers a scan to the index while one batch of keys is a few percent of the table.
+    const size = isPostgres ? 8_000 : 32_000
     const rowsOf = async (url, text) => {
       const db = made.plain(url)
       return (
@@ -69,19 +70,19 @@ export function rebalanceWork(engine) {
         'create table items (user_id integer not null, order_id integer, foreign key (order_id) references orders (id))',
       )
       const { ds0, ds1 } = options.sources
-      const values = Array.from({ length: USERS }, (_, n) => `(${n}, ${n})`).join()
+      const values = Array.from({ length: size }, (_, n) => `(${n}, ${n})`).join()
       await runSql(made, ds0, `insert into orders values ${values}`, `insert into items values ${values}`)
       const passesOf = async (url, action) => {
         const before = await scannedIn(url)
         await action()
-        return ((await scannedIn(url)) - before) / (2 * USERS)
+        return ((await scannedIn(url)) - before) / (2 * size)
       }
 
       await interrupt(options, 'verify')
       expect(await passesOf(ds1, () => abortRebalance(options))).toBeLessThan(PASSES_MAX)
       expect(await passesOf(ds0, () => rebalance(options))).toBeLessThan(PASSES_MAX)
 
-      expect(await verify(options)).toMatchObject(Array(2).fill({ rows: USERS, misplacedRows: 0 }))
+      expect(await verify(options)).toMatchObject(Array(2).fill({ rows: size, misplacedRows: 0 }))
       const indexes = isPostgres
         ? 'select indexname from pg_indexes where indexname'
         : 'select index_name from information_schema.statistics where index_name'
