@@ -92,46 +92,53 @@ describe.each(Object.keys(DUBBO_VERSIONS))('Dubbo %s', (version) => {
       },
     )
 
+    it.each([{}, CLASSIC])('sends subclasses of collections in %o', async (options) => {
+      const [page, result] = ['demo.Containers$Page<Long>', 'demo.Containers$Result']
+      const interfaces = {
+        [GREETER]: { describeContainers: `String describeContainers(${page}, ${result}, demo.Containers)` },
+      }
+      const fields = {
+        page,
+        result,
+        stack: 'Stack<Long>',
+        heap: 'PriorityQueue<Long>',
+        set: 'java.util.concurrent.CopyOnWriteArraySet<Long>',
+        queue: 'java.util.concurrent.LinkedBlockingQueue<Long>',
+        sorted: 'java.util.concurrent.ConcurrentNavigableMap<String, Long>',
+        prices: 'List<Double>',
+      }
+      const greeterWith = async (classes) =>
+        (await clientAt(server.url, { interfaces, classes })).service(GREETER, options)
+      const map = new Map([['code', 3]])
+      const others = {
+        page: [1],
+        result: map,
+        stack: [1],
+        heap: [1],
+        set: new Set([1]),
+        queue: [1],
+        sorted: map,
+        prices: [9.5, 10],
+      }
+      expect(
+        await (await greeterWith({ 'demo.Containers': fields })).describeContainers([2], map, others),
+      ).toBe(
+        'Page(Long:2) Result(Integer:3) Page(Long:1) Result(Integer:3) Stack(Long:1) PriorityQueue(Long:1) ' +
+          'CopyOnWriteArraySet(Long:1) LinkedBlockingQueue(Long:1) ConcurrentSkipListMap(Long:3) ArrayList(Double:9.5,Double:10.0)',
+      )
+    })
+
     it.each([{}, CLASSIC])(
-      'sends subclasses of collections, and declared doubles, in %o',
+      'sends a whole number in a list as a double only if that is declared, in %o',
       async (options) => {
-        const [page, result] = ['demo.Containers$Page<Long>', 'demo.Containers$Result']
-        const interfaces = {
-          [GREETER]: { describeContainers: `String describeContainers(${page}, ${result}, demo.Containers)` },
+        const sentAs = async (type) => {
+          const interfaces = { [GREETER]: { describePrices: `String describePrices(${type})` } }
+          return await (await clientAt(server.url, { interfaces }))
+            .service(GREETER, options)
+            .describePrices([9.5, 10])
         }
-        const fields = {
-          page,
-          result,
-          stack: 'Stack<Long>',
-          heap: 'PriorityQueue<Long>',
-          set: 'java.util.concurrent.CopyOnWriteArraySet<Long>',
-          queue: 'java.util.concurrent.LinkedBlockingQueue<Long>',
-          sorted: 'java.util.concurrent.ConcurrentNavigableMap<String, Long>',
-          prices: 'List<Double>',
-        }
-        const greeterWith = async (classes) =>
-          (await clientAt(server.url, { interfaces, classes })).service(GREETER, options)
-        const map = new Map([['code', 3]])
-        const others = {
-          page: [1],
-          result: map,
-          stack: [1],
-          heap: [1],
-          set: new Set([1]),
-          queue: [1],
-          sorted: map,
-          prices: [9.5, 10],
-        }
-        expect(
-          await (await greeterWith({ 'demo.Containers': fields })).describeContainers([2], map, others),
-        ).toBe(
-          'Page(Long:2) Result(Integer:3) Page(Long:1) Result(Integer:3) Stack(Long:1) PriorityQueue(Long:1) ' +
-            'CopyOnWriteArraySet(Long:1) LinkedBlockingQueue(Long:1) ConcurrentSkipListMap(Long:3) ArrayList(Double:9.5,Double:10.0)',
-        )
-        // The guide's reason for declaring a double. Dubbo 2.7 converts the element.
-        expect(await (await greeterWith({})).describeContainers([], map, { prices: [9.5, 10] })).toBe(
-          `Page() Result(Integer:3) ArrayList(Double:9.5,${hasTriple(version) ? 'Integer:10' : 'Double:10.0'})`,
-        )
+        expect(await sentAs('List<Double>')).toBe('ArrayList(Double:9.5,Double:10.0)')
+        expect(await sentAs('List')).toBe('ArrayList(Double:9.5,Integer:10)')
       },
     )
 

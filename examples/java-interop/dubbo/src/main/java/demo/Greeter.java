@@ -33,6 +33,8 @@ public interface Greeter {
   /** Returns the classes and contents of its arguments as text. */
   String describeContainers(Containers.Page<Long> page, Containers.Result result, Containers others);
 
+  String describePrices(List<Double> prices);
+
   /** Returns the attachment `dubbo.tag`. */
   String lane();
 

@@ -68,6 +68,10 @@ public class JavaGreeter implements Greeter {
     return Containers.describe(page) + " " + Containers.describe(result) + " " + others;
   }
 
+  public String describePrices(List<Double> prices) {
+    return Containers.describe(prices);
+  }
+
   public String lane() {
     return RpcContext.getContext().getInvocation().getAttachment("dubbo.tag");
   }
