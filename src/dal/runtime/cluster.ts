@@ -134,7 +134,7 @@ export class Cluster<Kind extends BaseEngine = Engine> {
   }
 
   /**
-   * Asks all sources at once. After the first answer the others get `OVERDUE_MS` more, so that a silent source does not hold
+   * Asks all sources at once. After the first answer the others get 2 s more, so that a silent source does not hold
    * up work that can do without it.
    */
   async askAll<Result>(

@@ -7,7 +7,7 @@ import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
 /** Time for the statements of a check, in ms. Its deadline also includes `connectTimeoutMs`. */
 export const CHECK_STATEMENTS_MS = 5_000
 /** Work that can do without a server waits this long for its answer, in ms. */
-export const OVERDUE_MS = 2_000
+const OVERDUE_MS = 2_000
 /** A server that neither accepts nor refuses a new connection within this time is silent, in ms. */
 const HANDSHAKE_MS = 3_000
 /** Interval at which a close that has not ended tests whether the server is silent, in ms. */
