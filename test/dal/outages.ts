@@ -1,6 +1,6 @@
-import { sql } from 'kysely'
+import { Kysely, sql } from 'kysely'
 import { describe, it } from 'vitest'
-import { route } from '../../src/dal/index.ts'
+import { dialect, route } from '../../src/dal/index.ts'
 import { databases, failure } from './databases.ts'
 import { startRelay } from './relay.ts'
 
@@ -115,8 +115,26 @@ export function outagesContract(engine) {
       expect((await long).rows).toMatchObject([{ answer: 7 }])
     })
 
-    // A decision log cannot be in MySQL.
+    // A decision log cannot be in MySQL, and its driver closes a connection between the statements of a transaction.
     if (engine !== 'postgres') return
+
+    it.for([
+      ['within connectTimeoutMs', undefined, 4_000, [5]],
+      ['too late, while it answers on an open one', 2_000, 60_000, [1, 1, 1, 1, 1]],
+    ])(
+      'destroy() waits for a transaction on a server that accepts new connections %s',
+      async ([, connectTimeoutMs, delayMs, seconds], { expect }) => {
+        const relay = await startRelay(made, await made.url())
+        const db = new Kysely({ dialect: dialect(relay.url, { connectTimeoutMs }) })
+        const tx = await db.startTransaction().execute()
+
+        relay.delay(delayMs)
+        const destroyed = db.destroy()
+        for (const each of seconds) await sql`select pg_sleep(${each})`.execute(tx)
+        await expect(tx.commit().execute()).resolves.toBeUndefined()
+        await destroyed
+      },
+    )
 
     it('without the source of the log, a new process runs the transactions that need only one source', async ({
       expect,

@@ -6,6 +6,7 @@ import { connect, createServer } from 'node:net'
  *
  * - `refuse` closes the open connections and each new one.
  * - `silence` carries nothing more and closes nothing, as a machine that has vanished. New connections get no answer.
+ * - `delay` makes each new connection wait for that time, as a slow DNS or LDAP server does. The open ones work.
  * - `restore` lets new connections work, and resets the silenced ones, as the restarted machine would.
  */
 export async function startRelay(made, url: string) {
@@ -13,6 +14,7 @@ export async function startRelay(made, url: string) {
   let state = 'up'
   let port = Number(new URL(url).port)
   let onDropped = () => {}
+  let delayMs = 0
 
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (near) => {
     if (state === 'refusing') return near.resetAndDestroy()
@@ -25,6 +27,7 @@ export async function startRelay(made, url: string) {
       from.on('data', (bytes) => (state === 'silent' ? onDropped(bytes) : to.write(bytes)))
       for (const event of ['end', 'close']) from.on(event, () => state === 'silent' || to.end())
     }
+    if (delayMs > 0) setTimeout(() => far.resume(), delayMs, far.pause()).unref()
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
 
@@ -43,6 +46,9 @@ export async function startRelay(made, url: string) {
     restore: () => enter('up'),
     silence() {
       state = 'silent'
+    },
+    delay(ms: number) {
+      delayMs = ms
     },
     /** Resolves when a request with this text was not carried. */
     dropped: (text: string) =>

@@ -245,7 +245,8 @@ export class Replicas {
     const replay = await replica.control
       .use((session) => this.#replication.replayOf(session), signal)
       .catch((error) => {
-        if (this.#sampling) this.#endLostReads(replica, signal.aborted)
+        if (this.#sampling)
+          this.#endLostReads(replica, signal.aborted, this.#world.clock.monotonicMs() - startMs)
         throw error
       })
 
@@ -265,9 +266,9 @@ export class Replicas {
    * A failed check alone does not end a read: the replica may only have refused one more connection. A check without an answer
    * ends the reads that the primary can repeat. A stream that has delivered rows ends only if the whole server is silent.
    */
-  #endLostReads(replica: Replica, isUnanswered: boolean): void {
+  #endLostReads(replica: Replica, isUnanswered: boolean, waitedMs: number): void {
     if (isUnanswered) for (const session of replica.waiting) session.disconnect?.()
-    replica.health.suspect()
+    replica.health.suspect(waitedMs)
   }
 
   #whyBehind(replay: Replay | undefined): string {

@@ -8,7 +8,7 @@ import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
 export const CHECK_STATEMENTS_MS = 5_000
 /** Work that can do without a server waits this long for its answer, in ms. */
 const OVERDUE_MS = 2_000
-/** A server that neither accepts nor refuses a new connection within this time is silent, in ms. */
+/** The shortest time that a server gets to accept or refuse a new connection before it counts as silent, in ms. */
 const HANDSHAKE_MS = 3_000
 /** Interval at which a close that has not ended tests whether the server is silent, in ms. */
 const CLOSE_PROBE_MS = 1_000
@@ -18,7 +18,8 @@ const CLOSE_PROBE_MS = 1_000
  *
  * Statements have no deadline, because a long one is legitimate. A server whose machine has vanished closes no connection, so
  * its statements would wait for ever, and their transactions would keep their connections and locks in the other sources. A new
- * connection tells the two cases apart: a busy server, or its pooler, still completes or refuses the handshake.
+ * connection tells the two cases apart: a busy server, or its pooler, still completes or refuses the handshake within
+ * `connectTimeoutMs`, or answers on another connection meanwhile.
  */
 export class ServerHealth {
   /** The options for each pool of this server, with which it reports its sockets. */
@@ -31,6 +32,8 @@ export class ServerHealth {
   #waitingSinceMs = 0
   /** The error of the last check, if the server has let it wait before it failed. */
   #timeout: unknown
+  /** True if a connection was made since the start, and since the server last left a check or a probe unanswered. */
+  #hasConnected = false
   #probe: Promise<boolean> | undefined
 
   constructor(engine: BaseEngine, url: string, options: PoolOptions) {
@@ -38,6 +41,7 @@ export class ServerHealth {
     this.#url = url
     const onSocket = (socket: Socket): void => {
       if (this.#sockets.has(socket)) return
+      this.#hasConnected = true
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
     }
@@ -72,8 +76,10 @@ export class ServerHealth {
     })
   }
 
-  /** Called after a failed check. If the server then proves silent, the statements on all its connections fail. */
-  suspect(): void {
+  /** Called when a check has failed after `waitedMs`. If the server then proves silent, the statements on all its connections fail. */
+  suspect(waitedMs: number): void {
+    // A timer may fire a little early. A check that has failed sooner than that was refused, and so was answered.
+    if (waitedMs >= 0.9 * this.poolOptions.connectTimeoutMs) this.#hasConnected = false
     if (this.#sockets.size > 0) void this.#disconnectIfSilent()
   }
 
@@ -114,10 +120,11 @@ export class ServerHealth {
     try {
       return await runWithTimeout(peerTimers, { timeoutMs, timedOut, signal }, read)
     } catch (error) {
-      const hasWaited = performance.now() - startMs >= Math.min(OVERDUE_MS, connectTimeoutMs / 2)
+      const waitedMs = performance.now() - startMs
+      const hasWaited = waitedMs >= Math.min(OVERDUE_MS, connectTimeoutMs / 2)
       if (hasWaited && isOutage(error)) timeout = error
       else if (hasWaited && signal?.aborted) timeout = timedOut()
-      if (timeout !== undefined) this.suspect()
+      if (timeout !== undefined) this.suspect(waitedMs)
       throw error
     } finally {
       this.#checksInFlight--
@@ -129,17 +136,30 @@ export class ServerHealth {
   /** Resolves with true if the server is silent. It spares connections that were made during the probe. */
   #disconnectIfSilent(): Promise<boolean> {
     const suspects = [...this.#sockets]
-    this.#probe ??= this.#isSilent().then((isSilent) => {
+    const bytesRead = (): number => suspects.reduce((sum, socket) => sum + socket.bytesRead, 0)
+    const bytesBefore = bytesRead()
+
+    this.#probe ??= this.#ignoresHandshake().then((ignoresHandshake) => {
       this.#probe = undefined
-      if (isSilent) for (const socket of suspects) socket.destroy()
-      return isSilent
+      if (!ignoresHandshake || bytesRead() > bytesBefore) return false
+
+      this.#hasConnected = false
+      for (const socket of suspects) socket.destroy()
+      return true
     })
     return this.#probe
   }
 
-  async #isSilent(): Promise<boolean> {
+  async #ignoresHandshake(): Promise<boolean> {
+    // A healthy server may need all of `connectTimeoutMs`, for example behind a slow DNS or LDAP server.
+    const limitMs = Math.max(HANDSHAKE_MS, this.#hasConnected ? this.poolOptions.connectTimeoutMs : 0)
+
     // The driver's own limit is longer, because its error does not reliably show that it was a timeout.
-    const options = { ...this.poolOptions, size: 1, connectTimeoutMs: HANDSHAKE_MS + 1_000 }
+    const options = {
+      ...this.poolOptions,
+      size: 1,
+      connectTimeoutMs: Math.min(limitMs + 1_000, TIMER_MS_MAX),
+    }
     const handshake = this.#engine.handshake?.(this.#url, options)
     if (!handshake) return false
 
@@ -147,7 +167,7 @@ export class ServerHealth {
       error.code === 'EHOSTUNREACH' || error.code === 'ENETUNREACH'
     return withTimeout(
       peerTimers,
-      HANDSHAKE_MS,
+      limitMs,
       handshake.then(() => false, isUnreachable),
       () => true,
     )
