@@ -53,6 +53,23 @@ export function outagesContract(engine) {
       },
     )
 
+    it.for([
+      ['statement', (db) => add(db, 1, 21)],
+      ['transaction', (db) => db.transaction().execute((tx) => add(tx, 1).then(() => add(tx, 21)))],
+    ])(
+      'the first %s of a process waits for a source that is slow to connect',
+      async ([, write], { expect }) => {
+        const { relay, open } = await threeSources('ds2')
+        relay.delay(4_000)
+        const db = open({ connectTimeoutMs: 600_000 })
+        // Only the connections of the start are slow.
+        await read(db, 0)
+        relay.delay(0)
+        await write(db)
+        expect(await read(db, 21)).toEqual([{ id: 21 }])
+      },
+    )
+
     it('refuses a source that returns as another database', async ({ expect }) => {
       const { relay, direct, open } = await threeSources('ds2')
       relay.refuse()
@@ -141,7 +158,7 @@ export function outagesContract(engine) {
     }) => {
       const { relay, open } = await threeSources('ds0')
       relay.silence()
-      const db = open({ connectTimeoutMs: 600_000 })
+      const db = open({ connectTimeoutMs: 5_000 })
       await db.transaction().execute((tx) => add(tx, 11))
       expect(await read(db, 11)).toEqual([{ id: 11 }])
       expect(await failure(() => add(db, 12, 22))).toMatchObject({

@@ -110,6 +110,17 @@ describe('shards() on PostgreSQL', () => {
     expect(await ids()).toEqual([[], [], []])
   })
 
+  it('starts with the client of a source that is slow to connect', async () => {
+    const { open, two, helpers, ids } = await threeSources(made, 'typeorm')
+    await (await open()).close()
+    const relay = await startRelay(made, two.ds1)
+    relay.delay(5_000)
+    const db = await open({ ...two, ds1: relay.url }, { connectTimeoutMs: 600_000 })
+    relay.delay(0)
+    await helpers.insert(db.clients.ds1, 7)
+    expect(await ids()).toEqual([[], [7], []])
+  })
+
   it.each(['refuse', 'silence'])(
     'starts without a source (%s), and opens its client when it is back',
     async (fault) => {
@@ -117,7 +128,7 @@ describe('shards() on PostgreSQL', () => {
       await (await open()).close()
       const relay = await startRelay(made, two.ds1)
       relay[fault]()
-      const db = await open({ ...two, ds1: relay.url }, { connectTimeoutMs: 600_000 })
+      const db = await open({ ...two, ds1: relay.url }, { connectTimeoutMs: 3_000 })
       await helpers.insert(await db.of(3), 3)
       expect(() => db.clients.ds1).toThrow('could not be opened')
 

@@ -26,8 +26,11 @@ export interface Coordinator {
   readonly transactions: Transactions | undefined
   /** True for a manager that the application has connected to pools of its own. */
   readonly usesApplicationPools: boolean
-  /** Called before a transaction begins. Returns a promise, which never fails, if it first looks for sources that have returned. */
-  refresh(): Promise<void> | undefined
+  /**
+   * Called before a transaction begins, with its sources if they are known. Returns a promise, which never fails, if it first
+   * looks for sources that were slow to answer or have returned.
+   */
+  refresh(needed?: readonly number[]): Promise<void> | undefined
   /** The source as a manager knows it, by default the current one. Fails with `DAL_UNAVAILABLE` if the manager lacks it. */
   handleOf(source: number, manager?: Transactions): Promise<DatabaseHandle>
   /** The error for a write to several sources while there is no manager. */

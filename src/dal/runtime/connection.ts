@@ -234,7 +234,7 @@ export class Connection implements DatabaseConnection, Lender {
   ): Promise<Result> {
     this.#checkNoRawTransaction(tables)
     const outer = this.transaction
-    const transaction = outer ?? (await this.#newTransaction({}, sources.length > 1))
+    const transaction = outer ?? (await this.#newTransaction({}, sources.length > 1, sources))
     this.transaction = transaction
     try {
       transaction.willWrite(sources, tables)
@@ -350,8 +350,12 @@ export class Connection implements DatabaseConnection, Lender {
     })
   }
 
-  async #newTransaction(settings: TransactionSettings, maySpanSources: boolean): Promise<Transaction> {
-    const refresh = maySpanSources ? this.#cluster.coordinator?.refresh() : undefined
+  async #newTransaction(
+    settings: TransactionSettings,
+    maySpanSources: boolean,
+    sources?: readonly number[],
+  ): Promise<Transaction> {
+    const refresh = maySpanSources ? this.#cluster.coordinator?.refresh(sources) : undefined
     if (refresh) await refresh
 
     const { transactions } = this.#cluster

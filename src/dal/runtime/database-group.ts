@@ -18,6 +18,7 @@ export function databaseGroupOf(cluster: Cluster, db: Kysely<unknown>, isSharded
 
       // Starts the driver, so that the layout is checked and `db.destroy()` closes the handles.
       await db.connection().execute(async () => {})
+      await cluster.coordinator?.refresh()
 
       const names = cluster.sources.map(({ name }) => (isSharded ? name : ''))
       return Promise.all(names.map(async (name, source) => [name, await cluster.handleOf(source)] as const))

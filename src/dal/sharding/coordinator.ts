@@ -34,6 +34,8 @@ export class ShardCoordinator implements Coordinator {
   #handles = new Map<number, DatabaseHandle>()
   /** By source, the request in flight that asks whether it is up. */
   readonly #pings: (Promise<unknown> | undefined)[] = []
+  /** By source, the first of those requests, if the start has not waited for its end. */
+  #firstPings: readonly (Promise<unknown> | undefined)[] = []
   #adding: Promise<void> | undefined
   /** The last attempt, if it has failed. */
   #failure: { readonly sources: string; readonly error: unknown } | undefined
@@ -70,15 +72,22 @@ export class ShardCoordinator implements Coordinator {
   /** Fails for wrong options. With a manager of its own, it can tell them from an outage only if all sources are up. */
   async open(): Promise<void> {
     const sources = await this.#reachable()
+    this.#firstPings = [...this.#pings]
     if (this.#given || sources.length === this.#cluster.sources.length) await this.#add(sources)
     if (!this.#isComplete) this.#retry.wake()
   }
 
-  refresh(): Promise<void> | undefined {
+  refresh(needed?: readonly number[]): Promise<void> | undefined {
     if (this.#isComplete) return undefined
 
+    // A source may only be slow to accept its first connection, and a transaction cannot add it after it has begun.
+    const firstPings = this.#firstPings.filter(
+      (_, source) => !needed || needed.includes(source) || source === this.#logSource,
+    )
+
     // An attempt that has failed is left to the background task, because it may take as long as a timeout.
-    return this.#reachable()
+    return Promise.allSettled(firstPings)
+      .then(() => this.#reachable())
       .then((sources) => (this.#failure?.sources === sources.join() ? undefined : this.#add(sources)))
       .catch(() => {})
   }

@@ -155,15 +155,29 @@ class OpenShards<Client extends object> implements Shards<Client> {
   /** TypeORM connects when it is opened. If that fails or hangs for a source that is down, `#confirm` opens the client later. */
   async #openClients(): Promise<void> {
     const { sources } = this.#cluster
-    const answers = this.#isFile
-      ? []
-      : await this.#cluster.askAll((source) => source.check((session) => session.scalar('select 1')))
+    const answers = sources.map(
+      (source) =>
+        this.#isFile ||
+        source
+          .check((session) => session.scalar('select 1'))
+          .then(
+            () => true,
+            () => false,
+          ),
+    )
 
     for (const [source, { health }] of sources.entries()) {
       const opening = this.#ownedClientOf(source)
       const closeLater = (): undefined => void opening.then((late) => late.close()).catch(() => {})
-      const isDown = answers[source]?.status === 'rejected'
-      this.#owned[source] = await (isDown ? health.unlessOverdue(opening, false).catch(closeLater) : opening)
+
+      // A source that is only slow gets its full time, because `clients` cannot wait for it later.
+      const answer = answers[source]
+      const isOpen = opening.then(
+        () => true,
+        () => answer,
+      )
+      const isUp = await Promise.race([isOpen, answer])
+      this.#owned[source] = await (isUp ? opening : health.unlessOverdue(opening, false).catch(closeLater))
     }
     checkCaches(this.#options.layout.sources, this.#owned)
   }
