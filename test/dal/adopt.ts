@@ -251,7 +251,7 @@ export function adoption(engine) {
       const expected = [
         /counter of id .* of users; .*starting above 41, and remove the counter: .*alter table/,
         /uniqueness of \(email\) .*table that is sharded by them/,
-        /view emails .* sharded table users; .*drop it/,
+        /^problem: view emails .* sharded table users; .*drop it/,
         /orders_0 exists already/,
         /name n+ on orders is longer than 54 bytes; shorten it/,
         /prices.amount .* cannot be the shard key/,
@@ -263,6 +263,7 @@ export function adoption(engine) {
         /2 rows of orders have a user_id that no shard holds, such as null/,
       ]
       expect(stderr.match(/^problem: .*/gm)).toEqual(expected.map((each) => expect.stringMatching(each)))
+      expect(stderr).not.toMatch(/^warning: .*counter/m)
       expect([exitCode, stderr]).toEqual([1, expect.stringContaining('DAL_ADOPT_FAILED')])
       expect(
         JSON.parse((await command({ sources: { ds0 }, tables }, '--json')).stdout).problems,

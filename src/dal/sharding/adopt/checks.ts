@@ -108,7 +108,10 @@ export class AdoptionChecks {
         `${name} ${obstacle}, which a rebalance does not reproduce; replace it by a plain table`,
       )
 
-    for (const warning of [...defaultWarnings(found), ...indexWarnings(found)]) this.warnings.add(warning)
+    // A counter in a sharded table is a problem, and needs no warning as well.
+    const columns = found.columns.filter((column) => table.type !== 'sharded' || !isCounter(column))
+    for (const warning of [...defaultWarnings({ ...found, columns }), ...indexWarnings(found)])
+      this.warnings.add(warning)
     if (table.type !== 'sharded') return
 
     await this.#checkColumns(table, found)

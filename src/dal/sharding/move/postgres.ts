@@ -69,8 +69,14 @@ where not tgisinternal and tgenabled in ('O', 'A') and tgname <> '${FENCE}'
 union all select ${nameOf('ev_class')}, rulename, event
 from pg_rewrite join (values ('3', 'insert'), ('4', 'delete')) e (type, event) on ev_type::text = type where ev_enabled in ('O', 'A')`
 
-/** Objects that depend on the table or its row type and would not be dropped with it, foreign keys aside. */
-const DEPENDENTS = `select distinct pg_describe_object(d.classid, d.objid, d.objsubid)
+/**
+ * Objects that depend on the table or its row type and would not be dropped with it, foreign keys aside. A view depends on it
+ * through its rule `_RETURN`, which users do not know, so the view is named instead.
+ */
+const DEPENDENTS = `select distinct coalesce(
+  (select pg_describe_object('pg_class'::regclass, ev_class, 0) from pg_rewrite r
+    where (r.tableoid, r.oid) = (d.classid, d.objid) and rulename = '_RETURN'),
+  pg_describe_object(d.classid, d.objid, d.objsubid))
 from pg_class c join pg_depend d on (d.refclassid, d.refobjid) in (('pg_class'::regclass, c.oid), ('pg_type'::regclass, c.reltype))
 where c.oid = to_regclass($1) and d.deptype = 'n' and d.classid <> 'pg_constraint'::regclass and not exists (select from pg_depend o
   where (o.classid, o.objid, o.refobjid) = (d.classid, d.objid, c.oid) and o.deptype in ('a', 'i'))`
