@@ -16,7 +16,7 @@ export function rebalanceWork(engine) {
   describe(`the work of a rebalance on ${engine}`, () => {
     const made = databases(engine, { ownMySql: true })
     const isPostgres = engine === 'postgres'
-    // MySQL prefers a scan to the index while one batch of keys is a few percent of the table.
+    // MySQL's counter includes the rows of catalog queries, which would be most of those of a small table.
     const size = isPostgres ? 8_000 : 32_000
     const rowsOf = async (url, text) => {
       const db = made.plain(url)
@@ -64,10 +64,12 @@ export function rebalanceWork(engine) {
     }
 
     it('reads each row a bounded number of times without an index on the key or a foreign key, also in an abort', async () => {
+      // The statistics keep describing empty tables, as they do for a while after a bulk load.
+      const outdated = isPostgres ? '' : ' stats_auto_recalc = 0'
       const options = await plainLayout(
         { items: 'user_id', orders: 'user_id' },
-        'create table orders (id integer primary key, user_id integer not null)',
-        'create table items (user_id integer not null, order_id integer, foreign key (order_id) references orders (id))',
+        `create table orders (id integer primary key, user_id integer not null)${outdated}`,
+        `create table items (user_id integer not null, order_id integer, foreign key (order_id) references orders (id))${outdated}`,
       )
       const { ds0, ds1 } = options.sources
       const values = Array.from({ length: size }, (_, n) => `(${n}, ${n})`).join()

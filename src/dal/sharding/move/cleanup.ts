@@ -4,7 +4,7 @@ import type { Session } from '../../engines/session.ts'
 import { createSteps, type Entry, stepOf } from '../ddl-journal.ts'
 import { run } from '../own-tables.ts'
 import type { TableMove } from '../table-move.ts'
-import { createMissingIndex, dropCreatedIndexes, type Lookup } from './indexes.ts'
+import { dropCreatedIndexes, type Lookup, prepareLookup } from './indexes.ts'
 import { ancestorsOf } from './relations.ts'
 import type { MoveSources } from './sources.ts'
 import { once } from './steps.ts'
@@ -26,7 +26,7 @@ export async function cleanUp(
   const { moves, parents } = cleanup
   for (const source of sources.names.keys())
     for (const lookup of await lookupsIn(sources, source, moves))
-      await sources.write(source, (session) => createMissingIndex(sources, session, lookup))
+      await sources.write(source, (session) => prepareLookup(sources, session, lookup))
 
   for (const [at, move] of [...moves.entries()].reverse()) {
     const referrers = moves.slice(0, at).filter((other) => ancestorsOf(other, parents).has(move))

@@ -52,6 +52,8 @@ export interface MoveEngine {
   /** A column in `create index`, for an engine that needs more than its name. */
   indexPart?(column: ColumnInfo): string
   dropIndexSql(table: string, index: string): string
+  /** For an engine that scans a table in spite of its index while the statistics are outdated, as after a bulk load. */
+  analyzeSql?(table: string): string
   /** True for a primary key that the engine has added to a table without one. */
   isHiddenKey?(column: ColumnInfo): boolean
   /** Gives a new source the enum types of the first. */

@@ -23,8 +23,15 @@ export function isIndexed(indexes: readonly Index[], columns: readonly string[])
   })
 }
 
-/** Creates an index for the lookup, unless its table has one. */
-export async function createMissingIndex(
+/** Makes sure that the lookup has an index, and that the server uses it. */
+export async function prepareLookup(sources: MoveSources, session: Session, lookup: Lookup): Promise<void> {
+  await createMissingIndex(sources, session, lookup)
+
+  const analyze = sources.engine.analyzeSql?.(lookup.table)
+  if (analyze) await runAll(session, [analyze])
+}
+
+async function createMissingIndex(
   sources: MoveSources,
   session: Session,
   { table, columns }: Lookup,

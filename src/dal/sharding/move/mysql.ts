@@ -171,6 +171,7 @@ export const mysqlMoves: MoveEngine = {
 
   indexesOf: readIndexes,
   dropIndexSql: (table, index) => `drop index ${quote(index)} on ${quote(table)}`,
+  analyzeSql: (table) => `analyze table ${quote(table)}`,
   // The server adds it under `sql_generate_invisible_primary_key`.
   isHiddenKey: ({ name, hasVolatileDefault }) => name === 'my_row_id' && hasVolatileDefault,
 

@@ -5,7 +5,7 @@ import { type Entry, stepOf } from '../ddl-journal.ts'
 import { type LayoutRecord, PLAIN_VERSION, readRecord, writeRecord } from '../layout-record.ts'
 import { run, tableExists } from '../own-tables.ts'
 import { runAll, textRows } from './engine.ts'
-import { createMissingIndex, dropCreatedIndexes } from './indexes.ts'
+import { dropCreatedIndexes, prepareLookup } from './indexes.ts'
 import type { MoveSources } from './sources.ts'
 import { MoveSteps, shardsIn, without } from './steps.ts'
 
@@ -86,8 +86,7 @@ async function deleteRows(sources: MoveSources, session: Session, tables: readon
 
   // The children of each deleted row are looked up, also if the same statement deletes them.
   for (const key of await sources.engine.foreignKeys(session))
-    if (tables.includes(key.table) && tables.includes(key.parent))
-      await createMissingIndex(sources, session, key)
+    if (tables.includes(key.table) && tables.includes(key.parent)) await prepareLookup(sources, session, key)
 
   // One statement, so that the order of the tables does not matter. A deferred check would block `drop index`.
   await runAll(session, [
