@@ -314,7 +314,8 @@ export const mysql: BaseEngine = {
         }
       },
       handle: pool,
-      close: () => pool.end(),
+      // mysql2 rejects with the error of a connection that fails while it closes, such as one to a silent server.
+      close: () => pool.end().catch(() => {}),
     }
   },
 
