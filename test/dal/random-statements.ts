@@ -420,6 +420,8 @@ function groupSelect(random, db, engine) {
     .select((eb) => aggregates.map((each, at) => each(eb).as(`a${at}`)))
   for (const [at, key] of keys.entries()) grouped = grouped.groupBy(random.chance(0.3) ? `g${at}` : key)
   const candidates = ['a0', aggregate(), ...keys]
+  // MySQL refuses a grouped column in HAVING unless it is selected, so these do not join the keys that expressions use.
+  const unselectedKeys = []
   if (!sourceForm && random.chance(0.15)) {
     form = 'column of a grouped primary key'
     const other = random.pick(['regions', 'regions', 'items'])
@@ -432,7 +434,7 @@ function groupSelect(random, db, engine) {
     )
       .select(`${dependent} as dependent`)
       .groupBy(primaryKey)
-    keys.push(...primaryKey)
+    unselectedKeys.push(...primaryKey)
     candidates.push('dependent', dependent)
   }
   if (random.chance(0.35)) {
@@ -466,7 +468,7 @@ function groupSelect(random, db, engine) {
       ])(),
     )
   }
-  return { ...ordered(random, grouped, candidates, keys), form }
+  return { ...ordered(random, grouped, candidates, [...keys, ...unselectedKeys]), form }
 }
 
 function distinctSelect(random, db) {

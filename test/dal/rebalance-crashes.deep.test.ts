@@ -47,7 +47,8 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('kill -9 of a rebalanc
         config,
         ...flags,
       ])
-      if (result.signal) seen.push(result.stdout)
+      // The command's warnings precede the kind.
+      if (result.signal) seen.push(result.stdout.split('\n').at(-1))
       else expect(result, `after ${seen?.at(-1)}`).toMatchObject({ code: 0 })
       return result.signal !== null
     }
