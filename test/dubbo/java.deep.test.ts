@@ -340,8 +340,11 @@ describe.each(Object.keys(DUBBO_VERSIONS))('Dubbo %s', (version) => {
     for (const options of hasTriple(version) ? [{}, CLASSIC] : [CLASSIC]) {
       const calls = Array.from({ length: 8 }, () => own.service(GREETER, options).sleep(2_000))
       const failures = (await Promise.allSettled(calls)).filter(({ status }) => status === 'rejected')
-      expect(failures.length).toBeGreaterThan(0)
-      for (const { reason } of failures) expect(reason.message).toMatch(/thread ?pool/i)
+      // Over Triple, Dubbo 3.2 can also leave such a call unanswered.
+      const mayBeSilent = version.startsWith('3.2') && options !== CLASSIC
+      const refused = failures.filter(({ reason }) => !mayBeSilent || reason.code !== 'RPC_DEADLINE_EXCEEDED')
+      expect(refused.length).toBeGreaterThan(0)
+      for (const { reason } of refused) expect(reason.message).toMatch(/thread ?pool/i)
     }
     await small.kill()
   })

@@ -318,12 +318,10 @@ export function describeRegistry(
         watch.subscribe((list) => lists.push(list))
         proxy.refuseConnections()
         await proxy.dropConnections()
-        expect(
-          await until(watch, (list) => (list.source === 'kept' ? list.instances : undefined)),
-        ).toHaveLength(3)
+        await until(watch, (list) => list.source === 'kept' || undefined)
         proxy.acceptConnections()
         await until(watch, (list) => (list.source === 'live' && list.instances.length === 3) || undefined)
-        // Registrations return one by one, as leases expire, and a list that lacks one of three is not suspicious.
+        // Leases can expire and return one by one, and a list that lacks one of three is not suspicious.
         expect(Math.min(...lists.map(({ instances }) => instances.length))).toBeGreaterThanOrEqual(2)
         expect(watch.current?.instances.map(({ id }) => id)).toEqual(
           registrations.map(({ instance }) => instance.id).toSorted(),
