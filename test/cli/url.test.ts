@@ -15,6 +15,7 @@ const WITHOUT_SERVER = [
   'lab',
   'id inspect',
   'schema sql',
+  'dal adopt',
   'dal explain',
   'dal rebalance',
   'dal verify',
