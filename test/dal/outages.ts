@@ -106,6 +106,35 @@ export function outagesContract(engine) {
       expect(await read(db, 1)).toEqual([])
     })
 
+    it.for([
+      ['best-effort', { transactions: undefined, crossSourceWrites: 'best-effort' }],
+      ['with a log', {}],
+    ])(
+      'transactions that wait for a silent source free the pool of another before its callers time out (%s)',
+      async ([, options], { expect }) => {
+        const poolSize = 4
+        const { relay, open } = await threeSources('ds2')
+        const db = open({ ...options, poolSize, connectTimeoutMs: 20_000 })
+        await db.transaction().execute((tx) => add(tx, 11, 21))
+
+        // One connection to the silent source is open, the next ones are opening, and the other callers are queued.
+        const dropped = relay.dropped('')
+        relay.silence()
+        const transfer = () => db.transaction().execute((tx) => add(tx, 12).then(() => add(tx, 22)))
+        const stuck = Array.from({ length: 10 * poolSize }, () => failure(transfer))
+        await dropped
+
+        await Promise.all([13, 14, 15].map((id) => db.transaction().execute((tx) => add(tx, id))))
+        for (const error of await Promise.all(stuck))
+          expect(error).toMatchObject({
+            code: expect.stringMatching(OUTAGE),
+            message: expect.stringContaining('ds2'),
+          })
+        const ids = await db.selectFrom('account').select('id').where('id', 'in', [12, 13, 14, 15]).execute()
+        expect(ids.map(({ id }) => id).sort()).toEqual([13, 14, 15])
+      },
+    )
+
     it('destroy() fails a statement on a silent source, and waits for a long one on another', async ({
       expect,
     }) => {

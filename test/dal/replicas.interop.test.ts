@@ -146,6 +146,7 @@ describe('read/write splitting with a PostgreSQL streaming replica', () => {
     const [identity, lsn] = (await own.position()).split('@', 2)
     expect(lsn).toMatch(/^[\dA-F]+\/[\dA-F]+$/)
     await expect.poll(() => readAfter(`${identity}@${lsn}`)).toBe('on')
+    expect(await readAfter(`${identity}@${lsn}@1`)).toBe('on')
     expect([await readAfter(`${identity}@${lsn}@2`), await readAfter(`${identity}@nonsense`)]).toEqual([
       'off',
       'off',

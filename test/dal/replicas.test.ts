@@ -17,8 +17,13 @@ function database(url) {
       if (this.isLost) state.destroyed++
     },
   })
-  const pool = new LazyPool({ openPool: async () => ({ acquire, close: async () => {} }) }, url, {}, () => {})
-  const health = { suspect() {}, close: (pools) => Promise.all(pools.map((each) => each.close())) }
+  const health = {
+    suspect() {},
+    unlessSilent: (checkout) => checkout,
+    close: (pools) => Promise.all(pools.map((each) => each.close())),
+  }
+  const engine = { openPool: async () => ({ acquire, close: async () => {} }) }
+  const pool = new LazyPool(engine, url, health, 1, () => {})
   return Object.assign(state, { pool, control: pool, health })
 }
 

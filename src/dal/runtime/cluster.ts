@@ -72,14 +72,16 @@ export class Cluster<Kind extends BaseEngine = Engine> {
     this.sources = options.sources.map(
       ({ name, primary }) => new Source(engine, primary, { ...poolOptions, label: name }, checkOpen),
     )
-    for (const { connections } of this.sources) connections.link(this.sources[0]!.connections)
+    for (const [index, { connections }] of this.sources.entries()) {
+      connections.link(this.sources[0]!.connections)
+      if (this.sources.length > 1) connections.onCrowded = () => this.#examineOthers(index)
+    }
 
     this.replicas = options.sources.map(({ replicas, maxLagMs }, index) => {
       const servers = replicas.map((url) => {
         const label = withoutCredentials(url)
         const health = new ServerHealth(engine, url, { ...poolOptions, label })
-        const open = (size: number): LazyPool =>
-          new LazyPool(engine, url, { ...health.poolOptions, size }, checkOpen)
+        const open = (size: number): LazyPool => new LazyPool(engine, url, health, size, checkOpen)
         return { url: label, health, pool: open(size), control: open(1) }
       })
       return servers.length > 0
@@ -199,5 +201,16 @@ export class Cluster<Kind extends BaseEngine = Engine> {
         await source.close()
       }),
     )
+  }
+
+  /**
+   * Transactions that wait for a silent source keep their connections to the others, and would soon hold all of them. No further
+   * request then reaches the silent source, whose check would notice it.
+   */
+  #examineOthers(crowded: number): void {
+    for (const [index, { health }] of this.sources.entries()) {
+      const check = index === crowded ? undefined : this.checkLayout(index)
+      if (check) health.examine(check)
+    }
   }
 }

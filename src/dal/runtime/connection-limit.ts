@@ -35,6 +35,11 @@ export class ConnectionLimit {
     this.#stallMs = stallMs
   }
 
+  /** The number of connections that both users hold. */
+  get held(): number {
+    return this.#held.local + this.#held.coordinator
+  }
+
   /** Takes a connection if the caller need not wait for it. */
   tryTake(user: User): boolean {
     const mayTake = this.#held[user] < this.size && this.#hasRoom
@@ -57,7 +62,7 @@ export class ConnectionLimit {
   }
 
   get #hasRoom(): boolean {
-    return this.#held.local + this.#held.coordinator < this.size + this.#raisedBy
+    return this.held < this.size + this.#raisedBy
   }
 
   /** Whether a caller of this user waits for the common limit only. */

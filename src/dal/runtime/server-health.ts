@@ -12,6 +12,10 @@ const OVERDUE_MS = 2_000
 const HANDSHAKE_MS = 3_000
 /** Interval at which a close that has not ended tests whether the server is silent, in ms. */
 const CLOSE_PROBE_MS = 1_000
+/** The share of `connectTimeoutMs` that `examine` gives a handshake. It must end while the callers of other sources still wait. */
+const EXAMINE_SHARE = 0.3
+/** Time after a server has proved silent in which its callers are refused at once, so that the queues of all pools empty, in ms. */
+const REFUSAL_MS = 1_000
 
 /**
  * Tracks whether one database server answers, and holds the sockets of all pools that lead to it.
@@ -27,6 +31,9 @@ export class ServerHealth {
   readonly #engine: BaseEngine
   readonly #url: string
   readonly #sockets = new Set<Socket>()
+  /** The functions that fail the checkouts in progress. */
+  readonly #checkouts = new Set<() => void>()
+  #refusesUntilMs = 0
   #checksInFlight = 0
   /** Monotonic time since which checks have been in flight without an answer, in ms. */
   #waitingSinceMs = 0
@@ -58,6 +65,8 @@ export class ServerHealth {
    * callers wait only during the first `OVERDUE_MS` of the next check, which continues without them.
    */
   check<Result>(read: (signal: AbortSignal) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    if (this.#hasJustProvedSilent) return Promise.reject(this.#silent())
+
     const timeout = this.#timeout
     if (timeout === undefined) return this.#run(read, signal)
 
@@ -74,6 +83,41 @@ export class ServerHealth {
       const message = `${this.poolOptions.label} has not answered within ${OVERDUE_MS} ms; check that it is running, and retry`
       throw dalError('DAL_UNAVAILABLE', message)
     })
+  }
+
+  /**
+   * Settles like `checkout`, but fails with `DAL_UNAVAILABLE` when the server proves silent. A connection that is still opening
+   * has no socket here that could be destroyed.
+   */
+  unlessSilent<Connection>(
+    checkout: Promise<Connection>,
+    release: (late: Connection) => void,
+  ): Promise<Connection> {
+    return new Promise((resolve, reject) => {
+      const fail = (): void => reject(this.#silent())
+      this.#checkouts.add(fail)
+      checkout.then(
+        (connection) => (this.#checkouts.delete(fail) ? resolve(connection) : release(connection)),
+        (error) => {
+          this.#checkouts.delete(fail)
+          reject(error)
+        },
+      )
+    })
+  }
+
+  /** Fails if the server has just proved silent. Otherwise each caller in the queue of its pool would try to connect in turn. */
+  checkNotSilent(): void {
+    if (this.#hasJustProvedSilent) throw this.#silent()
+  }
+
+  /** Tests whether the server is silent as soon as `check` is overdue, and not only at its deadline. */
+  examine(check: Promise<void>): void {
+    const limitMs = Math.max(HANDSHAKE_MS, EXAMINE_SHARE * this.poolOptions.connectTimeoutMs)
+    withTimeout<unknown>(peerTimers, OVERDUE_MS, check, () => void this.#disconnectIfSilent(limitMs)).catch(
+      // The statements that need the server report a failed check.
+      () => {},
+    )
   }
 
   /** Called when a check has failed after `waitedMs`. If the server then proves silent, the statements on all its connections fail. */
@@ -96,6 +140,10 @@ export class ServerHealth {
 
     // A driver closes only its half of a connection. Without an answer, the other half would keep the process alive.
     for (const socket of this.#sockets) socket.unref()
+  }
+
+  get #hasJustProvedSilent(): boolean {
+    return performance.now() < this.#refusesUntilMs
   }
 
   get #waitedMs(): number {
@@ -133,27 +181,42 @@ export class ServerHealth {
     }
   }
 
+  /** A healthy server may need all of `connectTimeoutMs`, for example behind a slow DNS or LDAP server. */
+  get #handshakeLimitMs(): number {
+    return Math.max(HANDSHAKE_MS, this.#hasConnected ? this.poolOptions.connectTimeoutMs : 0)
+  }
+
   /** Resolves with true if the server is silent. It spares connections that were made during the probe. */
-  #disconnectIfSilent(): Promise<boolean> {
+  #disconnectIfSilent(limitMs: number = this.#handshakeLimitMs): Promise<boolean> {
     const suspects = [...this.#sockets]
     const bytesRead = (): number => suspects.reduce((sum, socket) => sum + socket.bytesRead, 0)
     const bytesBefore = bytesRead()
 
-    this.#probe ??= this.#ignoresHandshake().then((ignoresHandshake) => {
+    this.#probe ??= this.#ignoresHandshake(limitMs).then((ignoresHandshake) => {
       this.#probe = undefined
       if (!ignoresHandshake || bytesRead() > bytesBefore) return false
 
       this.#hasConnected = false
+      const hasNewConnection = [...this.#sockets].some((socket) => !suspects.includes(socket))
+      if (!hasNewConnection) this.#failCheckouts()
       for (const socket of suspects) socket.destroy()
       return true
     })
     return this.#probe
   }
 
-  async #ignoresHandshake(): Promise<boolean> {
-    // A healthy server may need all of `connectTimeoutMs`, for example behind a slow DNS or LDAP server.
-    const limitMs = Math.max(HANDSHAKE_MS, this.#hasConnected ? this.poolOptions.connectTimeoutMs : 0)
+  #failCheckouts(): void {
+    this.#refusesUntilMs = performance.now() + REFUSAL_MS
+    for (const fail of this.#checkouts) fail()
+    this.#checkouts.clear()
+  }
 
+  #silent(): Error {
+    const message = `${this.poolOptions.label} answers neither a new connection nor an open one; check that it is running, and retry`
+    return dalError('DAL_UNAVAILABLE', message)
+  }
+
+  async #ignoresHandshake(limitMs: number): Promise<boolean> {
     // The driver's own limit is longer, because its error does not reliably show that it was a timeout.
     const options = {
       ...this.poolOptions,

@@ -1,10 +1,20 @@
-import { type ConnectionHolder, type Permit, PoolAdmission, withTimeout } from '../../base/index.ts'
+import {
+  type ConnectionHolder,
+  type Permit,
+  PoolAdmission,
+  type Timer,
+  withTimeout,
+} from '../../base/index.ts'
 import { nodeTimers, nodeUnrefTimers } from '../../engines/index.ts'
 import type { SharedPool } from '../../transaction/internal.ts'
 import { dalError } from '../core/index.ts'
-import type { Pool, PoolOptions } from '../engines/engine.ts'
+import type { Pool } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import { ConnectionLimit, STALL_MS, type User } from './connection-limit.ts'
+import type { ServerHealth } from './server-health.ts'
+
+/** Interval at which a pool reports that half of its connections are in use, in ms. */
+const CROWDED_MS = 1_000
 
 /**
  * Gives out the `poolSize` connections of a source: docs/internals/connection-pools.md.
@@ -16,14 +26,20 @@ import { ConnectionLimit, STALL_MS, type User } from './connection-limit.ts'
 export class SourceConnections {
   /** The longest wait for a connection, in ms. */
   readonly waitMs: number
+  /** Called once a second while at least half of the connections are in use. */
+  onCrowded: (() => void) | undefined
   readonly #pool: Pick<Pool, 'acquire'>
+  readonly #health: ServerHealth
   readonly #label: string
   readonly #limit: ConnectionLimit
   readonly #admission: PoolAdmission
   #connecting = 0
+  #crowdedTimer: Timer | undefined
 
-  constructor(pool: Pick<Pool, 'acquire'>, { label, size, connectTimeoutMs }: PoolOptions) {
+  constructor(pool: Pick<Pool, 'acquire'>, health: ServerHealth) {
+    const { label, size, connectTimeoutMs } = health.poolOptions
     this.#pool = pool
+    this.#health = health
     this.#label = label
     this.waitMs = connectTimeoutMs
     // A stall must be noticed while its callers still wait.
@@ -41,6 +57,10 @@ export class SourceConnections {
     return {
       size: this.#limit.size,
       take: () => (this.#limit.tryTake('coordinator') ? undefined : this.#wait('coordinator', this.waitMs)),
+      open: (open) => {
+        this.#beginCheckout()
+        return this.#health.unlessSilent(open(), (late) => late.release(false))
+      },
       release: () => this.#limit.release('coordinator'),
     }
   }
@@ -116,6 +136,7 @@ export class SourceConnections {
     this.#connecting++
     limit.busy++
     try {
+      this.#beginCheckout()
       const session = await this.#pool.acquire()
       session.load = limit
       session.onRelease = release
@@ -127,6 +148,26 @@ export class SourceConnections {
       this.#connecting--
       limit.busy--
     }
+  }
+
+  #beginCheckout(): void {
+    this.#health.checkNotSilent()
+    this.#watchIfCrowded()
+  }
+
+  get #isCrowded(): boolean {
+    const { held, size } = this.#limit
+    return held > 0 && held >= Math.floor(size / 2)
+  }
+
+  #watchIfCrowded(): void {
+    if (this.#crowdedTimer || !this.onCrowded || !this.#isCrowded) return
+
+    this.#crowdedTimer = nodeUnrefTimers.after(CROWDED_MS, () => {
+      this.#crowdedTimer = undefined
+      if (this.#isCrowded) this.onCrowded?.()
+      this.#watchIfCrowded()
+    })
   }
 
   /** Connections that have not opened yet point to the database, and not to the size of the pool. */

@@ -11,16 +11,18 @@ export class LazyPool {
   readonly #engine: BaseEngine
   readonly #url: string
   readonly #options: PoolOptions
+  readonly #health: ServerHealth
   readonly #checkOpen: () => void
   #opening: Promise<Pool> | undefined
   #pool: Pool | undefined
 
   /** `checkOpen` throws if no pool may be opened any more. */
-  constructor(engine: BaseEngine, url: string, options: PoolOptions, checkOpen: () => void) {
+  constructor(engine: BaseEngine, url: string, health: ServerHealth, size: number, checkOpen: () => void) {
     this.#checkOpen = checkOpen
     this.#engine = engine
     this.#url = url
-    this.#options = options
+    this.#options = { ...health.poolOptions, size }
+    this.#health = health
   }
 
   async open(): Promise<Pool> {
@@ -38,7 +40,8 @@ export class LazyPool {
   /** Fails with `DAL_UNAVAILABLE`. */
   async acquire(): Promise<Session> {
     try {
-      return await (this.#pool ?? (await this.open())).acquire()
+      const pool = this.#pool ?? (await this.open())
+      return await this.#health.unlessSilent(pool.acquire(), (late) => late.release())
     } catch (cause) {
       throw unavailable(this.#options.label, cause)
     }
@@ -88,9 +91,9 @@ export class Source {
     this.url = url
     // `connections` enforces `poolSize`, and may raise it to twice as many for a pool that it shares with a coordinator.
     const size = engine.sharding ? 2 * options.size : options.size
-    this.pool = new LazyPool(engine, url, { ...options, size }, checkOpen)
-    this.connections = new SourceConnections(this.pool, options)
-    this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)
+    this.pool = new LazyPool(engine, url, this.health, size, checkOpen)
+    this.connections = new SourceConnections(this.pool, this.health)
+    this.control = new LazyPool(engine, url, this.health, 2, checkOpen)
     this.#openParticipant = async () => {
       checkOpen()
       return (await engine.sharding!.openParticipant?.(url)) ?? this.#sharePool()

@@ -6,6 +6,8 @@ export interface SharedPool {
   readonly size: number
   /** Called before each checkout. Returns a promise if the caller must wait, which rejects after a bounded time. */
   take(): Promise<void> | undefined
+  /** Runs the checkout from the driver's pool. Fails sooner than the driver if the server proves silent. */
+  open(open: () => Promise<Session>): Promise<Session>
   /** Called once for each `take` that has succeeded. */
   release(): void
 }
@@ -32,7 +34,7 @@ export function withinShare(handle: object, open: () => Promise<Session>): () =>
 
     let session: Session
     try {
-      session = await open()
+      session = await share.open(open)
     } catch (error) {
       share.release()
       throw error
