@@ -46,7 +46,7 @@ export type {
 } from './operations/operation.ts'
 export { ANY_VERSION } from './operations/requests.ts'
 export { STRICT_SYNC, syncReply } from './operations/strict-sync.ts'
-export type { CoordinationOutput, NodeChange, SessionRefusal, WriteRefusal } from './output.ts'
+export type { CoordinationOutput, SessionRefusal, WriteRefusal } from './output.ts'
 export { isValidPath, parentPath, sequenceSuffix } from './path.ts'
 export { ClientConnection } from './serving/client-connection.ts'
 export type { ClientLink } from './serving/client-link.ts'
@@ -65,7 +65,15 @@ export type { Session } from './session.ts'
 export { type AclList, type Identities, SUPER } from './tree/acl-table.ts'
 export type { Node } from './tree/node.ts'
 export type { Tree } from './tree/tree.ts'
-export { type Firing, isFor, recipientsOf, Watches, type WatchKind, type WatchOutput } from './watches.ts'
+export {
+  type Firing,
+  isFor,
+  type NodeChange,
+  recipientsOf,
+  Watches,
+  type WatchKind,
+  type WatchOutput,
+} from './watches.ts'
 export * from './wire/acl.ts'
 export { ERROR_CODE, type ErrorCode } from './wire/error-code.ts'
 export { FRAME_HEADER_BYTES, frameBytes, MAX_PACKET_BYTES } from './wire/frame.ts'

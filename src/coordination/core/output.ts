@@ -1,18 +1,6 @@
 import type { Session } from './session.ts'
-import type { AclList } from './tree/acl-table.ts'
-import type { ChangeType } from './wire/watch-event.ts'
+import type { NodeChange } from './watches.ts'
 import type { Zxid } from './zxid.ts'
-
-/** One change of the tree, with the ACLs that determine which watchers may see it. */
-export interface NodeChange {
-  readonly type: ChangeType
-  readonly path: string
-  readonly zxid: Zxid
-  /** The node's ACL, also after a delete. */
-  readonly acl: AclList
-  /** The parent's ACL, for a create or a delete. */
-  readonly parentAcl: AclList | undefined
-}
 
 /** The reason for rejecting a connect or a resume. */
 export type SessionRefusal = 'unknown-session' | 'wrong-password' | 'session-exists'

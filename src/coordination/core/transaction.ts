@@ -1,9 +1,10 @@
 import type { Transaction } from './operations/operation.ts'
-import type { CoordinationOutput, NodeChange } from './output.ts'
+import type { CoordinationOutput } from './output.ts'
 import type { SessionState } from './session.ts'
 import type { Stamp } from './stamp.ts'
 import type { Node } from './tree/node.ts'
 import type { Tree } from './tree/tree.ts'
+import type { NodeChange } from './watches.ts'
 import type { ChangeType } from './wire/watch-event.ts'
 import type { Zxid } from './zxid.ts'
 

@@ -1,8 +1,19 @@
 import { HASHED_CHARS_MAX } from './hash.ts'
-import type { NodeChange } from './output.ts'
 import type { AclList, Identities } from './tree/acl-table.ts'
 import { PERMISSION } from './wire/acl.ts'
-import { EVENT_TYPE, type EventType } from './wire/watch-event.ts'
+import { type ChangeType, EVENT_TYPE, type EventType } from './wire/watch-event.ts'
+import type { Zxid } from './zxid.ts'
+
+/** One change of the tree, with the ACLs that determine which watchers may see it. */
+export interface NodeChange {
+  readonly type: ChangeType
+  readonly path: string
+  readonly zxid: Zxid
+  /** The node's ACL, also after a delete. */
+  readonly acl: AclList
+  /** The parent's ACL, for a create or a delete. */
+  readonly parentAcl: AclList | undefined
+}
 
 /** A watcher. It receives an event only if it may read the node. */
 export interface WatcherIdentity {

@@ -86,3 +86,9 @@ export function readMapFrame(bytes: Uint8Array, start: number, end: number): Map
     throw kvError('KV_PROTOCOL_VIOLATION', `malformed map frame: ${why}`, { cause })
   }
 }
+
+/** The result of a write. `version` is the new version, or the current one (0 for a missing key) if `done` is false. */
+export interface MapResult {
+  readonly done: boolean
+  readonly version: number
+}

@@ -5,9 +5,9 @@ import {
   type FrameTable,
   frameCodec,
 } from '../../bytes/index.ts'
-import type { ReadLevel } from './cp/freshness.ts'
 import { kvError } from './errors.ts'
 import { choiceAt } from './fields.ts'
+import type { ReadLevel } from './read-level.ts'
 
 /** The frames between clients and servers of data sets. Each request is answered once, in any order. */
 export interface DataFrames {

@@ -10,9 +10,11 @@ export {
   type MapFrame,
   type MapFrameOf,
   type MapFrames,
+  type MapResult,
   readMapFrame,
   writeMapFrame,
 } from './client-frames.ts'
+export { compareKeys } from './compare-keys.ts'
 export {
   type CpCommand,
   cpCommandCodec,
@@ -21,7 +23,7 @@ export {
   type WriteOperation,
   type WriteResult,
 } from './cp/commands.ts'
-export { Freshness, type ReadLevel } from './cp/freshness.ts'
+export { Freshness } from './cp/freshness.ts'
 export { CpMachine, type CpOutput } from './cp/machine.ts'
 export {
   type ApReport,
@@ -38,7 +40,7 @@ export * from './data-limits.ts'
 export { KV_ERRORS, type KvErrorCode, kvError } from './errors.ts'
 export { choiceAt } from './fields.ts'
 export { type MapCommand, type MapCommandOf, writeMapCommand } from './map-commands.ts'
-export { MapMachine, type MapOutput, type MapResult } from './map-machine.ts'
+export { MapMachine, type MapOutput } from './map-machine.ts'
 export { type DataRecord, decodeRecords, encodeRecords, type KeyRange, type Page } from './page.ts'
-export { compareKeys } from './sorted-list.ts'
+export type { ReadLevel } from './read-level.ts'
 export type { MapEntry } from './versioned-map.ts'

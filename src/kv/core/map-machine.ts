@@ -1,14 +1,9 @@
 import { ByteReader, ByteWriter, copyOf } from '../../bytes/index.ts'
 import type { Entry, ReplicatedStateMachine, SnapshotCursor, SnapshotLoader } from '../../consensus/index.ts'
+import type { MapResult } from './client-frames.ts'
 import { kvError } from './errors.ts'
 import { type MapCommand, readMapCommands } from './map-commands.ts'
 import { type MapEntry, VersionedMap } from './versioned-map.ts'
-
-/** The result of a write. `version` is the new version, or the current one (0 for a missing key) if `done` is false. */
-export interface MapResult {
-  readonly done: boolean
-  readonly version: number
-}
 
 export interface MapOutput {
   changed(ticket: number, result: MapResult): void

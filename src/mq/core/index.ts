@@ -15,7 +15,6 @@ export type { Channel } from './channel/channel.ts'
 export { AmqpConnection } from './connection/amqp-connection.ts'
 export type { ClientLink, Peer } from './connection/client-link.ts'
 export { writeConnectionClose, writeConnectionStart } from './connection/control-frames.ts'
-export { FREQUENT_HEARTBEATS } from './connection/server-properties.ts'
 export { MQ_ERRORS, type MqErrorCode, mqError, type ReplyErrorCode } from './errors.ts'
 export { exchangeTypeOf } from './exchange-types/index.ts'
 export { LeaderLease } from './leader-lease.ts'
@@ -38,6 +37,7 @@ export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
 export type { Changed } from './topology/topology-changes.ts'
 export { VirtualHost } from './topology/virtual-host.ts'
 export { compilePattern, User, type UserDefinition, type UserOverview } from './users.ts'
+export { FREQUENT_HEARTBEATS } from './wire/extensions.ts'
 export {
   EMPTY_TABLE,
   type FieldTable,

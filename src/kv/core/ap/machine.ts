@@ -4,9 +4,9 @@ import type {
   SnapshotCursor,
   SnapshotLoader,
 } from '../../../consensus/index.ts'
+import { compareKeys } from '../compare-keys.ts'
 import type { ApType } from '../data-limits.ts'
 import { type DataRecord, type KeyRange, type Page, pageOf } from '../page.ts'
-import { compareKeys } from '../sorted-list.ts'
 import { type ApMerge, type ApUpdate, readApCommands } from './commands.ts'
 import { type ApEntry, isTombstone, winnerOf } from './entry.ts'
 import { apLoader, apSnapshot } from './snapshot.ts'

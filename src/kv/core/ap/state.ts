@@ -1,6 +1,7 @@
+import { compareKeys } from '../compare-keys.ts'
 import type { ApType } from '../data-limits.ts'
 import { hashOf } from '../fields.ts'
-import { compareKeys, SortedList } from '../sorted-list.ts'
+import { SortedList } from '../sorted-list.ts'
 import { type ApEntry, entryBytes, isTombstone } from './entry.ts'
 import { type Dot, EMPTY_VECTOR, sequenceIn, type VersionVector } from './version-vector.ts'
 

@@ -1,11 +1,4 @@
-/**
- * The guarantee of a read of a CP data set.
- * - `linearizable`: includes every write that was acknowledged before the read began.
- * - `sequential`: no older than anything that this client has read or written.
- * - `{ maxStalenessMs }`: includes every write that was acknowledged more than this long ago.
- * - `local`: the server's current state, however old.
- */
-export type ReadLevel = 'linearizable' | 'sequential' | 'local' | { readonly maxStalenessMs: number }
+import type { ReadLevel } from '../read-level.ts'
 
 /** Age of the last read barrier at which a bounded-staleness read starts another in the background, in ms. */
 const REFRESH_MS = 250

@@ -5,9 +5,9 @@ import type {
   SnapshotLoader,
 } from '../../../consensus/index.ts'
 import { readCommands } from '../command-entry.ts'
+import { compareKeys } from '../compare-keys.ts'
 import { DATA_KINDS, type DataKind, TTL_MS_MAX } from '../data-limits.ts'
 import { type KeyRange, type Page, pageOf } from '../page.ts'
-import { compareKeys } from '../sorted-list.ts'
 import {
   type CpCommand,
   cpCommandCodec,

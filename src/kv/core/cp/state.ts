@@ -1,7 +1,8 @@
+import { compareKeys } from '../compare-keys.ts'
 import type { DataKind } from '../data-limits.ts'
 import { hashOf } from '../fields.ts'
 import type { DataRecord } from '../page.ts'
-import { compareKeys, SortedList } from '../sorted-list.ts'
+import { SortedList } from '../sorted-list.ts'
 
 /** A named data set. An AP data set has no records here: only its name is reserved. */
 export interface CpSet {

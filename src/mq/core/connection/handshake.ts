@@ -3,6 +3,7 @@ import { mqError } from '../errors.ts'
 import { settingOf } from '../limit-settings.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
 import type { Login, User } from '../users.ts'
+import { FREQUENT_HEARTBEAT_MS, FREQUENT_HEARTBEATS } from '../wire/extensions.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, FRAME_HEAD_BYTES, PROTOCOL_HEADER } from '../wire/frame.ts'
 import { writeMethod } from '../wire/method-codec.ts'
@@ -10,7 +11,6 @@ import type { AnyMethod, MethodFields, MethodName } from '../wire/methods.ts'
 import { authenticate } from './authentication.ts'
 import type { ClientLink } from './client-link.ts'
 import { writeConnectionStart } from './control-frames.ts'
-import { FREQUENT_HEARTBEAT_MS, FREQUENT_HEARTBEATS } from './server-properties.ts'
 
 /** Smallest `frame_max` that RabbitMQ 4.2 accepts; the specification allows 4096. */
 const RABBITMQ_FRAME_BYTES_MIN = 8192
