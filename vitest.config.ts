@@ -13,7 +13,8 @@ export const conditions: string[] = ['fenbu-src', 'node', 'default']
  * Areas whose test files each get a process of their own. The files of all other areas share processes and loaded modules,
  * because loading takes longer than most of their tests; `test/setup.ts` and `test/isolation.test.ts` guard that.
  */
-const ISOLATED = 'async-context|bench|by-hand|docs|lab|mutants|packaging|pages|production|shop'
+const ISOLATED = 'bench|by-hand|docs|lab|mutants|packaging|pages|production|shop'
+const ASYNC_CONTEXT = 'test/platform/async-context/**/*.test.ts'
 
 /** Also isolated: fake timers would capture the recurring timers that earlier files have left in a shared process. */
 const FAKE_TIMERS = globSync(
@@ -35,10 +36,10 @@ const IN_PROCESS = [
 ]
 
 /** Run after all others: they create network interfaces, which makes Chromium abort its page loads. */
-const NETWORK_NAMESPACES = 'test/cluster/cluster.deep.test.ts'
+const NETWORK_NAMESPACES = 'test/server/cluster/cluster.deep.test.ts'
 
 /** Their tests mostly wait, so more of them run at once. A process fixes its concurrency when it runs its first file. */
-const CONDITIONS = 'test/engines/conditions/conditions.*.test.ts'
+const CONDITIONS = 'test/platform/engines/conditions/conditions.*.test.ts'
 
 /** Only a test that hangs takes this long, also on a busy machine. */
 const TIMEOUT_MS = 240_000
@@ -67,7 +68,7 @@ export default defineConfig({
           name: 'shared',
           include: [
             `test/!(${ISOLATED})/**/*.test.ts`,
-            ...[NETWORK_NAMESPACES, CONDITIONS, ...FAKE_TIMERS].map((path) => `!${path}`),
+            ...[NETWORK_NAMESPACES, CONDITIONS, ASYNC_CONTEXT, ...FAKE_TIMERS].map((path) => `!${path}`),
           ],
           isolate: false,
         },
@@ -76,7 +77,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'isolated',
-          include: ['test/*.test.ts', `test/@(${ISOLATED})/**/*.test.ts`, ...FAKE_TIMERS],
+          include: ['test/*.test.ts', `test/@(${ISOLATED})/**/*.test.ts`, ASYNC_CONTEXT, ...FAKE_TIMERS],
         },
       },
       {

@@ -1,13 +1,13 @@
 // node scripts/bundle.js [PACKAGE]: writes the generated files that only the packed package has; `postpack` removes them.
-// - dist/bundles: a server and its threads, which start faster as bundles (src/installation/main-module.ts), and the code
-//   of the threads as strings, for applications that are bundled themselves (src/installation/thread-code.ts).
+// - dist/bundles: a server and its threads, which start faster as bundles (src/platform/installation/main-module.ts), and the code
+//   of the threads as strings, for applications that are bundled themselves (src/platform/installation/thread-code.ts).
 // - dist/bundles/lab.js: the lab's protocol code, so that the package needs none of the simulator's modules.
 // - dist/cjs: the entry points as CommonJS, for Jest. Node itself loads the ES modules for `require` too.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 
-const DISK_THREAD = 'host/disk/disk-thread-main'
+const DISK_THREAD = 'platform/host/disk/disk-thread-main'
 const SERVER_THREAD = 'server/embedded-server-main'
 
 const root = resolve(process.argv[2] ?? '.')

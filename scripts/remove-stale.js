@@ -14,7 +14,7 @@ const stale = readdirSync(dist, { recursive: true, withFileTypes: true })
 for (const path of stale) rmSync(join(dist, path))
 
 // Vitest resolves `#thread-code` to this file in a linked clone. Only the packed package has code in it (`bundle.js`).
-if (existsSync(join(dist, 'installation'))) {
+if (existsSync(join(dist, 'platform/installation'))) {
   mkdirSync(join(dist, 'bundles'), { recursive: true })
   writeFileSync(join(dist, THREAD_CODE), 'exports.THREAD_CODE = {}\n')
 }

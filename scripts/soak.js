@@ -7,19 +7,19 @@ import { parseArgs } from 'node:util'
 const SOAKS = {
   cluster: {
     about: 'clusters of three and five lose no data under kills, pauses, partitions and full disks',
-    files: ['test/cluster/cluster.crash.test.ts', 'test/cluster/cluster.deep.test.ts'],
+    files: ['test/server/cluster/cluster.crash.test.ts', 'test/server/cluster/cluster.deep.test.ts'],
     minutes: 30,
     share: 1 / 2,
   },
   steady: {
     about: 'the leader stays stable under full load and repeated 200 ms stalls',
-    files: ['test/cluster/stalls.deep.test.ts'],
+    files: ['test/server/cluster/stalls.deep.test.ts'],
     minutes: 10,
     share: 1,
   },
   broker: {
     about: 'a broker killed 300 times under load loses no confirmed message',
-    files: ['test/mq/server.crash.test.ts'],
+    files: ['test/server/broker/server.crash.test.ts'],
     effort: 50,
   },
   ids: {

@@ -10,5 +10,5 @@ export {
   type HealthOptions,
   type ShutdownOptions,
 } from './app/index.ts'
-export { FenbuError, isFenbuError, type Outcome } from './base/index.ts'
-export { type Logger, type LogRecord, useLogger } from './telemetry/index.ts'
+export { FenbuError, isFenbuError, type Outcome } from './platform/base/index.ts'
+export { type Logger, type LogRecord, useLogger } from './platform/telemetry/index.ts'

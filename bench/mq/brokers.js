@@ -31,7 +31,7 @@ export async function startFenbu() {
 
 /** Three members, started by `fenbu server` with its defaults. */
 export async function startFenbuCluster(dist = publish()) {
-  const { askServer } = await import('../../dist/cluster/peers/index.js')
+  const { askServer } = await import('../../dist/server/cluster/peers/index.js')
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-bench-'))
   const ports = [await freePort(), await freePort(), await freePort()]
   const addresses = ports.map((port) => `127.0.0.1:${port}`)

@@ -34,6 +34,12 @@ const EXPLORATIONS = {
   },
 }
 
+/** The directory that groups a module with others. The rest of `server` is an area of its own. */
+const GROUP =
+  /^(?:platform|protocols|tools)\/|^server\/(?=(?:admin|broker|cluster|coordination|data-sets|storage)\/)/
+/** A server and its protocol are tested together with their client. */
+const AREA_OF_CLIENT = { amqp: 'mq', broker: 'mq', zookeeper: 'coordination', 'data-sets': 'kv' }
+
 export const KINDS = ['tests', 'engines', 'simulations', 'mutants']
 
 /** All parts, ordered by area. */
@@ -74,9 +80,13 @@ function partsOf(area, files, mutantIds) {
   ].filter(({ items }) => items.length > 0)
 }
 
-/** The first name below `src` or `test`; for any other path, its top-level directory. */
+/** The module of a path below `src` or `test`; for any other path, its top-level directory. */
 function areaOf(path) {
-  return path.replace(/^(src|test)\//, '').split(/[/.]/)[0]
+  const [name] = path
+    .replace(/^(src|test)\//, '')
+    .replace(GROUP, '')
+    .split(/[/.]/)
+  return AREA_OF_CLIENT[name] ?? name
 }
 
 /** Bundles the list first, because Node 20 cannot import TypeScript. */

@@ -73,7 +73,7 @@ function keepPublicApi(project) {
     const deprecated = deprecatedNames(directory)
     for (const child of [...(module.children ?? [])])
       if (deprecated.has(child.name)) project.removeReflection(child)
-    module.name = directory.replace('src', 'fenbu')
+    module.name = directory.replace('server/storage', 'storage').replace('src', 'fenbu')
   }
   for (const reflection of Object.values(project.reflections))
     if (project.reflections[reflection.id] && reflection.isDeprecated()) project.removeReflection(reflection)

@@ -1,4 +1,4 @@
-import { VERBS } from '../../dist/cli/verbs.js'
+import { VERBS } from '../../dist/tools/cli/verbs.js'
 import { GENERATED } from './markdown.js'
 
 /** The command-line reference: the `--help` of every command. */

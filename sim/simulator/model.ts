@@ -1,4 +1,4 @@
-import type { Outcome } from '../../src/base/index.ts'
+import type { Outcome } from '../../src/platform/base/index.ts'
 import type { RandomSource } from './random.ts'
 import type { Profile } from './run/profile.ts'
 

@@ -7,7 +7,7 @@ import {
   fileError,
   type OpenFile,
   type Random,
-} from '../../src/base/index.ts'
+} from '../../src/platform/base/index.ts'
 import { cleanPath, splitPath } from './path.ts'
 import { below } from './random.ts'
 import { type LossCounts, SECTOR_BYTES, VirtualFile } from './virtual-file.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/index.ts'
+import type { Random } from '../../src/platform/base/index.ts'
 
 /** The part of `Random` that generates numbers. */
 export type RandomSource = Pick<Random, 'uint32'>

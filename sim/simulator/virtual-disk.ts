@@ -1,4 +1,4 @@
-import { assert, type Files, type Random } from '../../src/base/index.ts'
+import { assert, type Files, type Random } from '../../src/platform/base/index.ts'
 import { type DiskAccess, type DiskFault, type DiskOperation, MountedFiles } from './mounted-files.ts'
 import { cleanPath, splitPath } from './path.ts'
 import { below, between } from './random.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/index.ts'
+import type { Random } from '../../src/platform/base/index.ts'
 import { below, chance, pick } from './random.ts'
 
 /** The unit that a disk writes atomically. */

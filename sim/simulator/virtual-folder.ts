@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/index.ts'
+import type { Random } from '../../src/platform/base/index.ts'
 import { chance } from './random.ts'
 import type { VirtualFile } from './virtual-file.ts'
 

@@ -1,4 +1,4 @@
-import type { ByteStream, Random } from '../../src/base/index.ts'
+import type { ByteStream, Random } from '../../src/platform/base/index.ts'
 import { below, between, chance } from './random.ts'
 import { type PipeOptions, type PipeWatcher, VirtualPipe } from './virtual-pipe.ts'
 import { VirtualStream } from './virtual-stream.ts'

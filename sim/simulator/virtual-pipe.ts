@@ -1,4 +1,4 @@
-import { assert, type Random, type Timer } from '../../src/base/index.ts'
+import { assert, type Random, type Timer } from '../../src/platform/base/index.ts'
 import { later } from './later.ts'
 import { below, between, chance } from './random.ts'
 import type { VirtualTime } from './virtual-time.ts'

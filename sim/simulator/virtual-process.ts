@@ -1,4 +1,4 @@
-import type { Random, Timer, World } from '../../src/base/index.ts'
+import type { Random, Timer, World } from '../../src/platform/base/index.ts'
 import type { VirtualDisk } from './virtual-disk.ts'
 import type { VirtualTime } from './virtual-time.ts'
 

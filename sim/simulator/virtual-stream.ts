@@ -1,4 +1,4 @@
-import type { ByteStream, StreamEvent } from '../../src/base/index.ts'
+import type { ByteStream, StreamEvent } from '../../src/platform/base/index.ts'
 import { later } from './later.ts'
 import type { PipeReader, VirtualPipe } from './virtual-pipe.ts'
 

@@ -1,4 +1,4 @@
-import { assert, type Clock, type Timer, type Timers } from '../../src/base/index.ts'
+import { assert, type Clock, type Timer, type Timers } from '../../src/platform/base/index.ts'
 import { EventQueue } from './event-queue.ts'
 
 /**

@@ -1,5 +1,3 @@
-import { isFenbuError, withoutCredentials } from '../base/index.ts'
-import { openCoordinationEngine, openMqEngine, sharedRedisTls, type TlsOptions } from '../engines/index.ts'
 import {
   connect as connectLocks,
   type FencedLease,
@@ -8,9 +6,16 @@ import {
   type LocksTarget,
 } from '../lock/index.ts'
 import type { MqClientOptions } from '../mq/client/index.ts'
+import { isFenbuError, withoutCredentials } from '../platform/base/index.ts'
+import {
+  openCoordinationEngine,
+  openMqEngine,
+  sharedRedisTls,
+  type TlsOptions,
+} from '../platform/engines/index.ts'
+import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
 import { cacheTimeoutName } from '../registry/internal.ts'
-import { useLogger } from '../telemetry/index.ts'
 import type { App } from './app.ts'
 import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'

@@ -1,12 +1,13 @@
-import { checkFunction, checkKnownOptions } from '../base/index.ts'
 import type { CoordinationClient } from '../coordination/client/index.ts'
-import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../engines/index.ts'
 import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
-import { checkClientTls, checkServerTls, formatAddress } from '../host/index.ts'
 import { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks, LocksTarget } from '../lock/index.ts'
 import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
+import { checkFunction, checkKnownOptions } from '../platform/base/index.ts'
+import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../platform/engines/index.ts'
+import { checkClientTls, checkServerTls, formatAddress } from '../platform/host/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import {
   createRpcClient,
@@ -17,7 +18,6 @@ import {
   type RpcServer,
 } from '../rpc/index.ts'
 import { runningCall, withCertificates } from '../rpc/internal.ts'
-import { warn } from '../telemetry/index.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { App, AppCertificates } from './app.ts'
 import { closeAll } from './close-all.ts'

@@ -1,6 +1,6 @@
-import { normalizeUrl, shown, withoutCredentials } from '../base/index.ts'
-import { engineError, type TlsOptions } from '../engines/index.ts'
 import { connectDataSets, type DataSets } from '../kv/internal.ts'
+import { normalizeUrl, shown, withoutCredentials } from '../platform/base/index.ts'
+import { engineError, type TlsOptions } from '../platform/engines/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 
 const HAS_DATA_SETS = /^(?:fenbu|embedded|etcd):/i

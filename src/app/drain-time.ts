@@ -1,5 +1,5 @@
-import { TIMER_MS_MAX, wholeNumberOption, withTimeout } from '../base/index.ts'
-import { nodeClock, nodeTimers } from '../host/index.ts'
+import { TIMER_MS_MAX, wholeNumberOption, withTimeout } from '../platform/base/index.ts'
+import { nodeClock, nodeTimers } from '../platform/host/index.ts'
 
 /** Options of `app.drain` and `app.close`. */
 export interface ShutdownOptions {

@@ -1,4 +1,4 @@
-import { isLogging, log } from '../telemetry/index.ts'
+import { isLogging, log } from '../platform/telemetry/index.ts'
 
 /** The servers that run inside the application's process: one for each distinct `embedded:` URL. */
 export class EmbeddedServers {

@@ -1,7 +1,7 @@
 // Decides which connections get the options `tls` and `registry.tls` of an application.
-import { withoutCredentials } from '../base/index.ts'
-import { isSecureRedis, type TlsOptions } from '../engines/index.ts'
-import { warn } from '../telemetry/index.ts'
+import { withoutCredentials } from '../platform/base/index.ts'
+import { isSecureRedis, type TlsOptions } from '../platform/engines/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import type { ResolvedConnectOptions, StoreTls } from './options.ts'
 import type { ResolvedTargets } from './targets.ts'
 

@@ -1,5 +1,5 @@
-import { normalizeUrl, optionError } from '../base/index.ts'
-import { canServeAs, schemeOf } from '../engines/index.ts'
+import { normalizeUrl, optionError } from '../platform/base/index.ts'
+import { canServeAs, schemeOf } from '../platform/engines/index.ts'
 import type { ConnectTargets } from './targets.ts'
 
 /** The capabilities that `FENBU_URL` serves directly. The others default to the engine of one of these. */

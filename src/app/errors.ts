@@ -1,4 +1,4 @@
-import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../base/index.ts'
+import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../platform/base/index.ts'
 
 export type AppErrorCode = 'APP_ENGINE_UNREACHABLE' | 'APP_NOT_CONNECTED' | 'APP_CLOSED'
 

@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption } from '../base/index.ts'
+import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import type { AppStatus } from './status.ts'
 
 const ENGINES = ['coordination', 'registry', 'mq'] as const

@@ -1,3 +1,5 @@
+import type { LimitStoreOptions, RuleSource } from '../governance/index.ts'
+import type { MqClientOptions } from '../mq/client/index.ts'
 import {
   booleanOption,
   checkKnownOptions,
@@ -5,13 +7,11 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../base/index.ts'
-import type { TlsOptions } from '../engines/index.ts'
-import type { LimitStoreOptions, RuleSource } from '../governance/index.ts'
-import type { MqClientOptions } from '../mq/client/index.ts'
+} from '../platform/base/index.ts'
+import type { TlsOptions } from '../platform/engines/index.ts'
+import type { Logger } from '../platform/telemetry/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'
-import type { Logger } from '../telemetry/index.ts'
 import { drainTimeOption } from './drain-time.ts'
 import type { AppTransactionsOptions } from './transactions.ts'
 

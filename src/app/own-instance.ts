@@ -1,5 +1,5 @@
-import { withTimeout } from '../base/index.ts'
-import { nodeTimers } from '../host/index.ts'
+import { withTimeout } from '../platform/base/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import type { Instance, InstanceList, Registry } from '../registry/index.ts'
 
 /** The registration is already confirmed, so its notification normally follows within milliseconds. */

@@ -1,5 +1,5 @@
-import { normalizeUrl } from '../base/index.ts'
-import { canServeAs, schemeOf } from '../engines/index.ts'
+import { normalizeUrl } from '../platform/base/index.ts'
+import { canServeAs, schemeOf } from '../platform/engines/index.ts'
 
 /** The engines of the capabilities that an application gets from its registry, unless it names others. */
 export interface RegistryTargets {

@@ -1,5 +1,5 @@
-import { checkRecord, normalizeUrl } from '../base/index.ts'
-import { sharedRedisTls } from '../engines/index.ts'
+import { checkRecord, normalizeUrl } from '../platform/base/index.ts'
+import { sharedRedisTls } from '../platform/engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'

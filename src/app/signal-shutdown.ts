@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import { runDetached } from '../async-context/index.ts'
+import { runDetached } from '../platform/async-context/index.ts'
 import {
   checkFunction,
   checkKnownOptions,
@@ -10,8 +10,8 @@ import {
   textsOption,
   wholeNumberOption,
   withTimeout,
-} from '../base/index.ts'
-import { nodeTimers } from '../host/index.ts'
+} from '../platform/base/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import { closeAll } from './close-all.ts'
 
 export interface CloseOnSignalOptions {

@@ -1,6 +1,6 @@
-import { checkKnownOptions, invalidOption, normalizeUrl, optionError } from '../base/index.ts'
-import { canServeAs, schemeOf } from '../engines/index.ts'
 import type { FencedLease, Lease, LeaseOf, LocksTarget } from '../lock/index.ts'
+import { checkKnownOptions, invalidOption, normalizeUrl, optionError } from '../platform/base/index.ts'
+import { canServeAs, schemeOf } from '../platform/engines/index.ts'
 import { registryUrls } from '../registry/internal.ts'
 import type { SessionsTarget } from '../session/index.ts'
 import { dataSetsTarget } from './data-sets.ts'

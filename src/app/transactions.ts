@@ -1,5 +1,5 @@
-import { invalidOption } from '../base/index.ts'
 import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 import type { Transactions, TransactionsOptions } from '../transaction/index.ts'
 import { appError } from './errors.ts'
 

@@ -1,5 +1,5 @@
-import { isFenbuError } from '../base/index.ts'
-import { causesOf } from '../host/index.ts'
+import { isFenbuError } from '../platform/base/index.ts'
+import { causesOf } from '../platform/host/index.ts'
 
 /** Describes a failure to connect: the error, its root cause, and advice if no fenbu server is listening. */
 export function whyUnreachable(url: string, failure: unknown): string {

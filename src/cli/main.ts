@@ -1,9 +1,6 @@
 #!/usr/bin/env node
 import { constants } from 'node:os'
-import { escapeControls } from './escape.ts'
-import { EXIT } from './exit.ts'
-import { outputError, printMessage } from './output.ts'
-import { run } from './run.ts'
+import { EXIT, escapeControls, outputError, printMessage, run } from '../tools/cli/index.ts'
 
 // The kernel applies no default action to process 1 of a container, so a command without a handler would not end.
 if (process.pid === 1)

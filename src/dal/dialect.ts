@@ -8,7 +8,7 @@ import type {
   Kysely,
   QueryCompiler,
 } from 'kysely'
-import { checkKnownOptions, invalidOption } from '../base/index.ts'
+import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import { DATABASE_GROUP } from '../transaction/internal.ts'
 import { rulesOf } from './core/index.ts'
 import { KYSELY_ENGINES } from './engines/kysely-engines.ts'

@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export { DAL_ERRORS, type DalErrorCode, type IntervalUnit, type ShardFunction } from './core/index.ts'
 export { type DalDialect, dialect, preview, sharded } from './dialect.ts'
 export type { ColumnType } from './engines/values.ts'

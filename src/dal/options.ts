@@ -6,7 +6,7 @@ import {
   urlOption,
   wholeNumberOption,
   withoutCredentials,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
 import type { BaseEngine, Engine, Engines } from './engines/engine.ts'
 import type { Decode } from './engines/raw-result.ts'
 import { type ColumnType, decoderOf } from './engines/values.ts'

@@ -6,7 +6,7 @@ import {
   FenbuError,
   invalidOption,
   recogniseAcrossCopies,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
 
 export type DubboErrorCode =
   | 'DUBBO_JAVA_EXCEPTION'

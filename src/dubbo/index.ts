@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export { createDubboClient, type DubboClientOptions } from './consumer/dubbo-client.ts'
 export { type DubboRegistryOptions, openDubboRegistry } from './discovery/dubbo-registry.ts'
 export { DUBBO_ERRORS, type DubboErrorCode, JavaException, type JavaExceptionDetails } from './errors.ts'

@@ -1,7 +1,7 @@
 // A Dubbo provider with a token publishes it in the registry, and refuses calls that do not send it back. That keeps out
 // consumers that bypass the registry.
 import { createHash, randomUUID, timingSafeEqual } from 'node:crypto'
-import { invalidOption } from '../base/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 import { rpcError } from '../rpc/core/index.ts'
 
 /** The name of the URL parameter and of the attachment. */

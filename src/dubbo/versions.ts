@@ -1,4 +1,4 @@
-import { invalidOption } from '../base/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 
 /** Dubbo's own spelling of "no version". */
 export const NO_VERSION = '0.0.0'

@@ -35,7 +35,7 @@ async function lockFile(file: string): Promise<() => Promise<void>> {
   await mkdir(folder).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code !== 'EEXIST') throw idError('ID_SOURCE_FAILED', `${folder} cannot be written`, { cause })
   })
-  const { nodeFiles } = await import('../host/disk/index.ts')
+  const { nodeFiles } = await import('../platform/host/disk/index.ts')
   const files = nodeFiles(folder, { durable: false })
   try {
     const lock = await files.lock('')

@@ -1,7 +1,7 @@
 import { ObjectIds, UuidV7, uuidV4 as uuidV4Of } from './core/index.ts'
 import { randomWords } from './random-words.ts'
 
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export {
   ID_ERRORS,
   type IdErrorCode,

@@ -4,7 +4,7 @@ import {
   invalidOption,
   oneOfOption,
   wholeNumberOption,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
 import {
   bitsOf,
   ID_FORMATS,

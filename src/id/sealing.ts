@@ -1,5 +1,5 @@
 import { hkdfSync } from 'node:crypto'
-import { invalidOption } from '../base/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 import { type IdFormat, SEAL_KEYS_MAX, Seal, type SealKey } from './core/index.ts'
 
 const SECRET_BYTES_MIN = 16

@@ -1,6 +1,6 @@
-import { abortableWait, BackgroundTask, shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
-import { TaskLog } from '../telemetry/index.ts'
+import { abortableWait, BackgroundTask, shownError } from '../platform/base/index.ts'
+import { TaskLog } from '../platform/telemetry/index.ts'
 import { type IdFormat, type IdRange, idError, Segment, type SegmentOptions } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import { uint64Of } from './numbered.ts'

@@ -1,5 +1,5 @@
-import { BackgroundTask, isFenbuError, shownError, sleep } from '../base/index.ts'
-import { TaskLog } from '../telemetry/index.ts'
+import { BackgroundTask, isFenbuError, shownError, sleep } from '../platform/base/index.ts'
+import { TaskLog } from '../platform/telemetry/index.ts'
 import {
   type IdErrorCode,
   type IdFormat,

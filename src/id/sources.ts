@@ -1,3 +1,4 @@
+import { connect as connectLocks, type Locks, type LocksOptions, type LocksTarget } from '../lock/index.ts'
 import {
   type AsyncClosable,
   booleanOption,
@@ -5,8 +6,7 @@ import {
   invalidOption,
   stringOption,
   wholeNumberOption,
-} from '../base/index.ts'
-import { connect as connectLocks, type Locks, type LocksOptions, type LocksTarget } from '../lock/index.ts'
+} from '../platform/base/index.ts'
 import { type IdForm, type IdForms, idError, type SnowflakeLayout } from './core/index.ts'
 import { type FixedWorkerOptions, fixedWorkers } from './fixed-worker.ts'
 import type { Ids, NamedIdsStatus, ReadyIds } from './ids.ts'

@@ -1,5 +1,5 @@
-import { shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
+import { shownError } from '../platform/base/index.ts'
 import { type IdFormat, idError } from './core/index.ts'
 import type { Ids, TakeOptions } from './ids.ts'
 import { uint64Of } from './numbered.ts'

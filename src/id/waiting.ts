@@ -7,8 +7,8 @@ import {
   TIMER_MS_MAX,
   type Timers,
   wholeNumberOption,
-} from '../base/index.ts'
-import { keepAlive, nodeClock, nodeUnrefTimers } from '../engines/index.ts'
+} from '../platform/base/index.ts'
+import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/engines/index.ts'
 import { idError } from './core/index.ts'
 import type { TakeOptions } from './ids.ts'
 

@@ -1,3 +1,3 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export * from './client/index.ts'
 export * from './internal.ts'

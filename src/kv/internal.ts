@@ -1,5 +1,5 @@
 // The data sets alone, for modules that `import 'fenbu'` loads. Their network clients load on the first call.
-export type { ApType, ReadLevel } from './core/index.ts'
+export type { ApType, ReadLevel } from '../protocols/data-sets/index.ts'
 export type {
   ApCounter,
   ApDataSet,

@@ -1,4 +1,4 @@
-import { type PrefacedProtocol, prefacedProtocol } from '../host/index.ts'
+import { type PrefacedProtocol, prefacedProtocol } from '../platform/host/index.ts'
 
 /** The protocol between clients and servers of the map. Its frames are in `core/client-frames.ts`. */
 export const mapProtocol: PrefacedProtocol = prefacedProtocol(

@@ -1,4 +1,4 @@
-import { invalidOption, normalizeUrl } from '../base/index.ts'
+import { invalidOption, normalizeUrl } from '../platform/base/index.ts'
 import {
   checkRedisClient,
   engineError,
@@ -8,7 +8,7 @@ import {
   type Scheme,
   schemeOf,
   type TlsOptions,
-} from '../engines/index.ts'
+} from '../platform/engines/index.ts'
 import { EtcdLocks } from './engines/etcd/etcd-locks.ts'
 import { PostgresLocks } from './engines/postgres/postgres-locks.ts'
 import { RedisLocks } from './engines/redis/redis-locks.ts'

@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export { connect, type LeaseOf, type LocksTarget } from './connect.ts'
 export {
   type FencingToken,

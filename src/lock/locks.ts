@@ -1,4 +1,4 @@
-import type { AsyncClosable } from '../base/index.ts'
+import type { AsyncClosable } from '../platform/base/index.ts'
 import type { SharedCounter } from './core/index.ts'
 import type { Lease } from './lease.ts'
 import type { LockOptions } from './options.ts'

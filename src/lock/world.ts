@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
-import type { Clock, TaskWorld, Timers } from '../base/index.ts'
-import { keepAlive, nodeClock, nodeUnrefTimers } from '../engines/index.ts'
+import type { Clock, TaskWorld, Timers } from '../platform/base/index.ts'
+import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/engines/index.ts'
 import type { Moment } from './core/index.ts'
 
 /** Clock, timers and randomness of the locks. Tests inject their own. */

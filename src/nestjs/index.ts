@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export { Consume, Provide, Subscribe } from './decorators.ts'
 export { FenbuHealthIndicator, type FenbuHealthResult } from './health-indicator.ts'
 export {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DiscoveryService } from '@nestjs/core'
-import { warn } from '../telemetry/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 
 /** A provider or controller, as `DiscoveryService` lists it. */
 export type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]

@@ -1,5 +1,5 @@
 import { Logger as NestLogger } from '@nestjs/common'
-import type { Logger } from '../telemetry/index.ts'
+import type { Logger } from '../platform/telemetry/index.ts'
 
 /** An error as a log record describes it. */
 interface LoggedError {

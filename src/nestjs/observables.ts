@@ -1,7 +1,7 @@
 import { isPromise } from 'node:util/types'
-import { abortableWait, onAbort } from '../base/index.ts'
+import { abortableWait, onAbort } from '../platform/base/index.ts'
+import { isObservable, type Observable } from '../platform/telemetry/index.ts'
 import { rpcError } from '../rpc/internal.ts'
-import { isObservable, type Observable } from '../telemetry/index.ts'
 
 /** Number of values of a streamed Observable that may wait for the caller. An Observable cannot be paused. */
 const WAITING_VALUES_MAX = 10_000

@@ -1,6 +1,6 @@
 import { UseGuards } from '@nestjs/common'
 import { type ApplicationConfig, Reflector } from '@nestjs/core'
-import { warn } from '../telemetry/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import { declarationsOf, methodsOf } from './decorators.ts'
 
 /**

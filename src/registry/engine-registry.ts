@@ -1,5 +1,5 @@
-import { checkWaitOptions, TIMER_MS_MAX, type Timer } from '../base/index.ts'
-import { nodeTimers, reasonOf, tlsFaultOf } from '../engines/index.ts'
+import { checkWaitOptions, TIMER_MS_MAX, type Timer } from '../platform/base/index.ts'
+import { nodeTimers, reasonOf, tlsFaultOf } from '../platform/engines/index.ts'
 import type { CacheFile } from './cache-file.ts'
 import type { Instance, InstanceDescription } from './core/index.ts'
 import { registryError } from './errors.ts'

@@ -1,4 +1,4 @@
-import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../base/index.ts'
+import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../platform/base/index.ts'
 
 export type RegistryErrorCode =
   | 'REGISTRY_URL_INVALID'

@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export { defaultCacheFolder } from './cache-file.ts'
 export * from './deprecated.ts'
 export { REGISTRY_ERRORS, type RegistryErrorCode } from './errors.ts'

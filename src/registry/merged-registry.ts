@@ -1,4 +1,4 @@
-import { nodeTimers } from '../engines/index.ts'
+import { nodeTimers } from '../platform/engines/index.ts'
 import { allDone } from './all-done.ts'
 import {
   departedIds,

@@ -1,6 +1,11 @@
-import { withoutCredentials } from '../base/index.ts'
-import { completeCoordinationUrl, engineUrl, openCoordinationEngine, schemeOf } from '../engines/index.ts'
-import { isLogging, log } from '../telemetry/index.ts'
+import { withoutCredentials } from '../platform/base/index.ts'
+import {
+  completeCoordinationUrl,
+  engineUrl,
+  openCoordinationEngine,
+  schemeOf,
+} from '../platform/engines/index.ts'
+import { isLogging, log } from '../platform/telemetry/index.ts'
 import { CacheFile, defaultCacheFolder } from './cache-file.ts'
 import type { RegistryDriver } from './driver.ts'
 import { registryError } from './errors.ts'

@@ -4,9 +4,9 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../base/index.ts'
-import { type CoordinationClient, checkClientTls, type TlsOptions } from '../engines/index.ts'
-import { warn } from '../telemetry/index.ts'
+} from '../platform/base/index.ts'
+import { type CoordinationClient, checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import { DEFAULT_ROOT } from './core/index.ts'
 
 export interface RegistryOptions {

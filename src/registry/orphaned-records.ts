@@ -1,4 +1,4 @@
-import type { BackgroundTask } from '../base/index.ts'
+import type { BackgroundTask } from '../platform/base/index.ts'
 import type { OwnRecord } from './driver.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { registryTask } from './registry-task.ts'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { checkKnownOptions, invalidOption } from '../base/index.ts'
+import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import {
   INSTANCE_FIELDS,
   type Instance,

@@ -1,5 +1,5 @@
-import { type BackgroundTask, backoffMs, boundedWait, runWithTimeout, sleep } from '../base/index.ts'
-import { nodeTimers } from '../engines/index.ts'
+import { type BackgroundTask, backoffMs, boundedWait, runWithTimeout, sleep } from '../platform/base/index.ts'
+import { nodeTimers } from '../platform/engines/index.ts'
 import type { Instance, InstanceChange } from './core/index.ts'
 import type { OwnRecord } from './driver.ts'
 import { registryError } from './errors.ts'

@@ -1,4 +1,4 @@
-import { warn } from '../telemetry/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import type { IgnoredReason, IgnoredRecord } from './core/index.ts'
 import type { RegistryDriver } from './driver.ts'
 import type { ResolvedRegistryOptions } from './options.ts'

@@ -1,5 +1,5 @@
-import { BackgroundTask, type TaskReporter, type TaskWorld } from '../base/index.ts'
-import { nodeTaskWorld, nodeTimers } from '../engines/index.ts'
+import { BackgroundTask, type TaskReporter, type TaskWorld } from '../platform/base/index.ts'
+import { nodeTaskWorld, nodeTimers } from '../platform/engines/index.ts'
 
 /** Initial and longest backoff between attempts to reach a registry, in ms. */
 export const BACKOFF_MS = 50

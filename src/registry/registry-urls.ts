@@ -1,4 +1,4 @@
-import { invalidOption, normalizeUrl } from '../base/index.ts'
+import { invalidOption, normalizeUrl } from '../platform/base/index.ts'
 
 /** Registries in one list. A migration needs two. */
 const REGISTRIES_MAX = 8

@@ -1,4 +1,4 @@
-import type { AsyncClosable } from '../base/index.ts'
+import type { AsyncClosable } from '../platform/base/index.ts'
 import type {
   IgnoredReason,
   Instance,

@@ -1,6 +1,12 @@
-import { callListener } from '../async-context/index.ts'
-import { abortingOnReturn, boundedWait, checkFunction, checkWaitOptions, onAbort } from '../base/index.ts'
-import { nodeTimers } from '../engines/index.ts'
+import { callListener } from '../platform/async-context/index.ts'
+import {
+  abortingOnReturn,
+  boundedWait,
+  checkFunction,
+  checkWaitOptions,
+  onAbort,
+} from '../platform/base/index.ts'
+import { nodeTimers } from '../platform/engines/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'
 import { timeoutOption } from './options.ts'

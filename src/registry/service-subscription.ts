@@ -1,5 +1,5 @@
-import type { BackgroundTask } from '../base/index.ts'
-import { reasonOf } from '../engines/index.ts'
+import type { BackgroundTask } from '../platform/base/index.ts'
+import { reasonOf } from '../platform/engines/index.ts'
 import { type Instance, ListGuard, type ListGuardOutput, type ListSource } from './core/index.ts'
 import type { ListReader } from './driver.ts'
 import { registryError } from './errors.ts'

@@ -1,5 +1,5 @@
-import { checkWaitOptions } from '../base/index.ts'
-import { parseHosts } from '../engines/index.ts'
+import { checkWaitOptions } from '../platform/base/index.ts'
+import { parseHosts } from '../platform/engines/index.ts'
 import { byId, type Instance, type InstanceChange, type InstanceDescription, pick } from './core/index.ts'
 import { registryError } from './errors.ts'
 import type { RegistryPart } from './merged-registry.ts'

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { AsyncContext } from '../async-context/index.ts'
+import type { AsyncContext } from '../platform/async-context/index.ts'
 import { type Metadata, rpcError } from './core/index.ts'
 import type { ProviderSpan } from './telemetry/index.ts'
 

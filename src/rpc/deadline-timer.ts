@@ -1,5 +1,5 @@
-import { runDetached } from '../async-context/index.ts'
-import type { Timer } from '../base/index.ts'
+import { runDetached } from '../platform/async-context/index.ts'
+import type { Timer } from '../platform/base/index.ts'
 import { type Deadline, DeadlineWheel, TICK_MS } from './core/index.ts'
 import type { RpcWorld } from './world.ts'
 

@@ -1,4 +1,4 @@
-import { isHttpAnswer } from '../base/index.ts'
+import { isHttpAnswer } from '../platform/base/index.ts'
 import type { RemoteFailure } from './core/index.ts'
 
 /** Returns the wire form of a NestJS `HttpException` with a status below 500, or undefined for any other value. */

@@ -1,4 +1,4 @@
-import type { Connection, ConnectionOptions } from '../host/index.ts'
+import type { Connection, ConnectionOptions } from '../platform/host/index.ts'
 import type { Instance } from '../registry/index.ts'
 
 /**

@@ -1,12 +1,12 @@
-export { FenbuError, isFenbuError, type Outcome } from '../base/index.ts'
-export type { Certificates } from '../host/index.ts'
+export { FenbuError, isFenbuError, type Outcome } from '../platform/base/index.ts'
+export type { Certificates } from '../platform/host/index.ts'
 export {
   type HistogramSample,
   type MetricFamily,
   type MetricSample,
   type MetricSource,
   prometheusText,
-} from '../telemetry/index.ts'
+} from '../platform/telemetry/index.ts'
 export { type CurrentCall, currentCall } from './call-context.ts'
 export {
   CALL_TRACE_CHANNEL,

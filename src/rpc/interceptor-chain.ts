@@ -1,4 +1,4 @@
-import { checkFunction, invalidOption } from '../base/index.ts'
+import { checkFunction, invalidOption } from '../platform/base/index.ts'
 import { ChainOutcome, type Layer, type OutcomeRules } from './chain-outcome.ts'
 import { currentScope, OwnedStream } from './transport/owned-stream.ts'
 

@@ -1,5 +1,5 @@
-import { checkKnownOptions } from '../base/index.ts'
-import { type Certificates, renewedTls, type TlsOptions } from '../host/index.ts'
+import { checkKnownOptions } from '../platform/base/index.ts'
+import { type Certificates, renewedTls, type TlsOptions } from '../platform/host/index.ts'
 
 /** New PEM files for the `tls` of a provider. An omitted one stays. */
 export interface ProviderCertificates extends Certificates {

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../base/index.ts'
+import { isFenbuError } from '../platform/base/index.ts'
 import { DefinedError, declaredOutcome, type RemoteFailure } from './core/index.ts'
 import { httpExceptionFailure } from './http-exception.ts'
 

@@ -1,5 +1,5 @@
-import type { Timers } from '../base/index.ts'
-import { type DialWorld, nodeDialWorld, nodeTimers } from '../host/index.ts'
+import type { Timers } from '../platform/base/index.ts'
+import { type DialWorld, nodeDialWorld, nodeTimers } from '../platform/host/index.ts'
 
 /**
  * The clock, timers, randomness and network of RPC clients and servers, which simulations replace. All call times use

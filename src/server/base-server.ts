@@ -1,6 +1,5 @@
-import { callListener } from '../async-context/index.ts'
-import { abortable, type FenbuError } from '../base/index.ts'
-import type { DiskSpace } from '../coordination/server/index.ts'
+import { callListener } from '../platform/async-context/index.ts'
+import { abortable, type FenbuError } from '../platform/base/index.ts'
 import {
   type Certificates,
   formatAddress,
@@ -14,11 +13,11 @@ import {
   type Service,
   type TlsOptions,
   validityProblem,
-} from '../host/index.ts'
-import type { WriteAheadLog } from '../storage/index.ts'
-import { isLogging, log, warn } from '../telemetry/index.ts'
+} from '../platform/host/index.ts'
+import { isLogging, log, warn } from '../platform/telemetry/index.ts'
 import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
+import type { DiskSpace } from './coordination/index.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import type { FenbuServer, ReloadableServer } from './fenbu-server.ts'
@@ -27,6 +26,7 @@ import { LOG_FOLDER } from './open-log.ts'
 import type { ResolvedServerOptions, ServerOptions } from './options.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
 import { alarmsOf, ServerWatch } from './server-watch.ts'
+import type { WriteAheadLog } from './storage/index.ts'
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
@@ -123,7 +123,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     coordination = {},
     mq = {},
   }: Pick<ServerOptions, 'coordination' | 'mq'>): Promise<void> {
-    const { resolveBrokerOptions } = await import('../mq/server/internal.ts')
+    const { resolveBrokerOptions } = await import('./broker/internal.ts')
     const { users } = resolveBrokerOptions(mq)
 
     this.options = { ...this.options, coordination, mq }

@@ -1,13 +1,13 @@
-import { runDetached } from '../async-context/index.ts'
+import { runDetached } from '../platform/async-context/index.ts'
 import {
   booleanOption,
   checkKnownOptions,
   invalidOption,
   stringOption,
   wholeNumberOption,
-} from '../base/index.ts'
-import { HEARTBEATS_MIN, LOG_DEFAULTS } from '../consensus/index.ts'
-import { type Address, checkServerSecret, formatAddress, parseAddress } from '../host/index.ts'
+} from '../platform/base/index.ts'
+import { type Address, checkServerSecret, formatAddress, parseAddress } from '../platform/host/index.ts'
+import { HEARTBEATS_MIN, LOG_DEFAULTS } from '../protocols/consensus/index.ts'
 
 const CONSENSUS_NAMES = ['raft', 'zab', 'paxos'] as const
 

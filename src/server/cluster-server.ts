@@ -1,8 +1,4 @@
-import { type ManagementRequest, refusedManagementRequest } from '../admin/index.ts'
-import { type FenbuError, isFenbuError, sleep, type World, withTimeout } from '../base/index.ts'
-import { ClusterNode, membersOf } from '../cluster/peers/index.ts'
-import type { LogOptions, Members, NodeId } from '../consensus/index.ts'
-import { CoordinationServer, type EnsembleMember } from '../coordination/server/index.ts'
+import { type FenbuError, isFenbuError, sleep, type World, withTimeout } from '../platform/base/index.ts'
 import {
   Listener,
   nodeClock,
@@ -12,15 +8,18 @@ import {
   purposeProblem,
   type Service,
   type TlsOptions,
-} from '../host/index.ts'
-import { mapService, ReplicatedMap } from '../kv/server/index.ts'
-import { DATA_GROUP, refusingMapService } from '../kv/server/internal.ts'
-import { MQ_STREAM } from '../mq/server/internal.ts'
-import type { WriteAheadLog } from '../storage/index.ts'
+} from '../platform/host/index.ts'
+import type { LogOptions, Members, NodeId } from '../protocols/consensus/index.ts'
+import { type ManagementRequest, refusedManagementRequest } from './admin/index.ts'
 import { BaseServer } from './base-server.ts'
+import { MQ_STREAM } from './broker/internal.ts'
+import { ClusterNode, membersOf } from './cluster/peers/index.ts'
 import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
+import { CoordinationServer, type EnsembleMember } from './coordination/index.ts'
 import { COORDINATION_FOLDER, type DataFolder } from './data-folder.ts'
+import { mapService, ReplicatedMap } from './data-sets/index.ts'
+import { DATA_GROUP, refusingMapService } from './data-sets/internal.ts'
 import { serverError } from './errors.ts'
 import { GroupCatchUp } from './group-catch-up.ts'
 import { groupConsensus } from './group-consensus.ts'
@@ -33,6 +32,7 @@ import type { ResolvedServerOptions } from './options.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
 import { checkImported, definitionsRequest } from './start-definitions.ts'
+import type { WriteAheadLog } from './storage/index.ts'
 import { reportUsers } from './user-report.ts'
 
 const IMPORT_RETRY_MS = 250

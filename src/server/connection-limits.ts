@@ -1,5 +1,5 @@
-import { checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../base/index.ts'
-import { CONNECTION_DEFAULTS, type ConnectionOptions, MemoryBudget } from '../host/index.ts'
+import { checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../platform/base/index.ts'
+import { CONNECTION_DEFAULTS, type ConnectionOptions, MemoryBudget } from '../platform/host/index.ts'
 
 /** Limits for the connections of the main, ZooKeeper and AMQP ports. A peer that exceeds one is disconnected. */
 export interface ConnectionLimits {

@@ -1,14 +1,21 @@
-import type { MessageCodec } from '../cluster/peers/index.ts'
-import type { Entry, LogOptions, Members, NodeId, RecoveredState, ReplicatedLog } from '../consensus/index.ts'
-import { encodeBallots, MultiPaxos, multiPaxosCodec } from '../consensus/multi-paxos/index.ts'
+import type {
+  Entry,
+  LogOptions,
+  Members,
+  NodeId,
+  RecoveredState,
+  ReplicatedLog,
+} from '../protocols/consensus/index.ts'
+import { encodeBallots, MultiPaxos, multiPaxosCodec } from '../protocols/consensus/multi-paxos/index.ts'
 import {
   decodeRaftMessage,
   encodeHardState,
   encodeRaftMessage,
   mayOvertake,
   Raft,
-} from '../consensus/raft/index.ts'
-import { encodeZabEpochs, Zab, zabCodec } from '../consensus/zab/index.ts'
+} from '../protocols/consensus/raft/index.ts'
+import { encodeZabEpochs, Zab, zabCodec } from '../protocols/consensus/zab/index.ts'
+import type { MessageCodec } from './cluster/peers/index.ts'
 import type { ConsensusName } from './cluster-options.ts'
 
 interface LogSetup {

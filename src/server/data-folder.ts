@@ -1,8 +1,8 @@
 import { mkdir, mkdtemp, open, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { type FenbuError, type FolderLock, isFenbuError } from '../base/index.ts'
-import { type NodeFiles, nodeFiles } from '../host/disk/index.ts'
+import { type FenbuError, type FolderLock, isFenbuError } from '../platform/base/index.ts'
+import { type NodeFiles, nodeFiles } from '../platform/host/disk/index.ts'
 import { serverError } from './errors.ts'
 import { type FolderIdentity, openIdentity, refuseForeign } from './identity.ts'
 
@@ -23,7 +23,7 @@ export interface DataFolder extends FolderIdentity {
 /** Creates, locks and identifies a data folder. Without a path it is temporary. */
 export async function openDataFolder(path: string | undefined, isMember = false): Promise<DataFolder> {
   const folder = path === undefined ? await madeTemporary() : resolve(path)
-  let host: typeof import('../host/index.ts') | undefined
+  let host: typeof import('../platform/host/index.ts') | undefined
   // Done first, so that the disk threads start while the folder is created and modules are loaded.
   const files = nodeFiles(folder, {
     durable: path !== undefined,
@@ -41,7 +41,7 @@ export async function openDataFolder(path: string | undefined, isMember = false)
   let lock: FolderLock | undefined
   try {
     // Imported lazily: the parent thread of an embedded server loads this module too, and does not need `host`.
-    host = await import('../host/index.ts')
+    host = await import('../platform/host/index.ts')
     const isMade = path !== undefined && (await makeDataFolder(folder))
     // Checked before anything is written, because the folder may belong to another program.
     await refuseForeign(files, folder)
@@ -61,7 +61,7 @@ async function warnIfOpen(folder: string): Promise<void> {
   const mode = (await stat(folder)).mode & 0o777
   // Windows has access lists instead of modes.
   if ((mode & 0o077) === 0 || process.platform === 'win32') return
-  const { warn } = await import('../telemetry/index.ts')
+  const { warn } = await import('../platform/telemetry/index.ts')
   warn(
     `other users have access to the data directory ${folder} (mode ${mode.toString(8)}); restrict it with chmod 700`,
     { type: 'FenbuServer' },

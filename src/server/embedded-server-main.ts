@@ -1,5 +1,5 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import { FenbuError } from '../base/index.ts'
+import { FenbuError } from '../platform/base/index.ts'
 import type { FromEmbedded, SerializedError } from './embedded-server.ts'
 import type { ServerOptions } from './options.ts'
 import { startServer } from './start-server.ts'

@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads'
-import { callListener } from '../async-context/index.ts'
-import { FenbuError, type Outcome } from '../base/index.ts'
-import { startThread } from '../installation/index.ts'
+import { callListener } from '../platform/async-context/index.ts'
+import { FenbuError, type Outcome } from '../platform/base/index.ts'
+import { startThread } from '../platform/installation/index.ts'
 import { serverError } from './errors.ts'
 import type { ServerOptions } from './options.ts'
 

@@ -1,4 +1,4 @@
-import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../base/index.ts'
+import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../platform/base/index.ts'
 
 export type ServerErrorCode =
   | 'SERVER_DATA_IN_USE'

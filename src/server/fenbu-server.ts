@@ -1,5 +1,5 @@
-import type { FenbuError } from '../base/index.ts'
-import type { Certificates } from '../host/index.ts'
+import type { FenbuError } from '../platform/base/index.ts'
+import type { Certificates } from '../platform/host/index.ts'
 import type { ServerIdentity } from './identity.ts'
 import type { ServerOptions } from './options.ts'
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import { abortable, type FenbuError, sleep, type Timers } from '../base/index.ts'
-import { clusterError, type Replica } from '../cluster/index.ts'
+import { abortable, type FenbuError, sleep, type Timers } from '../platform/base/index.ts'
+import { clusterError, type Replica } from './cluster/index.ts'
 
 /** Delay before a rejected read barrier is retried. */
 const RETRY_MS = 50

@@ -1,7 +1,7 @@
-import type { ReplicaPeers } from '../cluster/index.ts'
-import { type ClusterNode, networkPeers } from '../cluster/peers/index.ts'
-import type { LogOptions, Members, RecoveredState, ReplicatedLog } from '../consensus/index.ts'
-import { nodeRandom } from '../host/index.ts'
+import { nodeRandom } from '../platform/host/index.ts'
+import type { LogOptions, Members, RecoveredState, ReplicatedLog } from '../protocols/consensus/index.ts'
+import type { ReplicaPeers } from './cluster/index.ts'
+import { type ClusterNode, networkPeers } from './cluster/peers/index.ts'
 import type { ConsensusName } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
 

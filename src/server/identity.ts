@@ -1,8 +1,8 @@
 // The identity file of a data folder. It keeps a server from running on the wrong data, or on data that was partly
 // lost.
 import { randomBytes } from 'node:crypto'
-import { type Files, isFenbuError } from '../base/index.ts'
-import { crc32 } from '../bytes/index.ts'
+import { type Files, isFenbuError } from '../platform/base/index.ts'
+import { crc32 } from '../platform/bytes/index.ts'
 import { serverError } from './errors.ts'
 
 /** The identity of a server, generated when its data folder is created and stored in `identity.json`. */

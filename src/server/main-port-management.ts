@@ -1,5 +1,5 @@
-import type { ManagementServerOptions } from '../admin/index.ts'
-import { isLoopback, type ListenerOptions } from '../host/index.ts'
+import { isLoopback, type ListenerOptions } from '../platform/host/index.ts'
+import type { ManagementServerOptions } from './admin/index.ts'
 import type { ResolvedServerOptions } from './options.ts'
 
 const REQUEST_STARTS = ['GET ', 'HEAD ', 'POST ', 'PUT ', 'DELETE ']
@@ -14,7 +14,7 @@ export function mainPortManagement(
 ): Pick<ListenerOptions, 'socketService'> {
   const { host, only } = options
   if (!isLoopback(host) || !only.includes('mq') || wouldBypassCredentials(options)) return {}
-  const load = async () => (await import('../admin/index.ts')).managementSocketServer({ host, answer })
+  const load = async () => (await import('./admin/index.ts')).managementSocketServer({ host, answer })
   let loading: ReturnType<typeof load> | undefined
   return {
     socketService: {

@@ -1,17 +1,23 @@
+import { type FenbuError, Semaphore, type World } from '../platform/base/index.ts'
+import {
+  Listener,
+  type ListenerOptions,
+  peerShareOf,
+  type Service,
+  type TlsOptions,
+} from '../platform/host/index.ts'
 import {
   answerManagementRequest,
   type ManagementRequest,
   type ManagementResponse,
   ManagementServer,
   refusedManagementRequest,
-} from '../admin/index.ts'
-import { type FenbuError, Semaphore, type World } from '../base/index.ts'
-import type { ClusterNode } from '../cluster/peers/index.ts'
-import { Listener, type ListenerOptions, peerShareOf, type Service, type TlsOptions } from '../host/index.ts'
-import { ClusterBroker } from '../mq/server/internal.ts'
-import type { WriteAheadLog } from '../storage/index.ts'
+} from './admin/index.ts'
+import { ClusterBroker } from './broker/internal.ts'
+import type { ClusterNode } from './cluster/peers/index.ts'
 import { MQ_FOLDER } from './data-folder.ts'
 import type { ResolvedServerOptions } from './options.ts'
+import type { WriteAheadLog } from './storage/index.ts'
 
 /** Connections from one address that stay free at the leader for the peer protocol and for tools. */
 const PEER_CONNECTIONS = 32

@@ -1,11 +1,11 @@
-import { shownError } from '../base/index.ts'
-import type { NodeReport } from '../cluster/peers/index.ts'
-import { type Address, HttpListener } from '../host/index.ts'
-import { HUNG_SYNC_MS } from '../storage/internal.ts'
-import { expose, log } from '../telemetry/index.ts'
+import { shownError } from '../platform/base/index.ts'
+import { type Address, HttpListener } from '../platform/host/index.ts'
+import { expose, log } from '../platform/telemetry/index.ts'
+import type { NodeReport } from './cluster/peers/index.ts'
 import { serverMetrics } from './server-metrics.ts'
 import type { ServerState } from './server-state.ts'
 import { alarmsOf } from './server-watch.ts'
+import { HUNG_SYNC_MS } from './storage/internal.ts'
 
 /** Probes and scrapers need few connections, and must not use up the server's file descriptors. */
 const CONNECTIONS_MAX = 256

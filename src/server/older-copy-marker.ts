@@ -1,5 +1,5 @@
-import type { Files } from '../base/index.ts'
-import { clusterError } from '../cluster/index.ts'
+import type { Files } from '../platform/base/index.ts'
+import { clusterError } from './cluster/index.ts'
 
 /**
  * Marks a member's data directory as an older copy. The peers' evidence does not last: every start raises the member's

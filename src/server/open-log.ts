@@ -1,9 +1,9 @@
-import type { World } from '../base/index.ts'
-import { WriteAheadLog } from '../storage/index.ts'
-import { log } from '../telemetry/index.ts'
+import type { World } from '../platform/base/index.ts'
+import { log } from '../platform/telemetry/index.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import type { ResolvedServerOptions } from './options.ts'
+import { WriteAheadLog } from './storage/index.ts'
 
 /** Folder of the log, below the data folder. */
 export const LOG_FOLDER = 'log'

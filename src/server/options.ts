@@ -7,12 +7,17 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../base/index.ts'
-import type { CoordinationServerOptions } from '../coordination/server/index.ts'
-import { type ConnectionOptions, checkServerSecret, checkServerTls, type TlsOptions } from '../host/index.ts'
-import type { MqServerOptions } from '../mq/server/index.ts'
+} from '../platform/base/index.ts'
+import {
+  type ConnectionOptions,
+  checkServerSecret,
+  checkServerTls,
+  type TlsOptions,
+} from '../platform/host/index.ts'
+import type { MqServerOptions } from './broker/index.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { type ConnectionLimits, resolveConnectionLimits } from './connection-limits.ts'
+import type { CoordinationServerOptions } from './coordination/index.ts'
 import { serverError } from './errors.ts'
 
 /** A feature that a server can run. */

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { Files } from '../base/index.ts'
-import { nodeFiles } from '../host/disk/index.ts'
+import type { Files } from '../platform/base/index.ts'
+import { nodeFiles } from '../platform/host/disk/index.ts'
 import { serverError } from './errors.ts'
 
 const NOTE = /^epoch-(\d+)$/

@@ -1,13 +1,13 @@
-import { type FenbuError, isFenbuError, shownError, type World } from '../base/index.ts'
-import type { ClusterNode } from '../cluster/peers/index.ts'
-import type { Members, NodeId } from '../consensus/index.ts'
-import type { Service } from '../host/index.ts'
-import type { CpReplicaSetup, DataServer } from '../kv/server/index.ts'
-import { AP_STREAM, DATA_GROUP, dataService } from '../kv/server/internal.ts'
-import type { WriteAheadLog } from '../storage/index.ts'
-import { LocalLog } from '../storage/internal.ts'
+import { type FenbuError, isFenbuError, shownError, type World } from '../platform/base/index.ts'
+import type { Service } from '../platform/host/index.ts'
+import type { Members, NodeId } from '../protocols/consensus/index.ts'
+import type { ClusterNode } from './cluster/peers/index.ts'
+import type { CpReplicaSetup, DataServer } from './data-sets/index.ts'
+import { AP_STREAM, DATA_GROUP, dataService } from './data-sets/internal.ts'
 import { serverError } from './errors.ts'
 import type { ResolvedServerOptions } from './options.ts'
+import type { WriteAheadLog } from './storage/index.ts'
+import { LocalLog } from './storage/internal.ts'
 
 interface DataSetsSetup {
   readonly world: World
@@ -69,7 +69,7 @@ export class ServerDataSets {
 
   /** Opens the AP replica, which needs no other member, and the CP replica once all members support it. */
   async join({ node, agreementOf, members, onProblem }: Membership): Promise<void> {
-    const { ApReplica, CpReplica } = await import('../kv/server/index.ts')
+    const { ApReplica, CpReplica } = await import('./data-sets/index.ts')
     const server = await this.#created()
     const all = () => {
       const { voters, outgoing, learners } = members()
@@ -95,7 +95,7 @@ export class ServerDataSets {
   }
 
   async #created(): Promise<DataServer> {
-    const { DataServer } = await import('../kv/server/index.ts')
+    const { DataServer } = await import('./data-sets/index.ts')
     const { world, clusterId } = this.#setup
     const { maxBytes } = this.#options.kv
     this.#server ??= new DataServer({ world, users: this.#users, maxBytes, clusterId })
@@ -114,7 +114,7 @@ export class ServerDataSets {
   }
 
   async #openLocalReplicas(): Promise<DataServer> {
-    const { ApReplica, CpReplica } = await import('../kv/server/index.ts')
+    const { ApReplica, CpReplica } = await import('./data-sets/index.ts')
     const server = await this.#created()
     const id = this.#setup.nodeId as NodeId
     server.cp = await CpReplica.open({

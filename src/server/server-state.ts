@@ -1,8 +1,8 @@
-import type { NodeReport } from '../cluster/peers/index.ts'
-import type { CoordinationServer, DiskSpace } from '../coordination/server/index.ts'
-import type { Listener, TlsOptions } from '../host/index.ts'
-import type { BrokerStatistics } from '../mq/server/internal.ts'
-import type { WriteAheadLog } from '../storage/index.ts'
+import type { Listener, TlsOptions } from '../platform/host/index.ts'
+import type { BrokerStatistics } from './broker/internal.ts'
+import type { NodeReport } from './cluster/peers/index.ts'
+import type { CoordinationServer, DiskSpace } from './coordination/index.ts'
+import type { WriteAheadLog } from './storage/index.ts'
 
 /** The features of a server, for its logs, probes and metrics. Each is undefined unless it is open. */
 export interface FeatureState {

@@ -1,10 +1,10 @@
-import { BackgroundTask, type TaskWorld, withTimeout } from '../base/index.ts'
-import type { GroupReport, NodeReport } from '../cluster/peers/index.ts'
-import type { DiskSpace } from '../coordination/server/index.ts'
-import type { SyncStatistics, WriteAheadLog } from '../storage/index.ts'
-import { HUNG_SYNC_MS } from '../storage/internal.ts'
-import { log, TaskLog } from '../telemetry/index.ts'
+import { BackgroundTask, type TaskWorld, withTimeout } from '../platform/base/index.ts'
+import { log, TaskLog } from '../platform/telemetry/index.ts'
+import type { GroupReport, NodeReport } from './cluster/peers/index.ts'
+import type { DiskSpace } from './coordination/index.ts'
 import type { ServerState } from './server-state.ts'
+import type { SyncStatistics, WriteAheadLog } from './storage/index.ts'
+import { HUNG_SYNC_MS } from './storage/internal.ts'
 
 const POLL_MS = 500
 const POLL_TIMEOUT_MS = 10_000

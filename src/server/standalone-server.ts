@@ -1,17 +1,24 @@
-import type { ManagementRequest, ManagementResponse, ManagementServer } from '../admin/index.ts'
-import type { FenbuError, World } from '../base/index.ts'
-import type { CoordinationServer } from '../coordination/server/index.ts'
-import { Listener, nodeClock, nodeRandom, nodeTimers, type Service, type TlsOptions } from '../host/index.ts'
-import { refusingMapService } from '../kv/server/internal.ts'
-import type { MqServer } from '../mq/server/index.ts'
-import type { WriteAheadLog } from '../storage/index.ts'
+import type { FenbuError, World } from '../platform/base/index.ts'
+import {
+  Listener,
+  nodeClock,
+  nodeRandom,
+  nodeTimers,
+  type Service,
+  type TlsOptions,
+} from '../platform/host/index.ts'
+import type { ManagementRequest, ManagementResponse, ManagementServer } from './admin/index.ts'
 import { BaseServer } from './base-server.ts'
+import type { MqServer } from './broker/index.ts'
+import type { CoordinationServer } from './coordination/index.ts'
 import { COORDINATION_FOLDER, MQ_FOLDER } from './data-folder.ts'
+import { refusingMapService } from './data-sets/internal.ts'
 import { serverError } from './errors.ts'
 import { mainPortManagement } from './main-port-management.ts'
 import { openServerLog } from './open-log.ts'
 import { ServerDataSets } from './server-data-sets.ts'
 import type { FeatureState } from './server-state.ts'
+import type { WriteAheadLog } from './storage/index.ts'
 import { reportUsers } from './user-report.ts'
 
 const NO_MAP =
@@ -111,7 +118,7 @@ export class StandaloneServer extends BaseServer {
       this.#amqpListener = await Listener.open({ ...this.admission, ...amqp })
     }
     if (managementPort !== undefined) {
-      const { ManagementServer } = await import('../admin/index.ts')
+      const { ManagementServer } = await import('./admin/index.ts')
       const { managementHost: host, tls } = this.options
       this.#management = await ManagementServer.open({
         host,
@@ -123,7 +130,7 @@ export class StandaloneServer extends BaseServer {
   }
 
   readonly #manage = async (request: ManagementRequest): Promise<ManagementResponse> => {
-    const { answerManagementRequest } = await import('../admin/index.ts')
+    const { answerManagementRequest } = await import('./admin/index.ts')
     return await answerManagementRequest(this.#mq?.instance, request)
   }
 
@@ -170,7 +177,7 @@ export class StandaloneServer extends BaseServer {
 
   async #openCoordination(setup: FeatureSetup): Promise<void> {
     if (!this.options.only.includes('coordination')) return
-    const { CoordinationServer } = await import('../coordination/server/index.ts')
+    const { CoordinationServer } = await import('./coordination/index.ts')
     const options = this.options.coordination
     this.#coordination = await CoordinationServer.open({
       ...setup,
@@ -182,7 +189,7 @@ export class StandaloneServer extends BaseServer {
 
   async #openMq(setup: FeatureSetup): Promise<void> {
     if (!this.options.only.includes('mq')) return
-    const { MqServer } = await import('../mq/server/index.ts')
+    const { MqServer } = await import('./broker/index.ts')
     this.#mq = await MqServer.open({ ...setup, folder: MQ_FOLDER, options: this.options.mq })
   }
 }

@@ -1,6 +1,6 @@
-import type { ManagementRequest, ManagementResponse } from '../admin/index.ts'
-import { optionError, stringifyExactJson } from '../base/index.ts'
-import { warnAtStart } from '../telemetry/index.ts'
+import { optionError, stringifyExactJson } from '../platform/base/index.ts'
+import { warnAtStart } from '../platform/telemetry/index.ts'
+import type { ManagementRequest, ManagementResponse } from './admin/index.ts'
 
 /** The same limit as for an import over HTTP. */
 const BYTES_MAX = 32 * 2 ** 20

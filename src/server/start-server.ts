@@ -1,4 +1,4 @@
-import { callListener } from '../async-context/index.ts'
+import { callListener } from '../platform/async-context/index.ts'
 import type { BaseServer } from './base-server.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { openDataFolder } from './data-folder.ts'

@@ -1,5 +1,5 @@
-import type { UserOverview } from '../mq/server/internal.ts'
-import { log, warnAtStart } from '../telemetry/index.ts'
+import { log, warnAtStart } from '../platform/telemetry/index.ts'
+import type { UserOverview } from './broker/internal.ts'
 
 /** Number of names in one warning. */
 const NAMES_MAX = 12

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../base/index.ts'
+import { isFenbuError } from '../platform/base/index.ts'
 import { openBackend, type SessionsTarget, warnOfUnusedTls } from './backends/open-backend.ts'
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records.ts'

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events'
-import { checkRecord, invalidOption } from '../base/index.ts'
+import { checkRecord, invalidOption } from '../platform/base/index.ts'
 import { assignedIn, watchAssignments } from './assignments.ts'
 import {
   GENERATION_PROPERTY,

@@ -4,7 +4,7 @@ import {
   oneOfOption,
   stringOption,
   wholeNumberOption,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
 import { LIFETIME_MS_MAX } from './options.ts'
 import type { OwnCookie, Session } from './session.ts'
 

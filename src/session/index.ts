@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export type { RedisTarget, SessionsTarget } from './backends/open-backend.ts'
 export { connect } from './connect.ts'
 export { SESSION_ERRORS, type SessionErrorCode } from './core/index.ts'

@@ -5,8 +5,8 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../base/index.ts'
-import type { TlsOptions } from '../engines/index.ts'
+} from '../platform/base/index.ts'
+import type { TlsOptions } from '../platform/engines/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import type { RedisTarget } from './backends/open-backend.ts'
 import type { Patch, SessionRecord, Timeouts } from './core/index.ts'

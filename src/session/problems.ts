@@ -1,5 +1,5 @@
-import { isFenbuError, shownError } from '../base/index.ts'
-import { warn } from '../telemetry/index.ts'
+import { isFenbuError, shownError } from '../platform/base/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 
 /** The same problem tends to occur in every request. */
 const REPEAT_MS = 60_000

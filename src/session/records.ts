@@ -1,4 +1,4 @@
-import { isFenbuError, type Outcome, shownError } from '../base/index.ts'
+import { isFenbuError, type Outcome, shownError } from '../platform/base/index.ts'
 import type { Backend, Version, Write } from './backends/backend.ts'
 import {
   decodeRecord,

@@ -1,4 +1,4 @@
-import { invalidOption } from '../base/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 import { parseBody, type Rules, sessionError } from './core/index.ts'
 import { storeKey } from './keys.ts'
 import { affectsUser, isUserId, type ResolvedSessionsOptions } from './options.ts'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { checkRecord, isFenbuError } from '../base/index.ts'
+import { checkRecord, isFenbuError } from '../platform/base/index.ts'
 import { assignedIn, isWatched, watchAssignments } from './assignments.ts'
 import {
   changedFields,

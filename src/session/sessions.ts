@@ -5,9 +5,9 @@ import {
   checkRecord,
   invalidOption,
   shownError,
-} from '../base/index.ts'
-import { nodeTaskWorld } from '../engines/index.ts'
-import { TaskLog } from '../telemetry/index.ts'
+} from '../platform/base/index.ts'
+import { nodeTaskWorld } from '../platform/engines/index.ts'
+import { TaskLog } from '../platform/telemetry/index.ts'
 import type { Backend } from './backends/backend.ts'
 import { GENERATION_PROPERTY, isLive, parseBody, sessionError } from './core/index.ts'
 import { type Environment, nodeEnvironment } from './environment.ts'

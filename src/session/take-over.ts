@@ -1,4 +1,4 @@
-import { invalidOption } from '../base/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 import {
   isSecureRedis,
   onAnyShard,
@@ -7,8 +7,8 @@ import {
   type RedisScript,
   redisScript,
   sharedRedisTls,
-} from '../engines/index.ts'
-import { warn } from '../telemetry/index.ts'
+} from '../platform/engines/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import { redisOf, redisTls, type SessionsTarget } from './backends/open-backend.ts'
 import {

@@ -1,5 +1,5 @@
-import { withTimeout } from '../base/index.ts'
-import { peerTimers } from '../engines/index.ts'
+import { withTimeout } from '../platform/base/index.ts'
+import { peerTimers } from '../platform/engines/index.ts'
 import type { Problems } from './problems.ts'
 import type { Versioned } from './records.ts'
 

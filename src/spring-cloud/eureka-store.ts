@@ -1,4 +1,4 @@
-import { type EngineCallOptions, type EurekaEngine, openEureka } from '../engines/index.ts'
+import { type EngineCallOptions, type EurekaEngine, openEureka } from '../platform/engines/index.ts'
 import { encodeInstance, encodeName } from '../registry/core/index.ts'
 import type { Instance } from '../registry/index.ts'
 import {

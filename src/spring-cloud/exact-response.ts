@@ -1,4 +1,4 @@
-import { EXACT_INTEGERS_HEADER, type JsonSender, parseExactJson } from '../base/index.ts'
+import { EXACT_INTEGERS_HEADER, type JsonSender, parseExactJson } from '../platform/base/index.ts'
 
 /** Replaces `json()` of a response and of its clones by one that does not round integers. */
 export function withExactJson(response: Response): Response {

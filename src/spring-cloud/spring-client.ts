@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption, isFenbuError } from '../base/index.ts'
+import { checkKnownOptions, invalidOption, isFenbuError } from '../platform/base/index.ts'
 import {
   type CallOptions,
   createForeignClient,

@@ -1,4 +1,4 @@
-import { FenbuError, invalidOption, parseExactJson, stringifyExactJson } from '../base/index.ts'
+import { FenbuError, invalidOption, parseExactJson, stringifyExactJson } from '../platform/base/index.ts'
 
 /** A broker user for a test. */
 export interface TestUser {
@@ -88,7 +88,7 @@ async function read(definitions: object | string | URL): Promise<Definitions> {
   let content: unknown = definitions
   if (typeof definitions === 'string' || definitions instanceof URL)
     try {
-      const { compactJson, readInput } = await import('../config/index.ts')
+      const { compactJson, readInput } = await import('../platform/config/index.ts')
       const bytes = await readInput(definitions)
       // Refuses too large a content before it is parsed.
       compactJson(bytes)

@@ -1,4 +1,4 @@
-export { isFenbuError } from '../base/index.ts'
+export { isFenbuError } from '../platform/base/index.ts'
 export type { TestUser } from './broker-setup.ts'
 export { FaultProxy } from './fault-proxy.ts'
 export {

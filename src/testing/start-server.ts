@@ -4,7 +4,7 @@ import {
   invalidOption,
   stringOption,
   wholeNumberOption,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
 import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/internal.ts'
 import { type BrokerSetup, definitionsOf, importDefinitions } from './broker-setup.ts'
 import { FaultProxy, type ProxyAddress } from './fault-proxy.ts'

@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
-import { invalidOption, isFenbuError, shownError, sleep } from '../base/index.ts'
-import { classifySqlError, sqlitePathOf } from '../engines/index.ts'
+import { invalidOption, isFenbuError, shownError, sleep } from '../platform/base/index.ts'
+import { classifySqlError, sqlitePathOf } from '../platform/engines/index.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import { txError } from './errors.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'

@@ -1,5 +1,5 @@
-export { isFenbuError } from '../base/index.ts'
-export type { TransactionOf } from '../orm/internal.ts'
+export { isFenbuError } from '../platform/base/index.ts'
+export type { TransactionOf } from '../platform/orm/internal.ts'
 export { connect } from './connect.ts'
 export {
   commitUnknown,

@@ -1,5 +1,5 @@
-import type { Clock } from '../base/index.ts'
-import type { MetricFamily } from '../telemetry/index.ts'
+import type { Clock } from '../platform/base/index.ts'
+import type { MetricFamily } from '../platform/telemetry/index.ts'
 import type { TopicBacklog } from './outbox/event-store.ts'
 import type { PreparedBranch } from './resource/resource-manager.ts'
 

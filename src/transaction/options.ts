@@ -6,8 +6,8 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
   withoutCredentials,
-} from '../base/index.ts'
-import type { CoordinationClient, PostgresClient } from '../engines/index.ts'
+} from '../platform/base/index.ts'
+import type { CoordinationClient, PostgresClient } from '../platform/engines/index.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
 import type { DatabaseHandle } from './resource/handle.ts'

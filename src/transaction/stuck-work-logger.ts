@@ -1,5 +1,5 @@
-import type { Clock } from '../base/index.ts'
-import { isLogging, log } from '../telemetry/index.ts'
+import type { Clock } from '../platform/base/index.ts'
+import { isLogging, log } from '../platform/telemetry/index.ts'
 
 /**
  * Returns a function to call periodically, which checks the problems at most once in `intervalMs`. It logs each problem

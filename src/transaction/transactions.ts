@@ -1,4 +1,3 @@
-import { renewed } from '../atomic-commit/index.ts'
 import {
   type AsyncClosable,
   checkFunction,
@@ -8,9 +7,10 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
-} from '../base/index.ts'
+} from '../platform/base/index.ts'
+import { type MetricSource, warningOfObservables } from '../platform/telemetry/index.ts'
+import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
-import { type MetricSource, warningOfObservables } from '../telemetry/index.ts'
 import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { isSerializationFailure, TxAborted, txError } from './errors.ts'

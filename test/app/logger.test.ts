@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, useLogger } from '../../src/index.ts'
-import { log } from '../../src/telemetry/index.ts'
+import { log } from '../../src/platform/telemetry/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { stuckWorkLogger } from '../../src/transaction/stuck-work-logger.ts'
 

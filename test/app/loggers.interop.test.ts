@@ -2,7 +2,7 @@ import { Console } from 'node:console'
 import { PassThrough } from 'node:stream'
 import { expect, it, onTestFinished } from 'vitest'
 import { useLogger } from '../../src/index.ts'
-import { log } from '../../src/telemetry/index.ts'
+import { log } from '../../src/platform/telemetry/index.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 
 const pino = await thirdPartyPackage('pino')

@@ -15,7 +15,7 @@ interface Stock {
 }
 
 const pem = (name: string): string =>
-  readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
 const ca = pem('ca.crt')
 const MUTUAL_TLS = {
   provide: { tls: { ca, cert: pem('server.crt'), key: pem('server.key'), requireClientCertificate: true } },

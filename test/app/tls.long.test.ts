@@ -5,7 +5,7 @@ import { openRegistry } from '../../src/registry/index.ts'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
 
 const pem = (name: string): string =>
-  readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
 const ca = pem('ca.crt')
 const CLIENT = { ca, cert: pem('client.crt'), key: pem('client.key') }
 const SERVER = { ca, cert: pem('server.crt'), key: pem('server.key'), requireClientCertificate: true }

@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
 import { connect as connectTree } from '../../src/coordination/index.ts'
 import { govern, ruleStore, rulesFromFile, rulesFromTree } from '../../src/governance/index.ts'
 import { connect as connectIds, fixedSnowflakes } from '../../src/id/index.ts'
@@ -7,6 +6,7 @@ import { type App, connect } from '../../src/index.ts'
 import { connect as connectMap } from '../../src/kv/index.ts'
 import { connect as connectLocks, fenceMetadata, isTokenCurrent } from '../../src/lock/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import {
   bearerTokens,
@@ -18,7 +18,7 @@ import {
   sharedSecrets,
 } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { openDiskLog } from '../../src/storage/index.ts'
+import { openDiskLog } from '../../src/server/storage/index.ts'
 import { startServer as startTestServer } from '../../src/testing/index.ts'
 
 // What a program in plain JavaScript, or one whose options come from a file, may hand in.

@@ -7,28 +7,28 @@ import { Syntax } from './syntax.ts'
 
 /** Files of `src/` with a repeating timer that is not a `BackgroundTask`, by reason. */
 const REPEATING_TIMERS = {
-  'the task and the timers themselves': ['base/background-task.ts', 'host/world.ts'],
+  'the task and the timers themselves': ['platform/base/background-task.ts', 'platform/host/world.ts'],
   'ticks of protocol state machines, which are synchronous so that the simulator can drive them': [
-    'base/admission/pool-admission.ts',
-    'cluster/replica.ts',
-    'coordination/core/serving/proposer.ts',
-    'coordination/core/serving/reaper.ts',
-    'coordination/core/serving/serving-lease.ts',
-    'coordination/core/serving/session-expiry.ts',
-    'kv/server/ap-replica.ts',
+    'platform/base/admission/pool-admission.ts',
+    'server/cluster/replica.ts',
+    'server/coordination/core/serving/proposer.ts',
+    'server/coordination/core/serving/reaper.ts',
+    'server/coordination/core/serving/serving-lease.ts',
+    'server/coordination/core/serving/session-expiry.ts',
+    'server/data-sets/ap-replica.ts',
     'transaction/coordinator/recovery.ts',
     'transaction/core/file-participant.ts',
   ],
   "a connection's heartbeats and reconnection, which must not back off or wait for I/O": [
-    'cluster/peers/connection/admin-session.ts',
-    'cluster/peers/connection/peer-link.ts',
-    'host/connection/linger.ts',
-    'host/connection/watchdog.ts',
-    'host/dialling/server-selector.ts',
+    'server/cluster/peers/connection/admin-session.ts',
+    'server/cluster/peers/connection/peer-link.ts',
+    'platform/host/connection/linger.ts',
+    'platform/host/connection/watchdog.ts',
+    'platform/host/dialling/server-selector.ts',
     'kv/client/request-connection.ts',
     'mq/client/broker-link.ts',
     'mq/client/recovering-connection.ts',
-    'mq/server/client-connection.ts',
+    'server/broker/client-connection.ts',
     'rpc/client/connection/channels.ts',
     'rpc/http/message-stream.ts',
     'rpc/server/connection/keepalive.ts',
@@ -36,22 +36,25 @@ const REPEATING_TIMERS = {
   'a deadline or batching delay that is set again, and runs no asynchronous work': [
     'dal/runtime/connection-limit.ts',
     'dubbo/provider/triple-call.ts',
-    'engines/time-limit.ts',
+    'platform/engines/time-limit.ts',
     'governance/guard/loop-delay.ts',
     'lock/session/expiry.ts',
     'mq/client/batcher.ts',
     'rpc/deadline-timer.ts',
-    'storage/group-commit.ts',
+    'server/storage/group-commit.ts',
+  ],
+  'a trigger of checks that have their own deadlines, which runs only under load': [
+    'dal/runtime/source-connections.ts',
   ],
   'retries of an operation for which a caller or an accepted write waits': [
-    'cli/verbs/mq-watch.ts',
-    'cluster/peers/cluster-node.ts',
-    'cluster/peers/group/snapshot-sender.ts',
-    'coordination/server/replica-access.ts',
-    'mq/server/page-files.ts',
-    'mq/server/replica-adapter.ts',
+    'tools/cli/verbs/mq-watch.ts',
+    'server/cluster/peers/cluster-node.ts',
+    'server/cluster/peers/group/snapshot-sender.ts',
+    'server/coordination/replica-access.ts',
+    'server/broker/page-files.ts',
+    'server/broker/replica-adapter.ts',
     'server/cluster-server.ts',
-    'storage/segment-set.ts',
+    'server/storage/segment-set.ts',
     'transaction/coordinator/decision-writer.ts',
     'transaction/coordinator/last-agent-writer.ts',
     'transaction/resource/pool-size-probe.ts',
@@ -61,11 +64,11 @@ const REPEATING_TIMERS = {
 /** Files of `src/` that use the platform's timers instead of `Timers`, by reason. */
 const PLATFORM_TIMERS = {
   'implementations of Timers; those of a guard follow the fake timers of an application': [
-    'host/world.ts',
+    'platform/host/world.ts',
     'governance/guard/guard-world.ts',
   ],
   'delays that time nothing out, in modules that may not import host': [
-    'telemetry/log.ts',
+    'platform/telemetry/log.ts',
     'testing/fault-proxy.ts',
   ],
 }
@@ -73,19 +76,19 @@ const PLATFORM_TIMERS = {
 /** They give the tasks of one module their common settings. */
 const TASK_FACTORIES = ['src/registry/registry-task.ts']
 
-const SQL_ERRORS = 'engines/sql-errors.ts'
+const SQL_ERRORS = 'platform/engines/sql-errors.ts'
 /** The modules that reach an SQL database. */
-const SQL_MODULES = /^(app|cli|dal|engines|id|lock|nestjs|orm|session|transaction)\//
+const SQL_MODULES = /^(app|dal|id|lock|nestjs|session|transaction|tools\/cli|platform\/(engines|orm))\//
 /** Numbers in those modules that only look like error numbers. */
 const OTHER_NUMBERS = {
   // Type OIDs.
   'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802],
   // Default ports.
-  'engines/access-problem.ts': [2181, 2379],
-  'engines/etcd/etcd.ts': [2379],
-  'engines/mssql.ts': [1433],
+  'platform/engines/access-problem.ts': [2181, 2379],
+  'platform/engines/etcd/etcd.ts': [2379],
+  'platform/engines/mssql.ts': [1433],
   // The polynomial of CRC16.
-  'engines/redis/cluster.ts': [0x1021],
+  'platform/engines/redis/cluster.ts': [0x1021],
   // A bit mask, and ten years in days.
   'id/core/uuid.ts': [4095],
   'session/backends/fenbu.ts': [3650],
@@ -93,7 +96,7 @@ const OTHER_NUMBERS = {
 }
 
 /** Directories whose objects hold references to each other, so that their files import each other's types. */
-const MUTUAL_TYPES = ['sim/models/tree/', 'src/mq/core/']
+const MUTUAL_TYPES = ['sim/models/tree/', 'src/server/broker/core/']
 
 const parse = (file: string) => [file, new Syntax(readFileSync(file, 'utf8'))] as const
 const sources = new Map(

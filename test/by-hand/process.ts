@@ -1,4 +1,4 @@
-import type { NodeId, RequestId, WriteId } from '../../src/consensus/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../src/protocols/consensus/index.ts'
 
 /** A message, as far as it is shown. */
 export interface Shown {

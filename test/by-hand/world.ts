@@ -1,4 +1,4 @@
-import type { NodeId, RequestId, WriteId } from '../../src/consensus/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../src/protocols/consensus/index.ts'
 import { type Environment, Process, type Role, type Shown } from './process.ts'
 
 /** A pending event, which happens unless a fault prevents it. */

@@ -1,7 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
 import {
   acl,
   type Change,
@@ -12,6 +11,7 @@ import {
   operations,
   type WatchEvent,
 } from '../../src/coordination/client/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
 
 /** A server of one engine, for the behaviour that all engines share. */
 export interface Engine {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { CHANGES_MAX, type Change, Changes } from '../../src/coordination/core/operations/changes.ts'
+import { CHANGES_MAX, type Change, Changes } from '../../src/protocols/zookeeper/operations/changes.ts'
 
 it('unread changes are buffered up to a limit, and then become one missed event', async () => {
   const changes = new Changes('/a', () => {})

@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { fourLetterWord } from '../interop/real-zookeeper.ts'
+import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 import type { Engine } from './behaviour.ts'
 
 /** Three servers that keep one tree; clients know one that does not lead. */

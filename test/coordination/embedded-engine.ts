@@ -1,10 +1,16 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Files, World } from '../../src/base/index.ts'
-import { CoordinationServer, type CoordinationServerOptions } from '../../src/coordination/server/index.ts'
-import { type NodeFiles, nodeFiles } from '../../src/host/disk/index.ts'
-import { type ConnectionOptions, Listener, nodeClock, nodeRandom, nodeTimers } from '../../src/host/index.ts'
+import type { Files, World } from '../../src/platform/base/index.ts'
+import { type NodeFiles, nodeFiles } from '../../src/platform/host/disk/index.ts'
+import {
+  type ConnectionOptions,
+  Listener,
+  nodeClock,
+  nodeRandom,
+  nodeTimers,
+} from '../../src/platform/host/index.ts'
+import { CoordinationServer, type CoordinationServerOptions } from '../../src/server/coordination/index.ts'
 import { freePort } from '../free-port.ts'
 import type { Engine } from './behaviour.ts'
 import type { ManualTime } from './manual-time.ts'

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { ByteReader } from '../../src/bytes/index.ts'
 import { readLinearizably } from '../../src/coordination/client/linearizable-read.ts'
 import type { Request } from '../../src/coordination/client/request.ts'
-import { operations, syncReply } from '../../src/coordination/core/index.ts'
-import { encoded } from './memory-coordinator.ts'
+import { ByteReader } from '../../src/platform/bytes/index.ts'
+import { operations, syncReply } from '../../src/protocols/zookeeper/index.ts'
+import { encoded } from '../server/coordination/memory-coordinator.ts'
 
 const READ: Request<{ path: string; watch: boolean }, string> = {
   what: 'get /a',

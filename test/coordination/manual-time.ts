@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '../../src/base/index.ts'
+import type { Clock, Timer, Timers } from '../../src/platform/base/index.ts'
 
 interface Due extends Timer {
   readonly atMs: number

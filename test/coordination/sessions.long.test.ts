@@ -1,13 +1,18 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { acl, connect, type WatchEvent } from '../../src/coordination/client/index.ts'
-import { ERROR_CODE, EVENT_TYPE, operations as op, RESERVED_XID } from '../../src/coordination/core/index.ts'
-import { Listener, type Service } from '../../src/host/index.ts'
+import { Listener, type Service } from '../../src/platform/host/index.ts'
+import {
+  ERROR_CODE,
+  EVENT_TYPE,
+  operations as op,
+  RESERVED_XID,
+} from '../../src/protocols/zookeeper/index.ts'
 import { block } from '../block.ts'
 import { refusedAddress } from '../free-port.ts'
+import { EMPTY, eventOf, RawClient } from '../server/coordination/raw-client.ts'
+import { startServerProcess } from '../server/coordination/server-process.ts'
 import { type EmbeddedEngine, type EmbeddedOptions, startEmbedded } from './embedded-engine.ts'
 import { ManualTime } from './manual-time.ts'
-import { EMPTY, eventOf, RawClient } from './raw-client.ts'
-import { startServerProcess } from './server-process.ts'
 
 /** Sessions of 100 ms to 1 s, so that expiry takes no longer. */
 const SHORT: EmbeddedOptions = { server: { tickMs: 50 } }

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { Events } from '../../src/coordination/core/serving/events.ts'
-import type { SessionOwner } from '../../src/coordination/core/serving/session-owner.ts'
-import { AclTable } from '../../src/coordination/core/tree/acl-table.ts'
-import { OPEN_ACL } from '../../src/coordination/core/wire/acl.ts'
-import { EVENT_TYPE } from '../../src/coordination/core/wire/watch-event.ts'
+import { AclTable } from '../../src/protocols/zookeeper/tree/acl-table.ts'
+import { OPEN_ACL } from '../../src/protocols/zookeeper/wire/acl.ts'
+import { EVENT_TYPE } from '../../src/protocols/zookeeper/wire/watch-event.ts'
+import { Events } from '../../src/server/coordination/core/serving/events.ts'
+import type { SessionOwner } from '../../src/server/coordination/core/serving/session-owner.ts'
 
 function connection() {
   const own = {

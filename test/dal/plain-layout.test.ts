@@ -1,4 +1,4 @@
-// The stored layout of `shards()`, its options, and `fenbu dal verify`. test/orm has the tests with the ORMs.
+// The stored layout of `shards()`, its options, and `fenbu dal verify`. test/platform/orm has the tests with the ORMs.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { sql } from 'kysely'
@@ -7,7 +7,7 @@ import { rolldown } from 'rolldown'
 import { describe, expect, it } from 'vitest'
 import { rebalance, verify } from '../../src/dal/internal.ts'
 import { shards } from '../../src/dal/shards/index.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { databases, failure } from './databases.ts'
 
 it.each(['shards/index.ts', 'sharding/rebalance.ts', 'sharding/verify.ts'])(

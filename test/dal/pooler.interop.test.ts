@@ -1,10 +1,10 @@
 // The migration lock, lockTimeoutMs and a rebalance behind PgBouncer in transaction mode.
 import { Migrator, sql } from 'kysely'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { sleep } from '../../src/base/index.ts'
 import { rebalance } from '../../src/dal/internal.ts'
 import { RECHECK_MS } from '../../src/dal/sharding/layout-record.ts'
-import { nodeTimers } from '../../src/engines/index.ts'
+import { sleep } from '../../src/platform/base/index.ts'
+import { nodeTimers } from '../../src/platform/engines/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { HELP as SHOP_HELP } from '../../examples/shop/src/cli/options.ts'
-import { fenbu } from '../cli/command-line.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { type CodeBlock, codeBlocks, pages, withoutComments } from './markdown.ts'
 import { runPrograms } from './run-programs.ts'
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { FenbuError } from '../../src/base/index.ts'
-import type { EngineRole } from '../../src/engines/engine.ts'
-import { type RedisClient, schemeOf } from '../../src/engines/index.ts'
 import { connect } from '../../src/lock/index.ts'
+import type { FenbuError } from '../../src/platform/base/index.ts'
+import type { EngineRole } from '../../src/platform/engines/engine.ts'
+import { type RedisClient, schemeOf } from '../../src/platform/engines/index.ts'
 
 const page = readFileSync('docs/reference/engines.md', 'utf8')
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { FenbuError } from '../../src/base/index.ts'
 import { GovernanceRefusal, type GuardEvent, type GuardOptions, govern } from '../../src/governance/index.ts'
+import { FenbuError } from '../../src/platform/base/index.ts'
 import { deferred, FakeWorld, settled } from './fake-world.ts'
 
 const answer = async (): Promise<string> => 'ok'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { withinTime } from '../../src/engines/time-limit.ts'
 import { govern } from '../../src/governance/index.ts'
+import { withinTime } from '../../src/platform/engines/time-limit.ts'
 import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
 
 const pause = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)

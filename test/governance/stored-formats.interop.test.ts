@@ -1,8 +1,8 @@
 // Version 1 of the stored rules and buckets, written here as literal data.
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/client/index.ts'
-import { etcdKey, openConsul, openEtcd, openRedis, redisScript } from '../../src/engines/index.ts'
 import { govern, openLimitStore, openRuleStore } from '../../src/governance/index.ts'
+import { etcdKey, openConsul, openEtcd, openRedis, redisScript } from '../../src/platform/engines/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { sharedConsul, sharedEtcd, sharedRedis } from '../interop/shared-engines.ts'
 

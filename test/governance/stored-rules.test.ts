@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { abortable } from '../../src/base/index.ts'
 import { StoredRuleSource } from '../../src/governance/rules/tree-rules.ts'
+import { abortable } from '../../src/platform/base/index.ts'
 import { virtualTaskWorld } from '../task-world.ts'
 
 it('a source of stored rules reports a read that hangs, cancels it, and recovers with the next one', async () => {

@@ -1,7 +1,7 @@
 // Sends the same requests to fenbu's management API and to that of RabbitMQ 4.2, and compares the replies.
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
-import { channelAt } from '../admin/api.ts'
+import { channelAt } from '../server/admin/api.ts'
 import { REQUESTS, send } from './management-requests.ts'
 import { type RealRabbitMq, startRealRabbitMq } from './real-rabbitmq.ts'
 

@@ -1,6 +1,6 @@
 import pg from 'pg'
 import { vi } from 'vitest'
-import { startRelay } from '../engines/relay.ts'
+import { startRelay } from '../platform/engines/relay.ts'
 import { startRealPostgres, startRealPostgresReplica } from './real-postgres.ts'
 
 /** Only processes are killed, so what a server has written survives without a sync. */

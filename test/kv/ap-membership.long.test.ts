@@ -2,10 +2,10 @@ import { cp, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { askServer } from '../../src/cluster/peers/index.ts'
 import { connectDataSets } from '../../src/kv/index.ts'
+import { askServer } from '../../src/server/cluster/peers/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
+import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 
 const timeoutMs = 60_000
 const PATIENT = { timeout: timeoutMs }

@@ -1,12 +1,12 @@
 import { connect as connectSocket } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
-import { Listener } from '../../src/host/index.ts'
-import { type MapFrame, writeMapFrame } from '../../src/kv/core/index.ts'
 import { connect } from '../../src/kv/index.ts'
 import { mapProtocol } from '../../src/kv/protocol.ts'
-import { mapService } from '../../src/kv/server/index.ts'
-import { hostilePeers } from '../host/hostile-suite.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { Listener } from '../../src/platform/host/index.ts'
+import { type MapFrame, writeMapFrame } from '../../src/protocols/data-sets/index.ts'
+import { mapService } from '../../src/server/data-sets/index.ts'
+import { hostilePeers } from '../platform/host/hostile-suite.ts'
 import { openMap } from './one-node-map.ts'
 
 hostilePeers({

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectDataSets, type DataSets } from '../../src/kv/index.ts'
 import { type FenbuServer, restoreData, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
+import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 import { apContract } from './ap-contract.ts'
 import { cpContract } from './cp-contract.ts'
 

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectDataSets } from '../../src/kv/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { effort } from '../effort.ts'
+import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 
 const KEYS = 100_000 * effort
 /** Enough writes of 1 MiB for two snapshots, after which a member that was down needs one. */

@@ -3,11 +3,11 @@ import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
 import { connect } from '../../src/index.ts'
-import { readDataFrame, writeDataFrame } from '../../src/kv/core/index.ts'
 import { connectDataSets, type DataSets } from '../../src/kv/index.ts'
 import { dataProtocol } from '../../src/kv/protocol.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { readDataFrame, writeDataFrame } from '../../src/protocols/data-sets/index.ts'
 import {
   createBackup,
   type FenbuServer,

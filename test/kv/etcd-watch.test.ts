@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { engineError } from '../../src/engines/index.ts'
 import { base64 } from '../../src/kv/etcd/keys.ts'
 import { watchDataSet } from '../../src/kv/etcd/watch.ts'
+import { engineError } from '../../src/platform/engines/index.ts'
 
 /** A watch after version 4 on an engine whose streams the test drives. */
 function watching() {

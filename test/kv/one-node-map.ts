@@ -1,10 +1,10 @@
 import { onTestFinished } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualTime } from '../../sim/simulator/index.ts'
-import type { NodeId } from '../../src/consensus/index.ts'
-import { nodeClock, nodeTimers } from '../../src/host/index.ts'
-import { ReplicatedMap } from '../../src/kv/server/index.ts'
-import { WriteAheadLog } from '../../src/storage/index.ts'
-import { LocalLog } from '../../src/storage/internal.ts'
+import { nodeClock, nodeTimers } from '../../src/platform/host/index.ts'
+import type { NodeId } from '../../src/protocols/consensus/index.ts'
+import { ReplicatedMap } from '../../src/server/data-sets/index.ts'
+import { WriteAheadLog } from '../../src/server/storage/index.ts'
+import { LocalLog } from '../../src/server/storage/internal.ts'
 
 /** A map on one node, whose disk is in memory. */
 export async function openMap(maxBytes?: number): Promise<ReplicatedMap> {

@@ -82,7 +82,7 @@ describe.each(['docs/concepts', 'docs/zh-CN/concepts'])('%s', (folder) => {
     expect(Object.keys(scripts)).toEqual(expect.arrayContaining(named(/^npm run (\S+)/)))
     const files = [
       ...named(/^npm run bench -- (\S+)/).map((name) => `bench/${name}.js`),
-      ...named(/^npx fenbu (\S+)/).map((name) => `src/cli/verbs/${name}.ts`),
+      ...named(/^npx fenbu (\S+)/).map((name) => `src/tools/cli/verbs/${name}.ts`),
     ]
     expect(files.length).toBeGreaterThan(5)
     expect(files.filter((file) => !existsSync(file))).toEqual([])

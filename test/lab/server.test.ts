@@ -35,9 +35,9 @@ test.each([
   '/web/lab/package.json',
   '/web/lab/page/../../../scripts/sim.js',
   '/web/lab/page/%2e%2e%2f%2e%2e%2f%2e%2e%2fscripts%2fsim.js',
-  '/dist/host/index.js',
-  '/build/../dist/host/index.js',
-  '/build/%2e%2e/dist/host/index.js',
+  '/dist/platform/host/index.js',
+  '/build/../dist/platform/host/index.js',
+  '/build/%2e%2e/dist/platform/host/index.js',
   '/build/sim/models/index.d.ts',
   '/%',
 ])('serves nothing else: not %s', async (path) => {

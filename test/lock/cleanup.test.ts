@@ -1,11 +1,11 @@
 import { expect, it, vi } from 'vitest'
-import type { PostgresEngine, RedisEngine, ZooKeeperEngine } from '../../src/engines/index.ts'
 import { lockConnections } from '../../src/lock/engines/postgres/lock-connections.ts'
 import { PostgresLockSession } from '../../src/lock/engines/postgres/postgres-session.ts'
 import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
 import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
 import { ZooKeeperLockSession } from '../../src/lock/engines/zookeeper/zookeeper-session.ts'
 import { connect } from '../../src/lock/index.ts'
+import type { PostgresEngine, RedisEngine, ZooKeeperEngine } from '../../src/platform/engines/index.ts'
 
 const ENTRY = { id: 'a', kind: 'exclusive' } as const
 

@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as settled } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { engineError, nodeUnrefTimers } from '../../src/engines/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
+import { engineError, nodeUnrefTimers } from '../../src/platform/engines/index.ts'
 import { ManualTime } from '../coordination/manual-time.ts'
 
 const unreachable = () =>

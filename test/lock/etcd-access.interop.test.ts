@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { openEtcd } from '../../src/engines/index.ts'
 import { connect } from '../../src/lock/index.ts'
+import { openEtcd } from '../../src/platform/engines/index.ts'
 import { type RealEtcd, startRealEtcd } from '../interop/real-etcd.ts'
 import { failure } from './contract.ts'
 
-const CERTIFICATES = join(import.meta.dirname, '../host/certificates')
+const CERTIFICATES = join(import.meta.dirname, '../platform/host/certificates')
 const tls = { ca: readFileSync(join(CERTIFICATES, 'ca.crt')) }
 
 describe('locks in an etcd with TLS and passwords', () => {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
-import { engineError } from '../../src/engines/index.ts'
 import type { FencedLease } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { RECHECK_MS_MAX } from '../../src/lock/recipes/recheck.ts'
+import { engineError } from '../../src/platform/engines/index.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import { SimulatedProcess } from './simulated-process.ts'
 

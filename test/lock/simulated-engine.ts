@@ -1,8 +1,8 @@
 import type { VirtualTime } from '../../sim/simulator/index.ts'
-import type { FenbuError, Random } from '../../src/base/index.ts'
 import type { EntryEvent, QueueEntry, RecordStore, VersionedRecord } from '../../src/lock/core/index.ts'
 import { lockError } from '../../src/lock/core/index.ts'
 import type { Enqueued, LockEngine, LockSession } from '../../src/lock/session/lock-session.ts'
+import type { FenbuError, Random } from '../../src/platform/base/index.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 
 interface StoredEntry extends QueueEntry {

@@ -1,6 +1,6 @@
 import type { VirtualTime } from '../../sim/simulator/index.ts'
-import type { Random, Timer } from '../../src/base/index.ts'
 import type { LockWorld } from '../../src/lock/world.ts'
+import type { Random, Timer } from '../../src/platform/base/index.ts'
 
 /** A process with its own clocks. While it is frozen none of its code runs, and it gets no notice of that. */
 export class SimulatedProcess implements LockWorld {

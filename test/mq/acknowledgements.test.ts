@@ -3,7 +3,7 @@ import { seededRandom } from '../../sim/simulator/index.ts'
 import { Acknowledgements } from '../../src/mq/client/acknowledgements.ts'
 import { encodeBody, jsonCodec } from '../../src/mq/client/codec.ts'
 import { UnconfirmedMessages } from '../../src/mq/client/unconfirmed-messages.ts'
-import { MemoryBroker } from './memory-broker.ts'
+import { MemoryBroker } from '../server/broker/memory-broker.ts'
 import { type Script, scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 

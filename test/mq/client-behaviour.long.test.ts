@@ -1,4 +1,4 @@
+import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 import { describeClientBehaviour } from './client-behaviour.ts'
-import { startEmbeddedBroker } from './embedded-broker.ts'
 
 describeClientBehaviour('fenbu', () => startEmbeddedBroker())

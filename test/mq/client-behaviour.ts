@@ -1,3 +1,4 @@
+import type { ConfigurableBroker } from '../server/broker/embedded-broker.ts'
 import { describeAttempts } from './client-behaviour/attempts.ts'
 import { describeConnections } from './client-behaviour/connections.ts'
 import { describeConsumerTimeout } from './client-behaviour/consumer-timeout.ts'
@@ -12,7 +13,6 @@ import { describeSubscriptions } from './client-behaviour/subscriptions.ts'
 import { describeTopics } from './client-behaviour/topics.ts'
 import { describeClientFeatures } from './client-features.ts'
 import { describeBacklogTools } from './client-tools.ts'
-import type { ConfigurableBroker } from './embedded-broker.ts'
 
 /** The client's contract, which every RabbitMQ-compatible broker must satisfy. */
 export function describeClientBehaviour(name: string, startBroker: () => Promise<ConfigurableBroker>): void {

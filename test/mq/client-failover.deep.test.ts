@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
 import { startRealRabbitMqCluster } from '../interop/real-rabbitmq.ts'
-import { startBrokerCluster } from './cluster-broker.ts'
+import { startBrokerCluster } from '../server/broker/cluster-broker.ts'
 
 const WAIT = { timeout: 120_000 }
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f']

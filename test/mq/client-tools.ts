@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { ByteReader, ByteWriter } from '../../src/bytes/index.ts'
-import { readTable, withWireTypes, writeTable } from '../../src/mq/core/wire/field-table.ts'
 import { connect, type MessageContext } from '../../src/mq/index.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
+import { ByteReader, ByteWriter } from '../../src/platform/bytes/index.ts'
+import { readTable, withWireTypes, writeTable } from '../../src/protocols/amqp/field-table.ts'
+import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import type { ClientScene } from './client-behaviour/scene.ts'
-import { startEmbeddedBroker } from './embedded-broker.ts'
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
 

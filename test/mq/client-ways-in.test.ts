@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type MqClientOptions } from '../../src/mq/index.ts'
-import type { UserDefinition } from '../../src/mq/server/index.ts'
+import type { UserDefinition } from '../../src/server/broker/index.ts'
 import { refusedAddress } from '../free-port.ts'
-import { type EmbeddedOptions, startEmbeddedBroker } from './embedded-broker.ts'
+import { type EmbeddedOptions, startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 
 const pem = (name: string): string =>
-  readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
 const ca = pem('ca.crt')
 const SERVER = { ca, cert: pem('server.crt'), key: pem('server.key') }
 const CLIENT = { ca, cert: pem('client.crt'), key: pem('client.key') }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { FRAME_END, FRAME_TYPE, type MethodFields } from '../../src/mq/core/index.ts'
 import type { MqClientOptions } from '../../src/mq/index.ts'
+import { FRAME_END, FRAME_TYPE, type MethodFields } from '../../src/protocols/amqp/index.ts'
 import { type Script, type ScriptedPeer, scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 

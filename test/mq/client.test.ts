@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import type { MessageProperties, MethodName } from '../../src/mq/core/index.ts'
 import type { MqClientOptions } from '../../src/mq/index.ts'
+import type { MessageProperties, MethodName } from '../../src/protocols/amqp/index.ts'
 import { type Script, type ScriptedPeer, scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 

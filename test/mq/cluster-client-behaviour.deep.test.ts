@@ -1,4 +1,4 @@
+import { startBrokerCluster } from '../server/broker/cluster-broker.ts'
 import { describeClientBehaviour } from './client-behaviour.ts'
-import { startBrokerCluster } from './cluster-broker.ts'
 
 describeClientBehaviour('a fenbu cluster', () => startBrokerCluster())

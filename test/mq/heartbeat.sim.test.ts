@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import type { ByteStream } from '../../src/base/index.ts'
-import type { Connection } from '../../src/host/index.ts'
-import { FRAME_TYPE, FREQUENT_HEARTBEATS } from '../../src/mq/core/index.ts'
-import { Client, type Transport } from './client.ts'
+import type { ByteStream } from '../../src/platform/base/index.ts'
+import type { Connection } from '../../src/platform/host/index.ts'
+import { FRAME_TYPE, FREQUENT_HEARTBEATS } from '../../src/protocols/amqp/index.ts'
+import { Client, type Transport } from '../server/broker/client.ts'
 import { scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
-import { startServerProcess } from '../coordination/server-process.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
-import type { TestBroker } from './embedded-broker.ts'
+import type { TestBroker } from '../server/broker/embedded-broker.ts'
+import { startServerProcess } from '../server/coordination/server-process.ts'
 
 const MESSAGES = 3_000
 /** Number of completed sends before the broker is killed. */

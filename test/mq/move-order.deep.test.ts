@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../sim/simulator/index.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
+import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { clientScene } from './client-behaviour/scene.ts'
-import { startEmbeddedBroker } from './embedded-broker.ts'
 
 const range = (length) => Array.from({ length }, (_, at) => at)
 const KEYS = 40

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 
 it('a policy of RabbitMQ 4 makes no message early, and fenbu doctor names one that loses messages', async () => {
   const broker = await startRealRabbitMq(true, 'conda')

@@ -1,5 +1,5 @@
-import type { Connection, Service } from '../../src/host/index.ts'
 import { writeHeader } from '../../src/mq/client/content.ts'
+import type { Connection, Service } from '../../src/platform/host/index.ts'
 import {
   type AnyMethod,
   channelOf,
@@ -14,7 +14,7 @@ import {
   readMethod,
   readProperties,
   writeMethod,
-} from '../../src/mq/core/index.ts'
+} from '../../src/protocols/amqp/index.ts'
 
 /** The scripted broker's end of one connection. */
 export class ScriptedPeer {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
+import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 import { logged } from '../server/logged.ts'
-import { startEmbeddedBroker } from './embedded-broker.ts'
 
 it('a user with permissions on the queue alone subscribes, with a warning that conflicts go unnoticed', async () => {
   const names = '^(created:audit|amq\\.topic)$'

@@ -10,7 +10,7 @@ import {
 } from '@opentelemetry/sdk-trace-base'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type MessageContext, type MqClient } from '../../src/mq/index.ts'
-import { type EmbeddedBroker, startEmbeddedBroker } from './embedded-broker.ts'
+import { type EmbeddedBroker, startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 
 /** Another process began this trace. */
 const TRACE_ID = '0af7651916cd43dd8448eb211c80319c'

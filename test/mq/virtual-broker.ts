@@ -5,10 +5,10 @@ import {
   type VirtualLink,
   VirtualNetwork,
 } from '../../sim/simulator/index.ts'
-import { Connection, type Service } from '../../src/host/index.ts'
 import { connectIn } from '../../src/mq/client/connect.ts'
 import type { MqClient, MqClientOptions } from '../../src/mq/index.ts'
-import { SimulatedServer } from './simulated-server.ts'
+import { Connection, type Service } from '../../src/platform/host/index.ts'
+import { SimulatedServer } from '../server/broker/simulated-server.ts'
 
 const HOST = 'broker'
 const PORT = 5672

@@ -1,17 +1,17 @@
 import type { Mutant } from './mutant.ts'
 
-const SCENARIOS = 'test/atomic-commit/scenarios.golden.test.ts'
+const SCENARIOS = 'test/protocols/atomic-commit/scenarios.golden.test.ts'
 const played = (scenario: string): Pick<Mutant, 'tests' | 'title'> => ({
   tests: [SCENARIOS],
   title: `${scenario}.txt`,
 })
 const CRASHES = {
-  tests: ['test/atomic-commit/crash-windows.sim.test.ts'],
+  tests: ['test/protocols/atomic-commit/crash-windows.sim.test.ts'],
   title: 'keeps every invariant among two participants',
 }
-const DECISIONS = { tests: ['test/atomic-commit/decision-log.test.ts'] }
-const COORDINATOR = 'src/atomic-commit/coordinator'
-const PARTICIPANT = 'src/atomic-commit/participant'
+const DECISIONS = { tests: ['test/protocols/atomic-commit/decision-log.test.ts'] }
+const COORDINATOR = 'src/protocols/atomic-commit/coordinator'
+const PARTICIPANT = 'src/protocols/atomic-commit/participant'
 
 export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   {
@@ -33,7 +33,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: '2pc: participant aborts by time-out after its yes',
-    file: 'src/atomic-commit/two-phase/participant.ts',
+    file: 'src/protocols/atomic-commit/two-phase/participant.ts',
     find: 'branches.postpone(branch, retryWithBackoff(nowMs, branch.retry))',
     replace: 'branches.abort(branch, out)',
     why: 'The coordinator may have committed: money would be gone on one side only.',
@@ -101,7 +101,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     find: "add(name, 'abort-only')",
     replace: "add(name, 'aborted')",
     why: 'A coordinator that has lost its end record would resend COMMIT forever.',
-    tests: ['test/atomic-commit/participant.test.ts'],
+    tests: ['test/protocols/atomic-commit/participant.test.ts'],
     title: 'acknowledges a commit from before its crash',
   },
   {
@@ -194,7 +194,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: '3pc: commit before all know',
-    file: 'src/atomic-commit/three-phase/coordinator.ts',
+    file: 'src/protocols/atomic-commit/three-phase/coordinator.ts',
     find: 'if (ready.size >= needed)',
     replace: 'if (ready.size > 0)',
     why: 'A participant without PRECOMMIT would abort if the coordinator fails.',
@@ -202,7 +202,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: '3pc: survivors abort a transaction that may have committed',
-    file: 'src/atomic-commit/three-phase/termination.ts',
+    file: 'src/protocols/atomic-commit/three-phase/termination.ts',
     find: "if (counted.every(({ state }) => state === 'prepared')) return 'abort'",
     replace: "if (counted.some(({ state }) => state === 'prepared')) return 'abort'",
     why: 'The coordinator may have committed once any participant is precommitted.',
@@ -210,7 +210,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: '3pc: who was down decides by what it knew',
-    file: 'src/atomic-commit/three-phase/termination.ts',
+    file: 'src/protocols/atomic-commit/three-phase/termination.ts',
     find: "return own.isRecovered && reports.length < participants ? 'wait' : bySurvivors(reports, participants)",
     replace: 'return bySurvivors(reports, participants)',
     why: 'The others may have decided otherwise meanwhile.',
@@ -218,7 +218,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: '3pc: half is a quorum',
-    file: 'src/atomic-commit/three-phase/termination.ts',
+    file: 'src/protocols/atomic-commit/three-phase/termination.ts',
     find: 'return Math.floor(participants / 2) + 1',
     replace: 'return Math.floor(participants / 2)',
     why: 'Two halves of a parted network would both decide.',
@@ -226,20 +226,20 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: '2pc: a rolled-back decision is still sent',
-    file: 'src/atomic-commit/coordinator/committed-transactions.ts',
+    file: 'src/protocols/atomic-commit/coordinator/committed-transactions.ts',
     find: 'this.forget(transaction)',
     replace: '',
     why: 'Who missed the abort would commit.',
-    tests: ['test/atomic-commit/simulation.deep.test.ts'],
+    tests: ['test/protocols/atomic-commit/simulation.deep.test.ts'],
     title: 'is an abort for all in every order',
   },
   {
     id: '2pc: decision that was rolled back is still called committed',
-    file: 'src/atomic-commit/coordinator/committed-transactions.ts',
+    file: 'src/protocols/atomic-commit/coordinator/committed-transactions.ts',
     find: "{ type: 'aborted', reason: 'the last agent did not commit' }",
     replace: "{ type: 'committed' }",
     why: 'The caller would count on what no database has.',
-    tests: ['test/atomic-commit/simulation.deep.test.ts'],
+    tests: ['test/protocols/atomic-commit/simulation.deep.test.ts'],
     title: 'among others that commit',
   },
 ]

@@ -8,11 +8,11 @@ const BROKEN_WAY = ['test/rpc/broken-way.test.ts']
 export const CONNECTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'frames wait for the end of a long turn',
-    file: 'src/host/connection/sender.ts',
+    file: 'src/platform/host/connection/sender.ts',
     find: '    if (--this.#framesLeft < 0) this.#sendAhead()\n',
     replace: '',
     why: 'Client and server would work by turns, and each wait for the other.',
-    tests: ['test/host/connection.test.ts'],
+    tests: ['test/platform/host/connection.test.ts'],
     title: 'sends many frames before the tick ends',
   },
   {
@@ -185,11 +185,11 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'client takes itself for the server',
-    file: 'src/host/dialling/dial.ts',
+    file: 'src/platform/host/dialling/dial.ts',
     find: 'localPort !== undefined && localPort === remotePort',
     replace: 'localPort === undefined',
     why: 'A client that dials a dead server again and again would one day talk with itself, and keep its port.',
-    tests: ['test/host/dial.test.ts'],
+    tests: ['test/platform/host/dial.test.ts'],
     title: 'does not take itself',
   },
 ]

@@ -1,31 +1,31 @@
 import type { Mutant } from './mutant.ts'
 
-const STORIES = ['test/kv/anti-entropy.test.ts']
-const SIMULATION = ['test/kv/data-sets.sim.test.ts']
-const MACHINE = ['test/kv/cp-machine.test.ts']
+const STORIES = ['test/server/data-sets/anti-entropy.test.ts']
+const SIMULATION = ['test/server/data-sets/data-sets.sim.test.ts']
+const MACHINE = ['test/server/data-sets/cp-machine.test.ts']
 
 export const DATA_SET_MUTANTS: readonly Mutant[] = [
   {
     id: 'etcd: a watch reads history from its first missing revision',
-    file: 'src/engines/etcd/watch.ts',
+    file: 'src/platform/engines/etcd/watch.ts',
     find: 'if (needsHistory) break',
     replace: 'needsHistory = false',
     why: 'A deletion in the revision of a compaction would be skipped without an error.',
-    tests: ['test/engines/etcd-watch.test.ts'],
+    tests: ['test/platform/engines/etcd-watch.test.ts'],
   },
   {
     id: 'ap: restarted peers admit a removed member',
-    file: 'src/cluster/peers/connection/peers.ts',
+    file: 'src/server/cluster/peers/connection/peers.ts',
     find: '() => this.#known.excludeIfNonMember(nodeId),',
     replace: '() => undefined,',
     why: 'A member that was down at its removal acknowledges writes that no other member accepts.',
-    tests: ['test/cluster/peers.test.ts'],
+    tests: ['test/server/cluster/peers.test.ts'],
     title: 'unknown node',
     hangs: true,
   },
   {
     id: 'ap: a tombstone is purged before every member has it',
-    file: 'src/kv/core/ap/anti-entropy.ts',
+    file: 'src/server/data-sets/core/ap/anti-entropy.ts',
     find: 'if (includes(common, tombstone) && includesAll(common, tombstone.context))',
     replace: 'if (includes(vector, tombstone))',
     why: 'Every partition with a deletion would end with a transfer of the whole state.',
@@ -33,7 +33,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ap: a restarted member writes under its node id at once',
-    file: 'src/kv/core/ap/anti-entropy.ts',
+    file: 'src/server/data-sets/core/ap/anti-entropy.ts',
     find: 'return this.#isDiskConfirmed ? this.#setup.member : this.#setup.runId',
     replace: 'return this.#setup.member',
     why: 'On an older disk, two writes would get one dot, and the replicas would differ for ever.',
@@ -41,7 +41,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ap: a heartbeat ignores the entries of an interrupted transfer',
-    file: 'src/kv/core/ap/anti-entropy.ts',
+    file: 'src/server/data-sets/core/ap/anti-entropy.ts',
     find: 'isMerging || this.#state.hasEntriesBeyondVector(peer.member)',
     replace: 'isMerging',
     why: 'A member on an older disk would reuse a dot that a peer holds.',
@@ -49,7 +49,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ap: a full transfer removes nothing',
-    file: 'src/kv/core/ap/inbound-transfer.ts',
+    file: 'src/server/data-sets/core/ap/inbound-transfer.ts',
     find: 'delta.isFull && delta.isLast ? this',
     replace: 'false ? this',
     why: 'A member that missed a purged tombstone would keep the deleted value for ever.',
@@ -57,7 +57,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ap: the first part of a transfer advances the vector',
-    file: 'src/kv/core/ap/inbound-transfer.ts',
+    file: 'src/server/data-sets/core/ap/inbound-transfer.ts',
     find: 'delta.isLast && isComplete ? delta.vector',
     replace: 'isComplete ? delta.vector',
     why: 'The writes in the later parts would be lost.',
@@ -65,7 +65,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ap: an increment supersedes the totals of other replicas',
-    file: 'src/kv/core/ap/machine.ts',
+    file: 'src/server/data-sets/core/ap/machine.ts',
     find: 'this.#write(update, String(total), own)',
     replace: 'this.#write(update, String(total), siblings)',
     why: 'A counter would lose increments.',
@@ -73,7 +73,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ap: a write forgets what its predecessors superseded',
-    file: 'src/kv/core/ap/machine.ts',
+    file: 'src/server/data-sets/core/ap/machine.ts',
     find: 'joined(context, [entry, ...entry.context])',
     replace: 'joined(context, [entry])',
     why: 'A replica that skipped a write would keep the value before it.',
@@ -81,7 +81,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cp: a condition is ignored',
-    file: 'src/kv/core/cp/machine.ts',
+    file: 'src/server/data-sets/core/cp/machine.ts',
     find: 'ifVersion !== undefined && ifVersion !== version',
     replace: 'ifVersion === 0 && ifVersion !== version',
     why: 'Compare-and-set would overwrite concurrent writes.',
@@ -89,7 +89,7 @@ export const DATA_SET_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cp: a watch skips trimmed changes',
-    file: 'src/kv/core/cp/machine.ts',
+    file: 'src/server/data-sets/core/cp/machine.ts',
     find: 'if (afterVersion < set.trimmedVersion) return undefined',
     replace: '',
     why: 'A slow watcher would miss changes without an error.',

@@ -100,7 +100,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client refuses the headers that the broker has added',
-    file: 'src/mq/core/wire/frame.ts',
+    file: 'src/protocols/amqp/frame.ts',
     find: '? BROKER_HEADER_FRAME_BYTES_MAX :',
     replace: '? FRAME_BYTES_MAX :',
     why: 'One message drops the connection of all consumers at each redelivery.',
@@ -383,7 +383,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move pipelines the copies of one key',
-    file: 'src/inspect/queues/transfer.ts',
+    file: 'src/tools/inspect/queues/transfer.ts',
     find: 'if (key !== undefined) this.#busyKeys.add(key)',
     replace: '',
     why: 'A full target refuses one message of a key and accepts the next.',
@@ -392,7 +392,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move requeues only part of a key',
-    file: 'src/inspect/queues/transfer.ts',
+    file: 'src/tools/inspect/queues/transfer.ts',
     find: 'if (key !== undefined) pass.requeuedKeys.add(key)',
     replace: '',
     why: 'Messages near the delivery limit go behind the later ones of their key.',
@@ -419,7 +419,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move acknowledges a rejected copy',
-    file: 'src/inspect/queues/copies.ts',
+    file: 'src/tools/inspect/queues/copies.ts',
     find: 'if (isAck && !this.#wasReturned)',
     replace: 'if (!this.#wasReturned)',
     why: 'A full target queue loses messages.',

@@ -1,15 +1,15 @@
 import type { Mutant } from './mutant.ts'
 
-const BROKER = ['test/mq/broker.test.ts']
-const BACKLOG = ['test/mq/backlog.test.ts']
-const PAGING = ['test/mq/paging.test.ts']
-const BEHAVIOUR = ['test/mq/behaviour.test.ts']
-const REPLICATED = ['test/mq/replicated.sim.test.ts']
+const BROKER = ['test/server/broker/broker.test.ts']
+const BACKLOG = ['test/server/broker/backlog.test.ts']
+const PAGING = ['test/server/broker/paging.test.ts']
+const BEHAVIOUR = ['test/server/broker/behaviour.test.ts']
+const REPLICATED = ['test/server/broker/replicated.sim.test.ts']
 
 export const MQ_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq confirms before the sync',
-    file: 'src/mq/core/channel/confirms.ts',
+    file: 'src/server/broker/core/channel/confirms.ts',
     find: 'const { first, isAck } = this.#logged[0]',
     replace: 'const { first, isAck = true } = this.#logged[0]',
     why: 'A power cut loses a message that the publisher has discarded.',
@@ -18,7 +18,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq does not mark messages as redelivered after a failover',
-    file: 'src/mq/core/broker.ts',
+    file: 'src/server/broker/core/broker.ts',
     find: 'for (const queue of this.state.logged.values()) queue.recovered()',
     replace: '',
     why: 'Consumers receive duplicates without the redelivered flag.',
@@ -26,7 +26,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq does not log acknowledgements',
-    file: 'src/mq/core/channel/basic-methods.ts',
+    file: 'src/server/broker/core/channel/basic-methods.ts',
     find: "      queue.settle(level, sequence, 'acknowledged')\n      channel.settled(consumer)",
     replace: '      queue.levels.settle(level, sequence, 1)\n      channel.settled(consumer)',
     why: 'Every acknowledged message is delivered again after a restart or failover.',
@@ -34,7 +34,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq acks a message that the log rejected',
-    file: 'src/mq/core/channel/confirms.ts',
+    file: 'src/server/broker/core/channel/confirms.ts',
     find: 'range.isAck = error === undefined',
     replace: 'range.isAck = true',
     why: 'A confirmed message is lost during a leader change.',
@@ -43,7 +43,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq exceeds the prefetch count',
-    file: 'src/mq/core/channel/channel-consumer.ts',
+    file: 'src/server/broker/core/channel/channel-consumer.ts',
     find: 'this.#unacked >= this.prefetch',
     replace: 'this.#unacked > this.prefetch',
     why: 'A consumer with a prefetch of one receives two messages.',
@@ -53,7 +53,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq lets other connections use an exclusive queue',
-    file: 'src/mq/core/channel/queue-methods.ts',
+    file: 'src/server/broker/core/channel/queue-methods.ts',
     find: 'queue.isExclusive && queue.owner !== channel.connection',
     replace: 'queue.isExclusive && queue.owner === undefined',
     why: 'Replies for one client go to another.',
@@ -62,7 +62,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq trusts the x-death of a published message',
-    file: 'src/mq/core/dead-letter.ts',
+    file: 'src/server/broker/core/dead-letter.ts',
     find: '!isDeadLettered(bytes, start)',
     replace: "!before.has('x-death')",
     why: 'A task that Celery retries twice is dropped as a cycle.',
@@ -71,7 +71,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq does not increment the x-death count',
-    file: 'src/mq/core/dead-letter.ts',
+    file: 'src/server/broker/core/dead-letter.ts',
     find: "Number(same.get('count') ?? 0) + 1",
     replace: '1',
     why: 'A consumer that stops after five attempts retries for ever.',
@@ -80,7 +80,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq requeues messages in the wrong order',
-    file: 'src/mq/core/backlog/requeued-messages.ts',
+    file: 'src/server/broker/core/backlog/requeued-messages.ts',
     find: 'this.#waiting.sort((a, b) => b - a)',
     replace: 'this.#waiting.sort((a, b) => a - b)',
     why: 'A requeued message is delivered after its successors.',
@@ -89,7 +89,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq loses dead letters',
-    file: 'src/mq/core/queue/queue.ts',
+    file: 'src/server/broker/core/queue/queue.ts',
     find: 'if (this.settings.deadLetterExchange === undefined) this.settle(level, sequence, why)',
     replace: 'if (level >= 0) this.settle(level, sequence, why)',
     why: 'A rejected message is dropped instead of dead-lettered.',
@@ -98,7 +98,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq ignores settle commands during replay',
-    file: 'src/mq/core/log/entry-applier.ts',
+    file: 'src/server/broker/core/log/entry-applier.ts',
     find: 'queue?.levels.settle(level, first, count)',
     replace: '',
     why: 'Every restart redelivers all acknowledged messages.',
@@ -107,7 +107,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq does not mark recovered messages as redelivered',
-    file: 'src/mq/core/backlog/backlog.ts',
+    file: 'src/server/broker/core/backlog/backlog.ts',
     find: 'this.#recoveredUpTo = this.#end',
     replace: '',
     why: 'A consumer that deduplicates only redeliveries processes a message twice.',
@@ -116,7 +116,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq reads a queue before earlier publishes are applied',
-    file: 'src/mq/core/log/journal.ts',
+    file: 'src/server/broker/core/log/journal.ts',
     find: 'this.#barriers.push({ batch: this.#visible, passed })',
     replace: 'this.#barriers.push({ batch: 0, passed })',
     why: 'A program that publishes and then reads finds the queue empty.',
@@ -125,7 +125,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq writes a transaction in two entries',
-    file: 'src/mq/core/log/journal.ts',
+    file: 'src/server/broker/core/log/journal.ts',
     find: ' && !this.#isAtomic',
     replace: '',
     why: 'A crash between them applies half of the transaction.',
@@ -134,7 +134,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq keeps the parts of an incomplete message',
-    file: 'src/mq/core/log/entry-applier.ts',
+    file: 'src/server/broker/core/log/entry-applier.ts',
     find: 'if (this.#state.partsEpoch !== epoch) this.#state.parts = []',
     replace: '',
     why: 'The next large message starts with parts of another one.',
@@ -143,7 +143,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq applies no back-pressure to publishers',
-    file: 'src/mq/core/connection/amqp-connection.ts',
+    file: 'src/server/broker/core/connection/amqp-connection.ts',
     find: 'if (this.broker.isOverloaded) this.pausePublishing()',
     replace: 'if (!this.broker.isOverloaded) this.pausePublishing()',
     why: 'Memory grows while the disk is slow, until the process dies.',
@@ -152,7 +152,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq keeps delivering to a client that does not read',
-    file: 'src/mq/core/channel/channel.ts',
+    file: 'src/server/broker/core/channel/channel.ts',
     find: "if (this.#state !== 'open' || this.link.isFull) return false",
     replace: "if (this.#state !== 'open') return false",
     why: 'One stalled consumer exhausts the memory.',
@@ -161,16 +161,16 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq accepts guest from any host',
-    file: 'src/mq/core/users.ts',
+    file: 'src/server/broker/core/users.ts',
     find: '(found.definition.isLocal && !isLoopback)',
     replace: 'false',
     why: 'The password of guest is public.',
-    tests: ['test/mq/users.test.ts'],
+    tests: ['test/server/broker/users.test.ts'],
     title: 'from this machine only',
   },
   {
     id: 'mq frees pages with unsettled messages',
-    file: 'src/mq/core/backlog/page.ts',
+    file: 'src/server/broker/core/backlog/page.ts',
     find: 'this.#unsettled--\n    return true',
     replace: 'this.#unsettled = 0\n    return true',
     why: 'Messages are lost when their neighbours are settled.',
@@ -179,7 +179,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq never evicts the pages of idle queues',
-    file: 'src/mq/core/broker.ts',
+    file: 'src/server/broker/core/broker.ts',
     find: 'this.memory.trim()',
     replace: '',
     why: 'A few messages in each of many queues block all publishers permanently.',
@@ -188,7 +188,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq reads pages beyond the memory budget',
-    file: 'src/mq/core/backlog/page-memory.ts',
+    file: 'src/server/broker/core/backlog/page-memory.ts',
     find: 'this.#reads.length > 0 && this.#hasCapacity',
     replace: 'this.#reads.length > 0',
     why: 'Consumers that reconnect together exhaust the memory.',
@@ -197,7 +197,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq frees shared pages with their first queue',
-    file: 'src/mq/core/backlog/page-content.ts',
+    file: 'src/server/broker/core/backlog/page-content.ts',
     find: 'if (--this.#references > 0) return',
     replace: 'if (--this.#references > 0 && !this.isShared) return',
     why: 'Slower subscribers lose a message.',
@@ -206,17 +206,17 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq accepts malformed headers',
-    file: 'src/mq/core/wire/properties.ts',
+    file: 'src/protocols/amqp/properties.ts',
     find: 'if (headers >= 0) skipTable(new ByteReader(bytes, headers, end))',
     replace: '',
     why: 'Dead-lettering the message crashes the broker.',
-    tests: ['test/mq/requests.hostile.test.ts'],
+    tests: ['test/server/broker/requests.hostile.test.ts'],
     title: 'headers of a type',
     hangs: true,
   },
   {
     id: 'mq expires a new message before offering it to a waiting consumer',
-    file: 'src/mq/core/queue/queue.ts',
+    file: 'src/server/broker/core/queue/queue.ts',
     find: ' || (isOffer && backlog.isNew)',
     replace: '',
     why: 'A message with a TTL of 0 is never delivered.',
@@ -226,7 +226,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq ignores the consumer timeout',
-    file: 'src/mq/core/channel/consumer-timeout.ts',
+    file: 'src/server/broker/core/channel/consumer-timeout.ts',
     find: 'if (overdue) this.#onTimeout(overdue)',
     replace: 'if (overdue) this.#broker.schedule()',
     why: 'A hung consumer keeps its messages from all others.',
@@ -236,7 +236,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq dead-letters into a full queue',
-    file: 'src/mq/core/broker.ts',
+    file: 'src/server/broker/core/broker.ts',
     find: '!target.refuses(message, 0)',
     replace: 'true',
     why: 'Dead letters grow a queue beyond its limit.',
@@ -245,44 +245,44 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq routes through exchanges recursively',
-    file: 'src/mq/core/topology/router.ts',
+    file: 'src/server/broker/core/topology/router.ts',
     find: 'else this.#ahead.push(destination)',
     replace: 'else this.#pass(destination)',
     why: 'A chain of 20 000 exchanges overflows the stack with one message, and again at each start.',
-    tests: ['test/mq/topology.hostile.deep.test.ts'],
+    tests: ['test/server/broker/topology.hostile.deep.test.ts'],
     title: 'chain of any length',
   },
   {
     id: 'mq accepts a dead-letter exchange name longer than a short string',
-    file: 'src/mq/core/queue/queue-arguments.ts',
+    file: 'src/server/broker/core/queue/queue-arguments.ts',
     find: ' || new TextEncoder().encode(value).length > SHORT_STRING_BYTES_MAX',
     replace: '',
     why: 'The first dead letter crashes the broker.',
-    tests: ['test/mq/topology.hostile.deep.test.ts'],
+    tests: ['test/server/broker/topology.hostile.deep.test.ts'],
     title: 'exceeds a short string',
   },
   {
     id: 'mq does not enforce shared quotas',
-    file: 'src/mq/core/connection/shared-quota.ts',
+    file: 'src/server/broker/core/connection/shared-quota.ts',
     find: 'if (by > 0 && this.#total > this.#max) this.#endLargest()',
     replace: '',
     why: 'One peer with many connections exhausts the memory, at 13 bytes of input per channel.',
-    tests: ['test/mq/requests.hostile.test.ts'],
+    tests: ['test/server/broker/requests.hostile.test.ts'],
     title: 'channels and consumers on many',
   },
   {
     id: 'mq does not count unacknowledged deliveries',
-    file: 'src/mq/core/channel/unacked.ts',
+    file: 'src/server/broker/core/channel/unacked.ts',
     find: 'this.#held(capacity - this.#queues.length)',
     replace: '',
     why: 'Clients that never acknowledge exhaust the memory.',
-    tests: ['test/mq/requests.hostile.test.ts'],
+    tests: ['test/server/broker/requests.hostile.test.ts'],
     title: 'settles none',
     hangs: true,
   },
   {
     id: 'mq ignores the size of a new message for the byte limit',
-    file: 'src/mq/core/queue/capacity.ts',
+    file: 'src/server/broker/core/queue/capacity.ts',
     find: 'this.#inFlightBytes + this.#bytesOf(message, start)',
     replace: '0',
     why: 'A queue that is limited to ten megabytes holds a hundred.',
@@ -292,7 +292,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq trusts a stale record of undelivered messages',
-    file: 'src/mq/core/log/entry-applier.ts',
+    file: 'src/server/broker/core/log/entry-applier.ts',
     find: 'case COMMAND.STARTED:\n        state.undelivered = []',
     replace: 'case COMMAND.STARTED:',
     why: 'After a crash, duplicates arrive without the redelivered flag.',
@@ -301,15 +301,15 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq lets a small entry overtake a held one',
-    file: 'src/mq/server/replica-adapter.ts',
+    file: 'src/server/broker/replica-adapter.ts',
     find: 'if (this.#held.length > 0) {',
     replace: 'if (false) {',
     why: 'The parts of confirmed large messages are joined in the wrong order.',
-    tests: ['test/mq/replica-adapter.test.ts'],
+    tests: ['test/server/broker/replica-adapter.test.ts'],
   },
   {
     id: 'mq drops messages in reject-publish mode',
-    file: 'src/mq/core/queue/queue.ts',
+    file: 'src/server/broker/core/queue/queue.ts',
     find: 'if (this.settings.refusesExcess) return',
     replace: '',
     why: 'A confirmed message is lost when it is requeued into a full queue.',
@@ -319,55 +319,55 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq starts x-expires from its last tick',
-    file: 'src/mq/server/client-connection.ts',
+    file: 'src/server/broker/client-connection.ts',
     find: 'this.#updateClock()\n    this.client.closed()',
     replace: 'this.client.closed()',
     why: 'A queue and its messages are deleted as soon as an idle consumer disconnects.',
-    tests: ['test/mq/expiry.sim.test.ts'],
+    tests: ['test/server/broker/expiry.sim.test.ts'],
   },
   {
     id: 'mq serves at once after an election',
-    file: 'src/mq/core/leader-lease.ts',
+    file: 'src/server/broker/core/leader-lease.ts',
     find: 'this.#startsMs = nowMs + LEASE_MS',
     replace: 'this.#startsMs = nowMs',
     why: 'The old and the new leader deliver the same messages at the same time.',
-    tests: ['test/mq/delivery-lease.test.ts'],
+    tests: ['test/server/broker/delivery-lease.test.ts'],
     title: 'predecessor',
   },
   {
     id: 'mq keeps the deliveries of a deposed leader',
-    file: 'src/mq/server/cluster/broker-replica.ts',
+    file: 'src/server/broker/cluster/broker-replica.ts',
     find: 'if (!this.#isResigning) this.#store.reset()',
     replace: '',
     why: 'A follower goes on ticking, and serves stale transient queues when it leads again.',
-    tests: ['test/mq/cluster.long.test.ts'],
+    tests: ['test/server/broker/cluster.long.test.ts'],
     title: 'deposed and returns',
   },
   {
     id: 'mq takes a relayed client for the relaying member',
-    file: 'src/mq/server/cluster/cluster-broker.ts',
+    file: 'src/server/broker/cluster/cluster-broker.ts',
     find: 'this.#accept(connection, client, true)',
     replace: 'this.#accept(connection, peerOf(connection), true)',
     why: 'A remote client logs in as guest, or with the certificate of a member.',
-    tests: ['test/mq/cluster.long.test.ts'],
+    tests: ['test/server/broker/cluster.long.test.ts'],
     title: 'client on loopback',
   },
   {
     id: 'mq ignores the disk reserve',
-    file: 'src/mq/server/broker-store.ts',
+    file: 'src/server/broker/broker-store.ts',
     find: 'reserveBytes: setup.wal.reserveBytes,',
     replace: 'reserveBytes: 0,',
     why: 'A backlog fills the disk, and the coordinator can no longer write.',
-    tests: ['test/mq/full-disk.sim.test.ts'],
+    tests: ['test/server/broker/full-disk.sim.test.ts'],
     title: 'leaves the disk reserve',
   },
   {
     id: 'mq serves the first consumer of a shared limit first',
-    file: 'src/mq/core/channel/channel-consumer.ts',
+    file: 'src/server/broker/core/channel/channel-consumer.ts',
     find: 'this.lastDelivery = ++this.#channel.broker.deliveries',
     replace: '',
     why: 'A worker on two queues never receives from the second while the first has messages.',
-    tests: ['test/mq/dispatch.test.ts'],
+    tests: ['test/server/broker/dispatch.test.ts'],
     title: 'alternates between the channels',
   },
 ]

@@ -1,8 +1,8 @@
 import type { Mutant } from './mutant.ts'
 
-const SCENARIOS = ['test/consensus/multi-paxos/scenarios.golden.test.ts']
-const SIMULATION = ['test/consensus/simulation.sim.test.ts']
-const FOLDER = 'src/consensus/multi-paxos'
+const SCENARIOS = ['test/protocols/consensus/multi-paxos/scenarios.golden.test.ts']
+const SIMULATION = ['test/protocols/consensus/simulation.sim.test.ts']
+const FOLDER = 'src/protocols/consensus/multi-paxos'
 
 /** Bugs that a Multi-Paxos could have. Those with the simulation are caught by unguided seeds. */
 export const MULTI_PAXOS_MUTANTS: readonly Mutant[] = [

@@ -1,10 +1,10 @@
 import type { Mutant } from './mutant.ts'
 
 const played = (scenario: string): Pick<Mutant, 'tests' | 'title'> => ({
-  tests: ['test/consensus/paxos/scenarios.golden.test.ts'],
+  tests: ['test/protocols/consensus/paxos/scenarios.golden.test.ts'],
   title: `${scenario}.txt`,
 })
-const PAXOS = 'src/consensus/paxos'
+const PAXOS = 'src/protocols/consensus/paxos'
 
 export const PAXOS_MUTANTS: readonly Mutant[] = [
   {

@@ -1,10 +1,10 @@
 import type { Mutant } from './mutant.ts'
 
-const SCENARIOS = ['test/consensus/raft/scenarios.golden.test.ts']
-const SIMULATION = ['test/consensus/raft/simulation.sim.test.ts']
-const FUZZ = ['test/consensus/raft/messages.fuzz.test.ts']
-const FOLDER = 'src/consensus/raft'
-const COMMON = 'src/consensus/common'
+const SCENARIOS = ['test/protocols/consensus/raft/scenarios.golden.test.ts']
+const SIMULATION = ['test/protocols/consensus/raft/simulation.sim.test.ts']
+const FUZZ = ['test/protocols/consensus/raft/messages.fuzz.test.ts']
+const FOLDER = 'src/protocols/consensus/raft'
+const COMMON = 'src/protocols/consensus/common'
 
 /** Bugs that a Raft has had somewhere, or could have. Those with the simulation are caught by unguided seeds. */
 export const RAFT_MUTANTS: readonly Mutant[] = [
@@ -532,38 +532,38 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'Raft: a non-member deposes a live leader',
-    file: 'src/consensus/raft/sender-rules.ts',
+    file: 'src/protocols/consensus/raft/sender-rules.ts',
     find: 'nonMemberProblem(message, inLease)',
     replace: 'undefined',
     why: 'A server that was removed and forgotten could keep the others from working.',
-    tests: ['test/consensus/raft/scenarios.golden.test.ts'],
+    tests: ['test/protocols/consensus/raft/scenarios.golden.test.ts'],
     title: 'non member and live leader',
   },
   {
     id: 'Raft: any term of a member is believed',
-    file: 'src/consensus/raft/sender-rules.ts',
+    file: 'src/protocols/consensus/raft/sender-rules.ts',
     find: 'inLease || !showsElection(message)',
     replace: 'inLease',
     why: 'One damaged number would use up the terms of a cluster for good.',
-    tests: ['test/consensus/raft/scenarios.golden.test.ts'],
+    tests: ['test/protocols/consensus/raft/scenarios.golden.test.ts'],
     title: 'far ahead without leader',
   },
   {
     id: 'Raft: the election timer runs during a write',
-    file: 'src/consensus/raft/election.ts',
+    file: 'src/protocols/consensus/raft/election.ts',
     find: 'this.#isVotePending && this.#state.leader === undefined',
     replace: 'false',
     why: 'On a slow disk, candidates would start term after term.',
-    tests: ['test/consensus/slow-conditions.sim.test.ts'],
+    tests: ['test/protocols/consensus/slow-conditions.sim.test.ts'],
     title: 'within two terms',
   },
   {
     id: 'no backoff after failed elections',
-    file: 'src/consensus/common/log-state.ts',
+    file: 'src/protocols/consensus/common/log-state.ts',
     find: 'this.#elections++',
     replace: '',
     why: 'On a slow disk, ZAB would never finish discovery.',
-    tests: ['test/consensus/slow-conditions.sim.test.ts'],
+    tests: ['test/protocols/consensus/slow-conditions.sim.test.ts'],
     title: 'elects a leader, keeps it',
   },
 ]

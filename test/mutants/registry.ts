@@ -85,11 +85,11 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'registry: a Consul index that went backwards is kept',
-    file: 'src/engines/consul/blocking-query.ts',
+    file: 'src/platform/engines/consul/blocking-query.ts',
     find: 'known = index < known ? 0n : index',
     replace: 'known = index < known ? known : index',
     why: 'After a restore, blocking queries would report no change until the index reaches its old value.',
-    tests: ['test/engines/blocking-query.test.ts'],
+    tests: ['test/platform/engines/blocking-query.test.ts'],
     title: 'a blocking query of Consul',
   },
   {

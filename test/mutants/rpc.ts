@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'rpc reads the integers of Java as those of JavaScript',
-    file: 'src/base/exact-json.ts',
+    file: 'src/platform/base/exact-json.ts',
     find: "sender === 'exact' && BigInt(number) !== BigInt(digits)",
     replace: 'false',
     why: 'One Long in a few hundred would reach the handler as another id.',
@@ -56,7 +56,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'context of the caller reaches the handler in process',
-    file: 'src/async-context/async-context.ts',
+    file: 'src/platform/async-context/async-context.ts',
     find: 'return resource.runInAsyncScope(currentResource).runInAsyncScope(action)',
     replace: 'return action()',
     why: 'A handler would run with the user or transaction of the first caller.',
@@ -65,11 +65,11 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'context of the first import reaches every handler',
-    file: 'src/async-context/async-context.ts',
+    file: 'src/platform/async-context/async-context.ts',
     find: 'const EMPTY = emptyResource()',
     replace: 'const EMPTY = currentResource()',
     why: 'A handler would run with the user of the request that loaded the module.',
-    tests: ['test/async-context/user-code.test.ts'],
+    tests: ['test/platform/async-context/user-code.test.ts'],
     title: 'RPC handler, socket',
   },
   {
@@ -78,12 +78,12 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '.run(() => fallback.answer(',
     replace: '.constructor.current().run(() => fallback.answer(',
     why: 'A fallback that reads the user would return the data of another, or none.',
-    tests: ['test/async-context/user-code.test.ts'],
+    tests: ['test/platform/async-context/user-code.test.ts'],
     title: 'fallback after a timeout',
   },
   {
     id: 'calls in process keep the event loop to themselves',
-    file: 'src/host/connection/socket-pair.ts',
+    file: 'src/platform/host/connection/socket-pair.ts',
     find: '++this.pieces <= PIECES_PER_SLICE && Date.now() < this.endsMs',
     replace: 'true',
     why: 'A loop of calls to oneself would stop every timer and socket of the process.',
@@ -276,11 +276,11 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'deadline before what has arrived',
-    file: 'src/host/world.ts',
+    file: 'src/platform/host/world.ts',
     find: 'else setImmediate(NodeTimer.#run, timer)',
     replace: 'else timer.#action()',
     why: 'A process that was busy for a while would give up calls whose answers lie in its buffers.',
-    tests: ['test/host/world.test.ts'],
+    tests: ['test/platform/host/world.test.ts'],
     title: 'fire after the input that arrived during a stall',
   },
   {
@@ -498,7 +498,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'metrics without a bound',
-    file: 'src/telemetry/metrics.ts',
+    file: 'src/platform/telemetry/metrics.ts',
     find: 'samples.size < SAMPLES_MAX',
     replace: 'samples.size >= 0',
     why: 'Calls with made-up names would fill the memory of a gateway and of Prometheus.',

@@ -3,20 +3,20 @@ import type { Mutant } from './mutant.ts'
 export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     id: 'server accepts any password of a user with a slow hash',
-    file: 'src/coordination/core/serving/authentication.ts',
+    file: 'src/server/coordination/core/serving/authentication.ts',
     find: 'results.includes(true) ? name : undefined',
     replace: 'results.length > 0 ? name : undefined',
     why: 'A name from the users file would be enough to use coordination.',
-    tests: ['test/cli/users.test.ts'],
+    tests: ['test/tools/cli/users.test.ts'],
     title: 'admits only its users',
   },
   {
     id: 'server accepts any password once the right one was given',
-    file: 'src/host/password-hashes.ts',
+    file: 'src/platform/host/password-hashes.ts',
     find: 'right && timingSafeEqual(right, this.#digest(password))',
     replace: 'right && password !== undefined',
     why: "After a user's first login, its password would not be checked again.",
-    tests: ['test/host/password-hashes.test.ts'],
+    tests: ['test/platform/host/password-hashes.test.ts'],
     title: 'accepts only the right password',
   },
   {
@@ -25,12 +25,12 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: ' || wouldBypassCredentials(options)',
     replace: '',
     why: 'Any local user could administer the broker of a server that requires authentication.',
-    tests: ['test/admin/main-port.test.ts'],
+    tests: ['test/server/admin/main-port.test.ts'],
     title: 'is not offered',
   },
   {
     id: 'server creates files that every user can read',
-    file: 'src/host/disk/disk-operations.ts',
+    file: 'src/platform/host/disk/disk-operations.ts',
     find: 'NEW_FILE_MODE = 0o600',
     replace: 'NEW_FILE_MODE = 0o666',
     why: 'In an existing directory with a wide mode, other users could read the log.',
@@ -61,7 +61,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: '=> restoredEpoch(lastEpoch, wallMs),',
     replace: '=> lastEpoch,',
     why: 'Fencing tokens that were given after the backup would be given again.',
-    tests: ['test/coordination/cluster-stories.sim.test.ts'],
+    tests: ['test/server/coordination/cluster-stories.sim.test.ts'],
     title: 'gives no fencing token again',
   },
   {
@@ -75,7 +75,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'server takes any password for that of a user',
-    file: 'src/coordination/core/serving/authentication.ts',
+    file: 'src/server/coordination/core/serving/authentication.ts',
     find: 'options.requireAuth.includes(identity.id)',
     replace: "identity.scheme === 'digest'",
     why: 'Any client could get in with invented credentials.',
@@ -93,7 +93,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'server serves who has shown no password',
-    file: 'src/coordination/core/serving/client-connection.ts',
+    file: 'src/server/coordination/core/serving/client-connection.ts',
     find: '!this.#authentication.isAdmitted &&',
     replace: 'this.isClosed &&',
     why: 'requireAuth would open the server to the network and admit every client.',
@@ -102,11 +102,11 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'admitted users guess passwords without end',
-    file: 'src/coordination/core/serving/authentication.ts',
+    file: 'src/server/coordination/core/serving/authentication.ts',
     find: 'this.isAdmitted && !logins.begin(this.#remoteHost)',
     replace: 'false',
     why: 'One user could find the password of another.',
-    tests: ['test/coordination/logins.test.ts'],
+    tests: ['test/server/coordination/logins.test.ts'],
     title: 'an authenticated client can try',
   },
   {
@@ -120,7 +120,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'backup does not keep the page files of its snapshot',
-    file: 'src/mq/server/page-files.ts',
+    file: 'src/server/broker/page-files.ts',
     find: 'this.#keepers > 0',
     replace: 'false',
     why: 'A backup would fail whenever consumers empty a page file during it.',
@@ -138,7 +138,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'restore keeps the version of an id counter',
-    file: 'src/coordination/core/tree/tree.ts',
+    file: 'src/protocols/zookeeper/tree/tree.ts',
     find: 'node.skipVersions(2 ** 28)',
     replace: '',
     why: 'A generator of the lost cluster could set the counter back, and ids would repeat.',
@@ -147,7 +147,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'a member moves to a copy while it runs',
-    file: 'src/cluster/peers/membership/member-changes.ts',
+    file: 'src/server/cluster/peers/membership/member-changes.ts',
     find: 'await this.#checkHasLeft(newcomer, members)',
     replace: '',
     why: 'Two processes would share one identity, and neither would have a quorum.',

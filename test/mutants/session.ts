@@ -10,7 +10,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     find: "if (whenFull === 'refuse' || !isFull(error)) throw error",
     replace: "if (!isFull(error)) throw error; if (whenFull === 'refuse') return version",
     why: 'The user would get a cookie for a session that does not exist.',
-    tests: ['test/engines/conditions/conditions.interop.test.ts'],
+    tests: ['test/platform/engines/conditions/conditions.interop.test.ts'],
     title: 'Redis: full store',
   },
   {

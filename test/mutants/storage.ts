@@ -1,18 +1,18 @@
 import type { Mutant } from './mutant.ts'
 
-const SIMULATION = ['test/storage/write-ahead-log.sim.long.test.ts']
+const SIMULATION = ['test/server/storage/write-ahead-log.sim.long.test.ts']
 const CRASHES = { tests: SIMULATION, title: 'whatever a crash does' }
 const FAILED_SYNCS = { tests: SIMULATION, title: 'a failed sync ends the log' }
 const DAMAGE = { tests: SIMULATION, title: 'damage to anything that was acknowledged' }
 const REMOVALS = { tests: SIMULATION, title: 'a file is deleted only after' }
-const CODECS = { tests: ['test/storage/codec.fuzz.test.ts'] }
-const REPLICA = ['test/cluster/replica.sim.long.test.ts']
-const ORDER = { tests: ['test/storage/write-ahead-log.test.ts'], title: 'takes new states first' }
+const CODECS = { tests: ['test/server/storage/codec.fuzz.test.ts'] }
+const REPLICA = ['test/server/cluster/replica.sim.long.test.ts']
+const ORDER = { tests: ['test/server/storage/write-ahead-log.test.ts'], title: 'takes new states first' }
 
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'no fdatasync',
-    file: 'src/storage/group-commit.ts',
+    file: 'src/server/storage/group-commit.ts',
     find: 'await segment.file.writeDurably(at, batch.bytes)',
     replace: 'await segment.file.write(at, batch.bytes)',
     why: 'A power cut would take what was acknowledged.',
@@ -20,7 +20,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'reply before fdatasync',
-    file: 'src/storage/group-commit.ts',
+    file: 'src/server/storage/group-commit.ts',
     find: 'const at = segment.end\n    try {',
     replace:
       'const at = segment.end\n    for (const unit of (batch.units as CommitUnit[]).splice(0)) unit.done()\n    try {',
@@ -29,7 +29,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'no folder fsync after a segment was made',
-    file: 'src/storage/segment.ts',
+    file: 'src/server/storage/segment.ts',
     find: '  await files.syncFolder(folder)\n  return new Segment',
     replace: '  return new Segment',
     why: 'After a power cut a whole file of acknowledged records would have no name.',
@@ -37,16 +37,16 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'no folder fsync after a snapshot was written',
-    file: 'src/storage/snapshot-store.ts',
+    file: 'src/server/storage/snapshot-store.ts',
     find: 'await this.#files.rename(unfinished, path)\n    await this.#files.syncFolder(this.#folder)',
     replace: 'await this.#files.rename(unfinished, path)',
     why: 'The log would truncate entries that only the unnamed snapshot has.',
-    tests: ['test/storage/snapshot-store.sim.test.ts'],
+    tests: ['test/server/storage/snapshot-store.sim.test.ts'],
     title: 'the newest acknowledged snapshot',
   },
   {
     id: 'segment not synced before it gets its name',
-    file: 'src/storage/segment.ts',
+    file: 'src/server/storage/segment.ts',
     find: 'await file.write(0, encodeSegmentHeader(header))\n    await file.datasync()',
     replace: 'await file.write(0, encodeSegmentHeader(header))',
     why: 'After a power cut a segment could have its name and no header: the log would refuse to open.',
@@ -54,7 +54,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cut instead of refuse',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: 'if (sequence < this.#durableUpTo) throw this.#damage(sequence)',
     replace: '',
     why: 'Damage to acknowledged records would be taken for a torn write, and the records silently dropped.',
@@ -62,7 +62,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'refuse instead of cut',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: 'if (sequence < this.#durableUpTo) throw',
     replace: 'if (this.#found.some(({ segment, dirtyUpTo }) => dirtyUpTo > segment.end)) throw',
     why: 'A node that lost its power in the middle of a write would never start again.',
@@ -70,7 +70,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'recovered tail not written again before use',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: 'if (this.#last && sequence > this.#durableUpTo) await this.#rewrite(this.#last)',
     replace: '',
     why: 'A tail that is only in the page cache, because its sync failed, would be acted on and then lost.',
@@ -78,7 +78,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'claims of durability ignored',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: 'this.#durableUpTo = Math.max(this.#durableUpTo, header.durableUpTo)',
     replace: '',
     why: 'Recovery would not know what was acknowledged, and cut it when it is damaged.',
@@ -86,7 +86,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'claims of durability not written',
-    file: 'src/storage/group-commit.ts',
+    file: 'src/server/storage/group-commit.ts',
     find: 'durableUpTo: this.#sequence,',
     replace: 'durableUpTo: 0,',
     why: 'The same, from the side that writes.',
@@ -94,7 +94,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'idle log not marked',
-    file: 'src/storage/group-commit.ts',
+    file: 'src/server/storage/group-commit.ts',
     find: 'if (!this.#marked && !this.#closed) this.#scheduleMarker()',
     replace: '',
     why: 'Damage to the last batch before a quiet time would be cut, though it was acknowledged.',
@@ -103,7 +103,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'failed sync retried',
-    file: 'src/storage/group-commit.ts',
+    file: 'src/server/storage/group-commit.ts',
     find: 'this.#failBatch(batch, cause)\n      return\n    }\n    assert',
     replace: 'await segment.file.datasync()\n    }\n    assert',
     why: 'The kernel drops pages whose write-back failed; the second sync reports a success that is none.',
@@ -111,25 +111,25 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'a callback that throws skips the callbacks after it',
-    file: 'src/storage/group-commit.ts',
+    file: 'src/server/storage/group-commit.ts',
     find: 'thrown.push(cause)',
     replace: 'throw cause',
     why: 'One bug of one caller would leave the writes of all others waiting for ever.',
-    tests: ['test/storage/write-ahead-log.test.ts'],
+    tests: ['test/server/storage/write-ahead-log.test.ts'],
     title: 'a completion callback that throws fails the log, and all other callbacks are still called',
   },
   {
     id: 'dirt behind the tail left in place',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: 'if (found.segment.id < active.segment.id || found.dirtyUpTo <= clean) continue',
     replace: 'continue',
     why: 'Remains of a batch that was cut could later be taken for its successor.',
-    tests: ['test/storage/write-ahead-log.test.ts'],
+    tests: ['test/server/storage/write-ahead-log.test.ts'],
     title: 'an unacknowledged tail is cut, even where an undamaged batch follows it',
   },
   {
     id: 'segment freed that a stream still needs',
-    file: 'src/storage/segment-set.ts',
+    file: 'src/server/storage/segment-set.ts',
     find: 'this.#segments[0] !== this.#active && this.#segments[0]!.live === 0',
     replace: 'this.#segments[0] !== this.#active',
     why: 'Records of a slow stream would vanish with the prefix of a fast one.',
@@ -137,7 +137,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'segment removed before the disk knows that it is not needed',
-    file: 'src/storage/segment-set.ts',
+    file: 'src/server/storage/segment-set.ts',
     find: 'this.#retired.length > 0 && this.#retired[0]!.id < firstSegment',
     replace: 'this.#retired.length > 0',
     why: 'After a power cut the log would miss a segment that its newest durable batch still counts.',
@@ -145,7 +145,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'names that were found taken for durable',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: '=> segmentIdOf(name) !== undefined)) await files',
     replace: '=> segmentIdOf(name) === 0)) await files',
     why: 'A file left by a killed process would be written to, and lose its name with the power.',
@@ -154,7 +154,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'old files removed before the tail that frees them is durable',
-    file: 'src/storage/recovery.ts',
+    file: 'src/server/storage/recovery.ts',
     find: '    await this.#settle(active, sequence)',
     replace:
       '    for (const { segment } of leftovers.splice(0)) await this.#files.remove(segment.path)\n    await this.#settle(active, sequence)',
@@ -164,7 +164,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'state of a stream does not hold its segment',
-    file: 'src/storage/stream-state.ts',
+    file: 'src/server/storage/stream-state.ts',
     find: 'this.stateSegment = moved(this.stateSegment, batch.segment)',
     replace: '',
     why: 'A term and a vote would be forgotten when their segment is freed: two leaders in one term.',
@@ -172,7 +172,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'what was withdrawn is copied forward',
-    file: 'src/storage/batch-builder.ts',
+    file: 'src/server/storage/batch-builder.ts',
     find: 'stream.index.liveAt(location, first, first + items.length - 1)',
     replace: '[{ first, last: first + items.length - 1 }]',
     why: 'Records that were truncated while they were being copied would come back.',
@@ -180,7 +180,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'streams with a new state not first',
-    file: 'src/storage/commit-queue.ts',
+    file: 'src/server/storage/commit-queue.ts',
     find: "unit.write.state ? STATE : priority === 'consensus'",
     replace: "priority === 'consensus'",
     why: 'A vote would wait behind megabytes of queued messages, and elections would fail under load.',
@@ -188,7 +188,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'bulk as early as consensus',
-    file: 'src/storage/commit-queue.ts',
+    file: 'src/server/storage/commit-queue.ts',
     find: "priority === 'consensus' ? CONSENSUS : BULK",
     replace: 'CONSENSUS',
     why: 'Consensus would wait behind messages of queues when the disk is busy.',
@@ -196,15 +196,15 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'no reserve for consensus',
-    file: 'src/storage/segment-set.ts',
+    file: 'src/server/storage/segment-set.ts',
     find: "priority === 'consensus' &&\n      (!shortage.hard",
     replace: '(!shortage.hard',
     why: 'Queues would fill the disk to the last byte, and the cluster could not even agree to empty them.',
-    tests: ['test/storage/reserve.sim.test.ts'],
+    tests: ['test/server/storage/reserve.sim.test.ts'],
   },
   {
     id: 'checksum of records not seeded with their place',
-    file: 'src/storage/batch-codec.ts',
+    file: 'src/server/storage/batch-codec.ts',
     find: 'return crc32(header, IDENTITY_START, IDENTITY_END, seed)',
     replace: 'return crc32(header, 0, 0, seed)',
     why: 'Records of an earlier round would pass for those of a batch whose header alone reached the disk.',
@@ -212,7 +212,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'checksums not seeded with the log',
-    file: 'src/storage/batch-codec.ts',
+    file: 'src/server/storage/batch-codec.ts',
     find: 'return crc32(logId)',
     replace: 'return crc32(logId, 0, 0)',
     why: 'A batch of another log, left on a reused disk, would be taken for one of this log.',
@@ -220,24 +220,24 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'chunk of a snapshot not checked',
-    file: 'src/storage/snapshot-file.ts',
+    file: 'src/server/storage/snapshot-file.ts',
     find: 'chunkCrc(chunk, number, seed) !== crc',
     replace: 'false',
     why: 'A damaged snapshot would become the state.',
-    tests: ['test/storage/snapshot-store.sim.test.ts'],
+    tests: ['test/server/storage/snapshot-store.sim.test.ts'],
     title: 'with any bit flipped',
   },
   {
     id: 'digest of a loaded snapshot not compared',
-    file: 'src/cluster/recovery.ts',
+    file: 'src/server/cluster/recovery.ts',
     find: 'if (machine.digest() !== snapshot.digest)',
     replace: 'if (!machine)',
     why: 'A version whose snapshots do not hold the whole state would go on with what is left of it.',
-    tests: ['test/cluster/snapshot-digest.test.ts'],
+    tests: ['test/server/cluster/snapshot-digest.test.ts'],
   },
   {
     id: 'entries truncated before their snapshot is durable',
-    file: 'src/cluster/snapshotter.ts',
+    file: 'src/server/cluster/snapshotter.ts',
     find: 'await this.#snapshots.write(',
     replace: 'this.#stream.write({ truncateUpTo: index }, () => undefined)\n    await this.#snapshots.write(',
     why: 'A power cut while a snapshot is written would take the entries that it was to hold.',
@@ -246,7 +246,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'proposal answered before it is applied',
-    file: 'src/storage/local-log.ts',
+    file: 'src/server/storage/local-log.ts',
     find: "out.committed([entry])\n      out.proposalEnded(request, { type: 'committed', index: entry.index })",
     replace:
       "out.proposalEnded(request, { type: 'committed', index: entry.index })\n      out.committed([entry])",
@@ -256,11 +256,11 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'epoch not raised at a start',
-    file: 'src/storage/local-log.ts',
+    file: 'src/server/storage/local-log.ts',
     find: 'lastEntry?.epoch ?? 0) + 1',
     replace: 'lastEntry?.epoch ?? 0, 1)',
     why: 'Two lives of a server would give out the same transaction ids.',
-    tests: ['test/storage/local-log.test.ts'],
+    tests: ['test/server/storage/local-log.test.ts'],
     title: 'raises its epoch',
   },
 ]

@@ -76,7 +76,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated file gives its mutex to two writers',
-    file: 'src/base/semaphore.ts',
+    file: 'src/platform/base/semaphore.ts',
     find: 'if (this.#free === 0) break',
     replace: '',
     why: 'Two transactions would share one connection.',

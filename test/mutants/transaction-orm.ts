@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const tests = ['test/orm/prisma.crash.interop.test.ts']
+const tests = ['test/platform/orm/prisma.crash.interop.test.ts']
 
 export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
   {
@@ -9,7 +9,7 @@ export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
     find: 'queue.run(proceed)',
     replace: 'proceed()',
     why: 'The rest of a nested write would commit after the rollback.',
-    tests: ['test/orm/held-session.test.ts'],
+    tests: ['test/platform/orm/held-session.test.ts'],
   },
   {
     id: 'handler goes on after the server has rolled back',

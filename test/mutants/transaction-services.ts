@@ -78,11 +78,11 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'admission: pool keeps no margin',
-    file: 'src/base/admission/safety.ts',
+    file: 'src/platform/base/admission/safety.ts',
     find: 'depth < marginBelow ? depth + 1 : depth',
     replace: 'depth',
     why: 'The first transactions that nest would deadlock.',
-    tests: ['test/base/pool-admission.test.ts'],
+    tests: ['test/platform/base/pool-admission.test.ts'],
     title: 'completes random chains',
   },
   {

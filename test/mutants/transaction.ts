@@ -138,7 +138,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is joined by a handler of messages',
-    file: 'src/async-context/async-context.ts',
+    file: 'src/platform/async-context/async-context.ts',
     find: 'return runInCopy(EMPTY, action)',
     replace: 'return action()',
     why: 'The message would be acknowledged, and its work rolled back with that of another.',
@@ -243,11 +243,11 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'semaphore grants its permits by recursion',
-    file: 'src/base/semaphore.ts',
+    file: 'src/platform/base/semaphore.ts',
     find: 'if (this.#isGranting) return',
     replace: '',
     why: 'Thousands of statements that wait for a transaction would overflow the stack.',
-    tests: ['test/base/semaphore.test.ts'],
+    tests: ['test/platform/base/semaphore.test.ts'],
   },
   {
     id: 'transaction in a file does not check at the end what may wait until then',

@@ -1,8 +1,8 @@
 import type { Mutant } from './mutant.ts'
 
-const SCENARIOS = ['test/consensus/zab/scenarios.golden.test.ts']
-const SIMULATION = ['test/consensus/simulation.sim.test.ts']
-const FOLDER = 'src/consensus/zab'
+const SCENARIOS = ['test/protocols/consensus/zab/scenarios.golden.test.ts']
+const SIMULATION = ['test/protocols/consensus/simulation.sim.test.ts']
+const FOLDER = 'src/protocols/consensus/zab'
 
 /** Bugs that ZooKeeper has had in recovery, or that a ZAB could have. Those with the simulation are caught by unguided seeds. */
 export const ZAB_MUTANTS: readonly Mutant[] = [
@@ -109,11 +109,11 @@ export const ZAB_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ZAB: a node without a quorum offers its history',
-    file: 'src/consensus/zab/election.ts',
+    file: 'src/protocols/consensus/zab/election.ts',
     find: 'isCutOff || clock',
     replace: 'clock',
     why: 'A node that only one other can reach would win every election.',
-    tests: ['test/consensus/slow-conditions.sim.test.ts'],
+    tests: ['test/protocols/consensus/slow-conditions.sim.test.ts'],
     title: 'blocks no election',
   },
 ]

@@ -5,9 +5,9 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, write
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { clientOf } from '../console/client.ts'
 import { codeBlocks } from '../docs/markdown.ts'
 import { repeatsInDeepRun } from '../effort.ts'
+import { clientOf } from '../tools/console/client.ts'
 import { cloneWorkingTree, expectDemoSucceeded, gateTarball, installedFiles, run } from './empty-project.ts'
 import { PageCommands } from './page-commands.ts'
 

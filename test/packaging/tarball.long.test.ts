@@ -99,7 +99,7 @@ describe('the package, installed into an empty project', () => {
 
   it('starts the threads of a server from bundles', () => {
     const dist = join(project, 'node_modules/fenbu/dist')
-    for (const main of ['host/disk/disk-thread-main.js', 'server/embedded-server-main.js'])
+    for (const main of ['platform/host/disk/disk-thread-main.js', 'server/embedded-server-main.js'])
       rmSync(join(dist, main))
     const program = `
       import { startServer } from 'fenbu/testing'

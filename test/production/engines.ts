@@ -1,11 +1,11 @@
 // The engines of the day: PostgreSQL with a synchronous standby behind PgBouncer, RabbitMQ, and three fenbu servers.
 import pg from 'pg'
-import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import type { EngineBuild } from '../interop/conda.ts'
 import { firstValue, startFailoverPair } from '../interop/postgres-failover.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
+import { ClusterProcesses } from '../server/cluster/processes/cluster-processes.ts'
+import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 
 export const SERVICES = ['stock', 'delivery', 'orders'] as const
 

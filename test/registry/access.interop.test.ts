@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { it } from 'vitest'
-import { examine, openConsul, openRedisDatabase, redisScript } from '../../src/engines/index.ts'
 import { connect, useLogger } from '../../src/index.ts'
+import { examine, openConsul, openRedisDatabase, redisScript } from '../../src/platform/engines/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { freePort } from '../free-port.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
@@ -11,7 +11,7 @@ import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
 import { until } from './outage.ts'
 
-const file = (name) => resolve('test/host/certificates', name)
+const file = (name) => resolve('test/platform/host/certificates', name)
 const files = { cert: file('server.crt'), key: file('server.key') }
 const tls = { ca: readFileSync(file('ca.crt'), 'utf8') }
 const SECRET = 'p@ss/1'

@@ -8,10 +8,10 @@ import { govern, openRuleStore } from '../../src/governance/index.ts'
 import { connect } from '../../src/index.ts'
 import { fenced } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
 import { sharedConsul, sharedEtcd, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { until } from './outage.ts'
 
 const SLOW = ['--timeout-ms', '60000']

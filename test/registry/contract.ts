@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
-import { parseHosts } from '../../src/engines/index.ts'
+import { parseHosts } from '../../src/platform/engines/index.ts'
 import {
   type InstanceList,
   openRegistry,

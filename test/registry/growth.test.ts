@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openRegistry } from '../../src/registry/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { fenbu } from '../cli/command-line.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 
 async function opened() {
   const coordination = { reapIntervalMs: 100 }

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { etcdKey, openConsul, openEtcd } from '../../src/engines/index.ts'
+import { etcdKey, openConsul, openEtcd } from '../../src/platform/engines/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { FaultProxy } from '../../src/testing/fault-proxy.ts'
 import { refusedAddress } from '../free-port.ts'

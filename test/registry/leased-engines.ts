@@ -1,5 +1,5 @@
 // Private servers of the engines that keep registrations under leases, with raw access to their records.
-import { etcdKey, openConsul, openEtcd } from '../../src/engines/index.ts'
+import { etcdKey, openConsul, openEtcd } from '../../src/platform/engines/index.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
 import { startRealEtcd } from '../interop/real-etcd.ts'
 import { startRealRedis } from '../interop/real-redis.ts'

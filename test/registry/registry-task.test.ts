@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { sleep } from '../../src/base/index.ts'
+import { sleep } from '../../src/platform/base/index.ts'
 import { registryTask } from '../../src/registry/registry-task.ts'
 import { virtualTaskWorld } from '../task-world.ts'
 

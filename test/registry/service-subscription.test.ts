@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
-import { coordinationError } from '../../src/coordination/core/index.ts'
+import { coordinationError } from '../../src/protocols/zookeeper/index.ts'
 import {
   type InstanceList,
   openRegistry,

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { askServer } from '../../src/cluster/peers/index.ts'
+import { askServer } from '../../src/server/cluster/peers/index.ts'
 import { freePort } from '../free-port.ts'
-import { Client } from '../mq/client.ts'
-import { newBrokerCluster } from '../mq/cluster-broker.ts'
+import { Client } from '../server/broker/client.ts'
+import { newBrokerCluster } from '../server/broker/cluster-broker.ts'
 import {
   buildRelease,
   CURRENT,

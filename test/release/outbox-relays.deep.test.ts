@@ -1,8 +1,8 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import * as current from '../../src/transaction/index.ts'
-import { openClient } from '../orm/clients.mjs'
-import { closing, openDatabase } from '../orm/databases.ts'
+import { openClient } from '../platform/orm/clients.mjs'
+import { closing, openDatabase } from '../platform/orm/databases.ts'
 import { inRequest, startSdk } from '../transaction/tracing.ts'
 import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 

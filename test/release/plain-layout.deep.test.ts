@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { node } from '../dal/commands.ts'
 import { databases } from '../dal/databases.ts'
-import { keysBySource, range, TABLES, threeSources } from '../orm/shards.ts'
+import { keysBySource, range, TABLES, threeSources } from '../platform/orm/shards.ts'
 import { buildRelease, commandOf, LATEST_RELEASE } from './released-build.js'
 
 describe.each(['sqlite', 'postgres', 'mariadb'])('the layout of shards() on %s', (engine) => {

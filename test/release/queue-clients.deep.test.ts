@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { seededRandom } from '../../sim/simulator/index.ts'
-import * as currentCore from '../../src/mq/core/index.ts'
 import * as currentClient from '../../src/mq/index.ts'
-import { type EmbeddedBroker, startEmbeddedBroker } from '../mq/embedded-broker.ts'
-import { MemoryPages } from '../mq/memory-pages.ts'
+import * as currentCore from '../../src/server/broker/core/index.ts'
+import { type EmbeddedBroker, startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
+import { MemoryPages } from '../server/broker/memory-pages.ts'
 import { buildRelease } from './released-build.js'
 
 let broker: EmbeddedBroker
@@ -44,7 +44,9 @@ function stateAfter({ Broker, BrokerMachine, resolveBrokerOptions }, entries) {
 it.each([1, 3])(
   'a member of 0.2.0 and a current one reach the same state from dead letters of version %i',
   (version) => {
-    const entries = JSON.parse(readFileSync(`test/mq/fixtures/dead-letter-log-${version}.json`, 'utf8'))
+    const entries = JSON.parse(
+      readFileSync(`test/server/broker/fixtures/dead-letter-log-${version}.json`, 'utf8'),
+    )
     expect(stateAfter(currentCore, entries)).toEqual(stateAfter(releasedCore, entries))
     expect(stateAfter(currentCore, entries.slice(0, -1))).not.toEqual(stateAfter(releasedCore, entries))
   },

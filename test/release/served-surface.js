@@ -109,7 +109,10 @@ async function managementRoutes(host) {
 /** The metrics that only a cluster member, or only a server with a certificate, has. */
 async function conditionalMetrics(startServer) {
   const port = await unusedPort()
-  const tls = { cert: read('../host/certificates/server.crt'), key: read('../host/certificates/server.key') }
+  const tls = {
+    cert: read('../platform/host/certificates/server.crt'),
+    key: read('../platform/host/certificates/server.key'),
+  }
   const lines = []
   for (const options of [
     { port, cluster: { members: [`127.0.0.1:${port}`] } },

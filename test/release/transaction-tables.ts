@@ -1,6 +1,6 @@
 import { expect, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
-import { fenbu } from '../cli/command-line.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { releasesSince } from './released-build.js'
 import { defineStep, handleMessage, rowsOf, runKeyed } from './stored-state.js'
 

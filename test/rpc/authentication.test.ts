@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net'
 import { describe, expect, it, vi } from 'vitest'
-import { FenbuError } from '../../src/base/index.ts'
+import { FenbuError } from '../../src/platform/base/index.ts'
 import {
   type Authenticate,
   bearerTokens,
@@ -17,7 +17,7 @@ import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { frameBytes, HELLO, RawClient } from './raw-client.ts'
 
 const pem = (name: string): string =>
-  readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
 
 const TLS = { ca: pem('names-ca.crt'), cert: pem('server.crt'), key: pem('server.key') }
 const withCertificate = (name: string) => ({

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import { FenbuError } from '../../src/base/index.ts'
+import { FenbuError } from '../../src/platform/base/index.ts'
 import { type Authorize, type CallHead, sharedSecrets } from '../../src/rpc/index.ts'
 import { atEnd, callFrom, MemoryRegistry, serve } from './fixture.ts'
 import { RawClient } from './raw-client.ts'

@@ -1,8 +1,8 @@
 import { deflateRawSync } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import { decodeCompressed, decodeError, encodeCompressed } from '../../src/rpc/core/index.ts'
 import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import {
   CALLBACK_BYTES_MAX,
   CALLBACKS_PER_CALL_MAX,

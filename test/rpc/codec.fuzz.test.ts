@@ -1,7 +1,7 @@
 import { decode as decodeTheirs, encode as encodeTheirs } from '@msgpack/msgpack'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
 import type { CodecName } from '../../src/rpc/core/index.ts'
 import { decode, encode } from './coded.ts'
 

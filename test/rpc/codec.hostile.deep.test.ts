@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import type { CodecName } from '../../src/rpc/core/index.ts'
 import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import type { CodecName } from '../../src/rpc/core/index.ts'
 import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import {
   type AnyFrame,
   CallView,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import {
   decodeCompressed,
   decodeFrame,

@@ -14,7 +14,7 @@ import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 const IN_PROCESS = /^in-process:\d+$/
 
 const pem = (name: string): string =>
-  readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
 const TLS = { ca: pem('ca.crt'), cert: pem('server.crt'), key: pem('server.key') }
 const CLIENT = { ca: pem('ca.crt'), cert: pem('client.crt'), key: pem('client.key') }
 

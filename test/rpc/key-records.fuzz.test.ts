@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
 import {
   decodeKeyRecord,
   encodeKeyRecord,

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
+import { isFenbuError } from '../../src/platform/base/index.ts'
 import {
   decodeMetadata,
   encodeMetadata,

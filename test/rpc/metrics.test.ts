@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import { expose } from '../../src/platform/telemetry/index.ts'
 import { FenbuError, type MetricSource, prometheusText } from '../../src/rpc/index.ts'
-import { expose } from '../../src/telemetry/index.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { type Family, parsePrometheus } from './prometheus-text.ts'
 

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import {
   type AnyFrame,
   decodeFrame,
@@ -10,8 +10,8 @@ import {
   type Hello,
   PREFACE,
 } from '../../src/rpc/core/index.ts'
-import { type RawPeer, rawPeer } from '../host/support.ts'
 import { namedWait } from '../named-wait.ts'
+import { type RawPeer, rawPeer } from '../platform/host/support.ts'
 import { atEnd } from './fixture.ts'
 
 export const HELLO: Hello = {

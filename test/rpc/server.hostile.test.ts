@@ -1,10 +1,10 @@
 import { onTestFinished } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
-import { Listener } from '../../src/host/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { Listener } from '../../src/platform/host/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { encodeFrame, FEATURES, PREFACE } from '../../src/rpc/core/index.ts'
 import { createRpcClient, Provider, SERVER_LIMITS } from '../../src/rpc/index.ts'
-import { hostilePeers } from '../host/hostile-suite.ts'
+import { hostilePeers } from '../platform/host/hostile-suite.ts'
 
 hostilePeers({
   name: 'RPC',

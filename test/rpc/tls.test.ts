@@ -8,7 +8,7 @@ import { currentCall } from '../../src/rpc/index.ts'
 import { atEnd, callFrom, MemoryRegistry, serve } from './fixture.ts'
 
 const pem = (name: string): string =>
-  readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
 
 const TLS = { ca: pem('ca.crt'), cert: pem('server.crt'), key: pem('server.key') }
 const CLIENT = { ca: pem('ca.crt'), cert: pem('client.crt'), key: pem('client.key') }

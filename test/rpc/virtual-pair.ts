@@ -5,7 +5,7 @@ import {
   VirtualNetwork,
   VirtualTime,
 } from '../../sim/simulator/index.ts'
-import { Connection } from '../../src/host/index.ts'
+import { Connection } from '../../src/platform/host/index.ts'
 import { createRpcClientIn } from '../../src/rpc/client/index.ts'
 import {
   type CallTrace,

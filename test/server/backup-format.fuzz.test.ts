@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { below, seededRandom } from '../../sim/simulator/random.ts'
-import { ByteWriter } from '../../src/bytes/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import { BackupEncoder, decodeBackup } from '../../src/server/backup/format.ts'
 import { effort, firstSeed } from '../effort.ts'
 

@@ -10,8 +10,8 @@ import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/index.ts'
 import { connect as connectMap } from '../../src/kv/client/index.ts'
 import { createBackup, restoreBackup, startServer, verifyBackup } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { range } from './backup-workload.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
 
 const timeoutMs = 60_000
 const KEYS = range(0, 8).map((n) => `key-${n}`)

@@ -5,18 +5,18 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
-import { openAdminSession } from '../../src/cluster/peers/index.ts'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/index.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import { readBackupFile } from '../../src/server/backup/backup-file.ts'
 import { BackupEncoder } from '../../src/server/backup/format.ts'
 import { ask, REQUEST } from '../../src/server/backup/requests.ts'
 import { backupProtocol } from '../../src/server/backup/service.ts'
+import { openAdminSession } from '../../src/server/cluster/peers/index.ts'
 import { createBackup, restoreBackup, startServer, verifyBackup } from '../../src/server/index.ts'
-import { fenbu } from '../cli/command-line.ts'
 import { firstSeed } from '../effort.ts'
 import { freePort } from '../free-port.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { backUpUnderLoad } from './backup-under-load.ts'
 import { expectHigher, openClients, range } from './backup-workload.ts'
 
@@ -438,7 +438,7 @@ test('a server answers the requests of backup protocol 1 as the fixture records'
 
 test('a cluster with --cluster-certificate-name is backed up only with a certificate that has the name', async () => {
   const { at, start } = await newSite()
-  const pathOf = (name) => `test/host/certificates/${name}`
+  const pathOf = (name) => `test/platform/host/certificates/${name}`
   const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map((name) =>
     readFileSync(pathOf(name), 'utf8'),
   )

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { startServer } from '../../src/server/index.ts'
 import { freePort } from '../free-port.ts'
-import { createAuthority, issueCertificate } from '../host/issue-certificate.ts'
+import { createAuthority, issueCertificate } from '../platform/host/issue-certificate.ts'
 
 async function newAuthority() {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-purpose-'))

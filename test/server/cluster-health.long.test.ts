@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { Reconciler } from '../../src/cluster/peers/membership/reconciler.ts'
-import { DiskThread } from '../../src/host/disk/disk-thread.ts'
 import { connect } from '../../src/index.ts'
-import { BrokerStore } from '../../src/mq/server/broker-store.ts'
-import { fenbu } from '../cli/command-line.ts'
+import { DiskThread } from '../../src/platform/host/disk/disk-thread.ts'
+import { BrokerStore } from '../../src/server/broker/broker-store.ts'
+import { Reconciler } from '../../src/server/cluster/peers/membership/reconciler.ts'
 import { freePort } from '../free-port.ts'
-import { type BrokerCluster, startBrokerCluster } from '../mq/cluster-broker.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
+import { type BrokerCluster, startBrokerCluster } from './broker/cluster-broker.ts'
 
 const PATIENT = { timeout: 60_000 }
 

@@ -3,12 +3,12 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { run } from '../../src/cli/run.ts'
-import { askServer } from '../../src/cluster/peers/index.ts'
 import { connect as connectTree } from '../../src/coordination/index.ts'
 import { connect } from '../../src/kv/index.ts'
+import { askServer } from '../../src/server/cluster/peers/index.ts'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
+import { run } from '../../src/tools/cli/run.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
@@ -179,7 +179,7 @@ it('the copy of a member is restored as a cluster of its own, whose versions are
 
 it('members and clients use TLS on the same port, and no client is accepted as a member', async () => {
   const pem = (name: string): string =>
-    readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+    readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
   const ca = pem('ca.crt')
   const tls = { ca, cert: pem('server.crt'), key: pem('server.key'), requireClientCertificate: true }
   const { addresses } = await loopbackHosts(3)

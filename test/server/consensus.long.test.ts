@@ -2,11 +2,11 @@ import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { run } from '../../src/cli/run.ts'
 import { connect } from '../../src/index.ts'
 import { restoreData, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
-import { type BrokerCluster, newBrokerCluster } from '../mq/cluster-broker.ts'
+import { run } from '../../src/tools/cli/run.ts'
+import { type BrokerCluster, newBrokerCluster } from './broker/cluster-broker.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
 
 const OPTIONS = { name: 'test', timeoutMs: 60_000, registry: { cacheFolder: false } }
 

@@ -2,11 +2,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { parseJsonText } from '../../src/config/index.ts'
+import { parseJsonText } from '../../src/platform/config/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { ALL, apiAt } from '../admin/api.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
 import { freePort } from '../free-port.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
+import { ALL, apiAt } from './admin/api.ts'
 
 const DEFINITIONS = {
   vhosts: [{ name: 'shop' }],

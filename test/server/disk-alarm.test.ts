@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
-import { examine } from '../../src/engines/index.ts'
-import { DiskThread } from '../../src/host/disk/disk-thread.ts'
 import { connectDataSets } from '../../src/kv/index.ts'
-import { WriteAheadLog } from '../../src/storage/index.ts'
-import { channelAt, startManaged } from '../admin/api.ts'
+import { examine } from '../../src/platform/engines/index.ts'
+import { DiskThread } from '../../src/platform/host/disk/disk-thread.ts'
+import { WriteAheadLog } from '../../src/server/storage/index.ts'
+import { channelAt, startManaged } from './admin/api.ts'
 import { logged } from './logged.ts'
 
 const PATIENT = { timeout: 60_000 }

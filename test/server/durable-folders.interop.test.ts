@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { type SystemCall, systemCalls } from '../storage/strace.ts'
+import { type SystemCall, systemCalls } from './storage/strace.ts'
 
 const STRACE = '/usr/bin/strace'
 const CLI = join(import.meta.dirname, '../../dist/cli/main.js')

@@ -6,21 +6,21 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { ByteWriter } from '../../src/bytes/index.ts'
 import { connect } from '../../src/coordination/index.ts'
-import { sqliteOf } from '../../src/engines/sqlite/sqlite.ts'
-import { unauthenticatedBudget } from '../../src/host/connection/memory-budget.ts'
-import { diskOperations } from '../../src/host/disk/disk-operations.ts'
-import { HeldLocks } from '../../src/host/disk/folder-lock.ts'
-import { Connection, HttpListener } from '../../src/host/index.ts'
-import { writeMapFrame } from '../../src/kv/core/index.ts'
 import { mapProtocol } from '../../src/kv/protocol.ts'
+import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { sqliteOf } from '../../src/platform/engines/sqlite/sqlite.ts'
+import { unauthenticatedBudget } from '../../src/platform/host/connection/memory-budget.ts'
+import { diskOperations } from '../../src/platform/host/disk/disk-operations.ts'
+import { HeldLocks } from '../../src/platform/host/disk/folder-lock.ts'
+import { Connection, HttpListener } from '../../src/platform/host/index.ts'
+import { writeMapFrame } from '../../src/protocols/data-sets/index.ts'
 import { createBackup, restoreBackup, startServer } from '../../src/server/index.ts'
-import { RawClient } from '../coordination/raw-client.ts'
 import { freePort } from '../free-port.ts'
+import { RawClient } from './coordination/raw-client.ts'
 import { logged } from './logged.ts'
 
-const pem = (name) => readFileSync(`test/host/certificates/${name}`)
+const pem = (name) => readFileSync(`test/platform/host/certificates/${name}`)
 const pair = (name) => ({ cert: pem(`${name}.crt`), key: pem(`${name}.key`) })
 /** Of alice:secret. */
 const coordination = { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualTime } from '../../sim/simulator/index.ts'
-import { type Files, isFenbuError } from '../../src/base/index.ts'
+import { type Files, isFenbuError } from '../../src/platform/base/index.ts'
 import { openIdentity, type ServerIdentity } from '../../src/server/identity.ts'
 
 const SEEDS = 300

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { type NodeFiles, nodeFiles } from '../../src/host/disk/index.ts'
+import { type NodeFiles, nodeFiles } from '../../src/platform/host/disk/index.ts'
 import {
   decodeIdentity,
   encodeIdentity,

@@ -2,8 +2,8 @@ import { networkInterfaces } from 'node:os'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { fenbu } from '../cli/command-line.ts'
 import { freePort } from '../free-port.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { logged } from './logged.ts'
 
 const hasIpv6 = Object.values(networkInterfaces())

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/server/index.ts'
-import { EXIT, fenbu } from '../cli/command-line.ts'
 import { freePort } from '../free-port.ts'
+import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { expectHigher, openClients } from './backup-workload.ts'
 
 const PAGE = readFileSync('docs/operating/cluster.md', 'utf8')

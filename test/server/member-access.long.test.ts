@@ -5,12 +5,12 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { askServer } from '../../src/cluster/peers/index.ts'
-import { claimDescriptors, peerSocketsMax } from '../../src/host/listening/descriptors.ts'
 import { connectDataSets } from '../../src/kv/index.ts'
+import { claimDescriptors, peerSocketsMax } from '../../src/platform/host/listening/descriptors.ts'
+import { askServer } from '../../src/server/cluster/peers/index.ts'
 import { createBackup, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
-import { rawPeer } from '../host/support.ts'
+import { rawPeer } from '../platform/host/support.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
 
 const timeoutMs = 60_000
 const PATIENT = { timeout: timeoutMs }
@@ -89,7 +89,7 @@ it.skipIf(!Number.isFinite(peerSocketsMax))(
 
 it('a member with an expired certificate joins after a reload', async () => {
   const { start } = await newSite(2)
-  const pem = (name) => readFileSync(`test/host/certificates/${name}`, 'utf8')
+  const pem = (name) => readFileSync(`test/platform/host/certificates/${name}`, 'utf8')
   const tls = { ca: pem('ca.crt'), cert: pem('server.crt'), key: pem('server.key') }
   const only = ['coordination']
   const starting = []

@@ -4,13 +4,13 @@ import { readFileSync } from 'node:fs'
 import { connect as dial } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { askServer } from '../../src/cluster/peers/index.ts'
 import { connect } from '../../src/coordination/index.ts'
-import { examine } from '../../src/engines/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
+import { examine } from '../../src/platform/engines/index.ts'
+import { askServer } from '../../src/server/cluster/peers/index.ts'
 import { type ServerOptions, startServer } from '../../src/server/index.ts'
 import { freePort } from '../free-port.ts'
-import { Client } from '../mq/client.ts'
+import { Client } from './broker/client.ts'
 
 const PATIENT = { timeout: 60_000 }
 const EMPTY = new Uint8Array(0)
@@ -165,7 +165,7 @@ describe('a cluster', () => {
   }, 120_000)
 
   it('uses reloaded certificates on its port and towards other members', async () => {
-    const pem = (name: string) => readFileSync(`test/host/certificates/${name}`, 'utf8')
+    const pem = (name: string) => readFileSync(`test/platform/host/certificates/${name}`, 'utf8')
     const port = await freePort()
     const address = `127.0.0.1:${port}`
     const tls = { cert: pem('untrusted.crt'), key: pem('untrusted.key'), ca: pem('untrusted-ca.crt') }

@@ -8,13 +8,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { SessionMachine } from '../../src/coordination/client/session/session-machine.ts'
 import { connect as connectTree } from '../../src/coordination/index.ts'
-import { surveyCluster } from '../../src/inspect/cluster/index.ts'
-import { listQueues } from '../../src/inspect/queues/index.ts'
 import { connectDataSets } from '../../src/kv/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
 import { createBackup, type FenbuServer, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
-import { startRelay } from '../engines/relay.ts'
+import { surveyCluster } from '../../src/tools/inspect/cluster/index.ts'
+import { listQueues } from '../../src/tools/inspect/queues/index.ts'
+import { startRelay } from '../platform/engines/relay.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
 
 type Started = { port: number; server: Promise<FenbuServer> }
 

@@ -10,7 +10,7 @@ import { connect as connectTls } from 'node:tls'
 import { promisify } from 'node:util'
 import { expect, onTestFinished } from 'vitest'
 import { freePort } from '../free-port.ts'
-import { createAuthority, issueCertificate } from '../host/issue-certificate.ts'
+import { createAuthority, issueCertificate } from '../platform/host/issue-certificate.ts'
 import { expectHigher, openClients, range } from './backup-workload.ts'
 
 const CLI = resolve('dist/cli/main.js')

@@ -3,9 +3,9 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { acl, connect } from '../../src/coordination/index.ts'
 import { connectDataSets } from '../../src/kv/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { ALL, apiAt } from '../admin/api.ts'
 import { freePort } from '../free-port.ts'
-import { Client } from '../mq/client.ts'
+import { ALL, apiAt } from './admin/api.ts'
+import { Client } from './broker/client.ts'
 
 const WAIT = { timeoutMs: 60_000 }
 

@@ -9,10 +9,10 @@ import { connect as connectTls } from 'node:tls'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectDataSets } from '../../src/kv/index.ts'
 import { freePort } from '../free-port.ts'
-import { createAuthority, issueCertificate } from '../host/issue-certificate.ts'
+import { createAuthority, issueCertificate } from '../platform/host/issue-certificate.ts'
 
 /** The users shop and ops. The password of ops is `operator`. */
-const USERS = JSON.parse(readFileSync('test/cli/fixtures/users-1.json', 'utf8'))
+const USERS = JSON.parse(readFileSync('test/tools/cli/fixtures/users-1.json', 'utf8'))
 const FILES = ['ca.crt', 'member.crt', 'member.key', 'users.json']
 
 it('members follow a mounted secret with a new authority and new users, and ignore invalid files', async () => {

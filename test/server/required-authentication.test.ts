@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { ERROR_CODE, OPEN_ACL, operations } from '../../src/coordination/core/index.ts'
 import { type CoordinationClient, connect } from '../../src/coordination/index.ts'
 import { connect as connectMap } from '../../src/kv/index.ts'
+import { ERROR_CODE, OPEN_ACL, operations } from '../../src/protocols/zookeeper/index.ts'
 import { type ServerOptions, startServer } from '../../src/server/index.ts'
-import { EMPTY, RawClient } from '../coordination/raw-client.ts'
 import { freePort } from '../free-port.ts'
+import { EMPTY, RawClient } from './coordination/raw-client.ts'
 
 /** Of alice:secret. */
 const coordination = { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectDataSets } from '../../src/kv/index.ts'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
 
 const MEMBERS = [0, 1, 2]
 const WRITERS_PER_MEMBER = 8

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
+import { useLogger } from '../../src/platform/telemetry/index.ts'
 import { ServerWatch } from '../../src/server/server-watch.ts'
-import { WriteAheadLog } from '../../src/storage/index.ts'
-import { useLogger } from '../../src/telemetry/index.ts'
+import { WriteAheadLog } from '../../src/server/storage/index.ts'
 
 const FREE = { freeBytes: 2, reserveBytes: 1 }
 const FULL = { freeBytes: 0, reserveBytes: 1 }

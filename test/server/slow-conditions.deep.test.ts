@@ -1,18 +1,18 @@
 // Real servers with the default settings; needs an idle machine. The gate checks the protocols alone on virtual time, in
-// test/consensus/slow-conditions.sim.test.ts.
+// test/protocols/consensus/slow-conditions.sim.test.ts.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { connect as connectMap } from '../../src/kv/index.ts'
-import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
-import { proxiedHosts } from '../cluster/processes/proxied-hosts.ts'
+import { ClusterProcesses } from './cluster/processes/cluster-processes.ts'
+import { loopbackHosts } from './cluster/processes/hosts.ts'
+import { proxiedHosts } from './cluster/processes/proxied-hosts.ts'
 
 const PROTOCOLS = ['raft', 'zab', 'paxos']
 const timeoutMs = 90_000
-const preload = `NODE_OPTIONS=--require "${resolve('test/cluster/fixtures/slow-syncs.cjs')}"`
+const preload = `NODE_OPTIONS=--require "${resolve('test/server/cluster/fixtures/slow-syncs.cjs')}"`
 
 async function started(hosts, consensus, flags = []) {
   const cluster = await ClusterProcesses.start(hosts, ['--consensus', consensus, ...flags])

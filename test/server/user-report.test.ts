@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/server/index.ts'
-import { ALL, apiAt } from '../admin/api.ts'
 import { freePort } from '../free-port.ts'
 import { logged } from '../server/logged.ts'
+import { ALL, apiAt } from './admin/api.ts'
 
 const USERS = [
   { name: 'chief', password: 'secret', tags: ['administrator'] },

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { engineError } from '../../src/engines/index.ts'
+import { engineError } from '../../src/platform/engines/index.ts'
 import { batched } from '../../src/session/backends/redis-batch.ts'
 
 /** Reads `keys` in one iteration. `serve` stands for the server. */

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { peerTimers } from '../../src/host/index.ts'
+import { peerTimers } from '../../src/platform/host/index.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
 import { inMemory } from './memory-backend.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { clientOf } from '../console/client.ts'
+import { clientOf } from '../tools/console/client.ts'
 import type { OpenShop } from './open-shop.ts'
 
 export function describeConsole(theShop: () => OpenShop): void {

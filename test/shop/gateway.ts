@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { connect } from 'node:net'
 import { beforeAll, expect, test } from 'vitest'
-import { fenbu } from '../cli/command-line.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { type OpenShop, STOCK } from './open-shop.ts'
 
 interface Reply {

@@ -7,7 +7,7 @@ import {
   VirtualProcess,
   VirtualTime,
 } from '../../sim/simulator/index.ts'
-import type { Files, OpenFile } from '../../src/base/index.ts'
+import type { Files, OpenFile } from '../../src/platform/base/index.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

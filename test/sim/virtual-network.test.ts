@@ -7,7 +7,7 @@ import {
   VirtualNetwork,
   VirtualTime,
 } from '../../sim/simulator/index.ts'
-import type { ByteStream } from '../../src/base/index.ts'
+import type { ByteStream } from '../../src/platform/base/index.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

@@ -84,7 +84,8 @@ it('refuses a wrong path, and a metadata key that Eureka cannot store', LONG, as
 })
 
 it('fails over to a server behind TLS and basic authentication, and sends heartbeats', LONG, async () => {
-  const pem = (name) => readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
+  const pem = (name) =>
+    readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
   const heartbeats = []
   const proxy = await listening(
     createServer({ cert: pem('server.crt'), key: pem('server.key') }, (incoming, outgoing) => {

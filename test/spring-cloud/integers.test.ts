@@ -7,9 +7,9 @@ import { connect } from '../../src/mq/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { createRpcClient, createRpcServer, defineError, defineService } from '../../src/rpc/index.ts'
 import { createSpringClient } from '../../src/spring-cloud/index.ts'
-import { channelAt, startManaged } from '../admin/api.ts'
-import { fenbu } from '../cli/command-line.ts'
 import { listening } from '../dubbo/recording.ts'
+import { channelAt, startManaged } from '../server/admin/api.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 
 const ID = 1234567890123456789n
 /** Also the digits that JavaScript prints for 2 ** 60. */

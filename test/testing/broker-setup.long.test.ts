@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/testing/index.ts'
-import { APP, apiAt, channelAt, DEFINITIONS } from '../admin/api.ts'
 import { freePort } from '../free-port.ts'
+import { APP, apiAt, channelAt, DEFINITIONS } from '../server/admin/api.ts'
 
 it('starts with users, virtual hosts and definitions on fixed ports, and returns to that state at a reset', async () => {
   const [port, amqpPort, managementPort] = [await freePort(), await freePort(), await freePort()]

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
-import { type Channel, Client } from '../mq/client.ts'
+import { type Channel, Client } from '../server/broker/client.ts'
 
 async function open(): Promise<{ server: TestServer; client: Client; channel: Channel }> {
   const server = await startServer({ only: ['mq'] })

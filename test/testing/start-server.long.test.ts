@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
 import { startServer, type TestServer, type TestServerOptions } from '../../src/testing/index.ts'
-import { Client } from '../mq/client.ts'
+import { Client } from '../server/broker/client.ts'
 
 describe('a server for tests', () => {
   it('is alone, whatever else runs', async () => {

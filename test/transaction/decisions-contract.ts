@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { CoordinatorRecord, TransactionId } from '../../src/atomic-commit/index.ts'
-import type { NodeId } from '../../src/consensus/index.ts'
+import type { CoordinatorRecord, TransactionId } from '../../src/protocols/atomic-commit/index.ts'
+import type { NodeId } from '../../src/protocols/consensus/index.ts'
 import type { TransactionsOptions } from '../../src/transaction/index.ts'
 import type {
   CoordinatorLease,

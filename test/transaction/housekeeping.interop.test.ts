@@ -9,7 +9,7 @@ import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { INBOX_TABLES } from '../../src/transaction/resource/definitions.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
-import { closing, openDatabase } from '../orm/databases.ts'
+import { closing, openDatabase } from '../platform/orm/databases.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
 
 const ROWS = 12_000

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import mysql from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
-import type { TransactionId } from '../../src/atomic-commit/index.ts'
+import type { TransactionId } from '../../src/protocols/atomic-commit/index.ts'
 import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
 import { type Bank, type BankServer, START } from './bank.ts'
 

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { identitiesOf } from '../../src/transaction/coordinator/identities.ts'
 import { ZooKeeperDecisionLog } from '../../src/transaction/log/zookeeper/decision-log.ts'
-import { fenbu } from '../cli/command-line.ts'
-import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
-import { loopbackHosts } from '../cluster/processes/hosts.ts'
+import { ClusterProcesses } from '../server/cluster/processes/cluster-processes.ts'
+import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
 
 const WAIT = { timeout: 60_000, interval: 200 }

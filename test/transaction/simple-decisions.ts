@@ -1,4 +1,4 @@
-import type { CoordinatorRecord } from '../../src/atomic-commit/index.ts'
+import type { CoordinatorRecord } from '../../src/protocols/atomic-commit/index.ts'
 import type { CoordinatorLease, DecisionLog } from '../../src/transaction/log/decision-log.ts'
 import { SimpleSagaLog } from './simple-saga-log.ts'
 

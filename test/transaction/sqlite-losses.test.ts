@@ -1,6 +1,6 @@
 import { open, rm, writeFile } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { TransactionId } from '../../src/atomic-commit/index.ts'
+import type { TransactionId } from '../../src/protocols/atomic-commit/index.ts'
 import {
   commitUnknown,
   openSqlite,

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { CoordinatorRecord } from '../../src/atomic-commit/index.ts'
+import type { CoordinatorRecord } from '../../src/protocols/atomic-commit/index.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD, type TransactionWorld } from '../../src/transaction/world.ts'
 import { SimpleDatabase } from './simple-database.ts'

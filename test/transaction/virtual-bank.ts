@@ -6,7 +6,7 @@ import {
   seededRandom,
   VirtualTime,
 } from '../../sim/simulator/index.ts'
-import { isFenbuError, sleep } from '../../src/base/index.ts'
+import { isFenbuError, sleep } from '../../src/platform/base/index.ts'
 import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'

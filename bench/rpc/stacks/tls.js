@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import * as fenbu from './fenbu.js'
 
 const pem = (name) =>
-  readFileSync(new URL(`../../../test/host/certificates/${name}`, import.meta.url), 'utf8')
+  readFileSync(new URL(`../../../test/platform/host/certificates/${name}`, import.meta.url), 'utf8')
 
 export function serve() {
   return fenbu.serve({ tls: { cert: pem('server.crt'), key: pem('server.key') } })

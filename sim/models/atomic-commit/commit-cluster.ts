@@ -1,5 +1,9 @@
-import type { AtomicCommit, CoordinatorRecord, ParticipantRecord } from '../../../src/atomic-commit/index.ts'
-import type { RequestId } from '../../../src/consensus/index.ts'
+import type {
+  AtomicCommit,
+  CoordinatorRecord,
+  ParticipantRecord,
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { RequestId } from '../../../src/protocols/consensus/index.ts'
 import type { ExploredCluster, Fingerprint, Host, Run } from '../../simulator/index.ts'
 import { CommitDisk } from './commit-disk.ts'
 import { type CommitEnvironment, CommitNode } from './commit-node.ts'

@@ -1,4 +1,4 @@
-import type { CoordinatorRecord, ParticipantRecord } from '../../../src/atomic-commit/index.ts'
+import type { CoordinatorRecord, ParticipantRecord } from '../../../src/protocols/atomic-commit/index.ts'
 import type { ExploredDisk, Fingerprint } from '../../simulator/index.ts'
 
 /** One atomic write of a coordinator or participant. `counts` is the stock after it. */

@@ -1,4 +1,8 @@
-import { type AtomicCommit, threePhaseCommit, twoPhaseCommit } from '../../../src/atomic-commit/index.ts'
+import {
+  type AtomicCommit,
+  threePhaseCommit,
+  twoPhaseCommit,
+} from '../../../src/protocols/atomic-commit/index.ts'
 import type { ExploredModel } from '../../simulator/index.ts'
 import { CommitCluster } from './commit-cluster.ts'
 import type { CommitSettings, CommitTypes } from './commit-types.ts'

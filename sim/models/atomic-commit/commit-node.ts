@@ -1,5 +1,9 @@
-import type { CoordinatorRecord, ParticipantRecord, TransactionId } from '../../../src/atomic-commit/index.ts'
-import type { RequestId, WriteId } from '../../../src/consensus/index.ts'
+import type {
+  CoordinatorRecord,
+  ParticipantRecord,
+  TransactionId,
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
 import type { CommitTypes, Envelope } from './commit-types.ts'
 import type { CoordinatorDriver } from './coordinator-driver.ts'

@@ -1,5 +1,5 @@
-import type { Termination } from '../../../src/atomic-commit/index.ts'
-import type { NodeId } from '../../../src/consensus/index.ts'
+import type { Termination } from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId } from '../../../src/protocols/consensus/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { CommitDisk, CommitUnit } from './commit-disk.ts'
 import type { AnyMessage } from './driver.ts'

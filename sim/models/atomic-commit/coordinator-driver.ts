@@ -8,8 +8,8 @@ import {
   parseTransactionId,
   type TransactionEnd,
   type TransactionId,
-} from '../../../src/atomic-commit/index.ts'
-import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import type { AnyMessage, Driver, DriverHost } from './driver.ts'
 import type { CommitInvariants } from './invariants.ts'
 

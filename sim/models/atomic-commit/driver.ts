@@ -5,8 +5,8 @@ import type {
   TransactionEnd,
   TransactionId,
   TwoPhaseMessage,
-} from '../../../src/atomic-commit/index.ts'
-import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import type { CommitInvariants } from './invariants.ts'
 
 /** A message of 2PC or 3PC. */

@@ -8,8 +8,8 @@ import {
   type TransactionEnd,
   type TransactionId,
   type Vote,
-} from '../../../src/atomic-commit/index.ts'
-import type { NodeId } from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId } from '../../../src/protocols/consensus/index.ts'
 
 /** The observed history of one transaction. Each number is a bit set of participants. */
 interface Facts {

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../../src/consensus/index.ts'
+import type { NodeId } from '../../../src/protocols/consensus/index.ts'
 
 export type Side = (typeof SIDES)[number]
 

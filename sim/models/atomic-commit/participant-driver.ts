@@ -6,8 +6,8 @@ import type {
   ParticipantOutput,
   ParticipantRecord,
   TransactionId,
-} from '../../../src/atomic-commit/index.ts'
-import type { NodeId, WriteId } from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import type { AnyMessage, Driver, DriverHost } from './driver.ts'
 import type { CommitInvariants } from './invariants.ts'
 import type { Stock } from './stock.ts'

@@ -1,5 +1,9 @@
-import type { CommitWrite, TransactionEnd, TransactionId } from '../../../src/atomic-commit/index.ts'
-import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+import type {
+  CommitWrite,
+  TransactionEnd,
+  TransactionId,
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import type { Host } from '../../simulator/index.ts'
 import type { CommitUnit } from './commit-disk.ts'
 import type { CommitTypes } from './commit-types.ts'

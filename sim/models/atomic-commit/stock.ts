@@ -1,4 +1,4 @@
-import type { ParticipantRecord, TransactionId, Vote } from '../../../src/atomic-commit/index.ts'
+import type { ParticipantRecord, TransactionId, Vote } from '../../../src/protocols/atomic-commit/index.ts'
 
 /** A vote with its undo and redo data. */
 export interface Answer {

@@ -1,4 +1,4 @@
-import type { Branch } from '../../../src/atomic-commit/index.ts'
+import type { Branch } from '../../../src/protocols/atomic-commit/index.ts'
 import { below, type RandomSource } from '../../simulator/index.ts'
 import { idOf } from './node-ids.ts'
 import { changeOf } from './stock.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type { ModelDisk } from '../../simulator/index.ts'
 import type { BarrierUnit, Commit } from './barrier-call.ts'
 

@@ -1,4 +1,5 @@
-import { type ApResult, includesAll, joined } from '../../../src/kv/core/index.ts'
+import { includesAll, joined } from '../../../src/protocols/data-sets/index.ts'
+import type { ApResult } from '../../../src/server/data-sets/core/index.ts'
 import {
   below,
   type Call,

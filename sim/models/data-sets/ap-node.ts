@@ -1,4 +1,5 @@
-import { ByteWriter } from '../../../src/bytes/index.ts'
+import { ByteWriter } from '../../../src/platform/bytes/index.ts'
+import type { ApType } from '../../../src/protocols/data-sets/index.ts'
 import {
   AntiEntropy,
   type AntiEntropyOutput,
@@ -6,11 +7,10 @@ import {
   ApMachine,
   type ApMessage,
   type ApResult,
-  type ApType,
   decodeApMessage,
   encodeApMessage,
   writeApCommand,
-} from '../../../src/kv/core/index.ts'
+} from '../../../src/server/data-sets/core/index.ts'
 import type { Host, ModelDisk, ModelNode, ModelTypes } from '../../simulator/index.ts'
 import { load, snapshotOf } from './snapshots.ts'
 

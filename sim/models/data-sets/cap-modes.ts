@@ -1,4 +1,5 @@
-import type { ApResult, ApType, ReadLevel, VersionVector } from '../../../src/kv/core/index.ts'
+import type { ApType, ReadLevel, VersionVector } from '../../../src/protocols/data-sets/index.ts'
+import type { ApResult } from '../../../src/server/data-sets/core/index.ts'
 import type { Cluster, Model } from '../../simulator/index.ts'
 import type { RaftSettings } from '../raft/raft-settings.ts'
 import { type ApCluster, apDataModel } from './ap-model.ts'

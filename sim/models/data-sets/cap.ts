@@ -1,7 +1,7 @@
 // The experiment of `npm run cap`: five servers are split three against two and healed, while each has a client that
 // writes and reads ten times a second.
-import { assert } from '../../../src/base/index.ts'
-import { includesAll, type VersionVector } from '../../../src/kv/core/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
+import { includesAll, type VersionVector } from '../../../src/protocols/data-sets/index.ts'
 import { type Model, type Plan, type PlannedOperation, Simulation } from '../../simulator/index.ts'
 import type { CapMode } from './cap-modes.ts'
 

@@ -1,15 +1,14 @@
-import { assert, type Outcome } from '../../../src/base/index.ts'
-import { ByteWriter } from '../../../src/bytes/index.ts'
-import type { Entry } from '../../../src/consensus/index.ts'
-import type { Raft, RaftMessage } from '../../../src/consensus/raft/index.ts'
+import { assert, type Outcome } from '../../../src/platform/base/index.ts'
+import { ByteWriter } from '../../../src/platform/bytes/index.ts'
+import type { Entry } from '../../../src/protocols/consensus/index.ts'
+import type { Raft, RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
 import {
-  CpMachine,
   cpCommandCodec,
   encodeOperations,
-  Freshness,
   type ReadLevel,
   type WriteResult,
-} from '../../../src/kv/core/index.ts'
+} from '../../../src/protocols/data-sets/index.ts'
+import { CpMachine, Freshness } from '../../../src/server/data-sets/core/index.ts'
 import type { Host, ModelNode, ModelTypes } from '../../simulator/index.ts'
 import { hostWith } from '../host-with.ts'
 import type { RaftCluster, RaftTypes } from '../raft/raft-cluster.ts'

@@ -1,4 +1,4 @@
-import type { ReplicatedStateMachine } from '../../../src/consensus/index.ts'
+import type { ReplicatedStateMachine } from '../../../src/protocols/consensus/index.ts'
 
 type Snapshotting = Pick<ReplicatedStateMachine<never>, 'snapshot' | 'restore'>
 

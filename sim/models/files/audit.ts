@@ -1,4 +1,4 @@
-import type { TransactionEnd } from '../../../src/atomic-commit/index.ts'
+import type { TransactionEnd } from '../../../src/protocols/atomic-commit/index.ts'
 import type { Run } from '../../simulator/index.ts'
 import type { Contents } from './files-disk.ts'
 import type { Row } from './tables.ts'

@@ -8,8 +8,8 @@ import {
   type TransactionId,
   type TwoPhaseMessage,
   twoPhaseCommit,
-} from '../../../src/atomic-commit/index.ts'
-import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
 import { type Answer, FileTransaction, type Work } from './file-transaction.ts'
 import type { Lifetime } from './lifetime.ts'

@@ -1,4 +1,4 @@
-import type { Timer } from '../../../src/base/index.ts'
+import type { Timer } from '../../../src/platform/base/index.ts'
 import { andThen, Relay, type RelayHost, type Waiter } from '../../../src/transaction/core/index.ts'
 import { BROKER } from './files-types.ts'
 import type { Lifetime } from './lifetime.ts'

@@ -1,4 +1,4 @@
-import type { TransactionEnd, TransactionId, Vote } from '../../../src/atomic-commit/index.ts'
+import type { TransactionEnd, TransactionId, Vote } from '../../../src/protocols/atomic-commit/index.ts'
 import { FileBranch } from '../../../src/transaction/core/index.ts'
 import { below } from '../../simulator/index.ts'
 import type { Footprint } from './audit.ts'

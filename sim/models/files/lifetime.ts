@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../../src/base/index.ts'
+import type { Timer, Timers } from '../../../src/platform/base/index.ts'
 import type { ProcessFault } from './files-types.ts'
 import type { Machine } from './machine.ts'
 

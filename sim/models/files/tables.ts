@@ -1,4 +1,4 @@
-import type { CoordinatorRecord } from '../../../src/atomic-commit/index.ts'
+import type { CoordinatorRecord } from '../../../src/protocols/atomic-commit/index.ts'
 
 /** The immutable tables of a file. A transaction creates new ones, which also serve as its redo data. */
 export interface Tables {

@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type { Fault, Frame, Model, ModelTypes, Plan, PlannedOperation } from '../../simulator/index.ts'
 import { type Condition, play, type Scene } from './scene.ts'
 

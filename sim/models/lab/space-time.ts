@@ -1,4 +1,4 @@
-import type { Outcome } from '../../../src/base/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
 import type { Fault, Frame, Plan, Playback, TraceEvent } from '../../simulator/index.ts'
 import type { RunLabels } from './annotations.ts'
 import { MESSAGE_MS } from './plans.ts'

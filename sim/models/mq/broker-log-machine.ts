@@ -1,6 +1,11 @@
-import { assert } from '../../../src/base/index.ts'
-import type { Entry } from '../../../src/consensus/index.ts'
-import { Broker, BrokerMachine, type EntryLog, resolveBrokerOptions } from '../../../src/mq/core/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
+import type { Entry } from '../../../src/protocols/consensus/index.ts'
+import {
+  Broker,
+  BrokerMachine,
+  type EntryLog,
+  resolveBrokerOptions,
+} from '../../../src/server/broker/core/index.ts'
 import { seededRandom } from '../../simulator/index.ts'
 import { chunksOf, restoreFrom } from '../replicated-log/chunks.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'

@@ -1,9 +1,6 @@
-import { ByteWriter } from '../../../src/bytes/index.ts'
+import { ByteWriter } from '../../../src/platform/bytes/index.ts'
 import {
-  AmqpConnection,
   type AnyMethod,
-  type Broker,
-  type ClientLink,
   EMPTY_TABLE,
   FRAME_END,
   FRAME_HEAD_BYTES,
@@ -13,11 +10,16 @@ import {
   type MethodFields,
   type MethodName,
   type MethodSpec,
-  type Peer,
   PROTOCOL_HEADER,
   readMethod,
   writeMethod,
-} from '../../../src/mq/core/index.ts'
+} from '../../../src/protocols/amqp/index.ts'
+import {
+  AmqpConnection,
+  type Broker,
+  type ClientLink,
+  type Peer,
+} from '../../../src/server/broker/core/index.ts'
 
 const CHANNEL = 1
 const PEER: Peer = { address: 'model', isLoopback: true, certificateName: undefined }

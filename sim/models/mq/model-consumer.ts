@@ -1,4 +1,5 @@
-import type { AnyMethod, Broker } from '../../../src/mq/core/index.ts'
+import type { AnyMethod } from '../../../src/protocols/amqp/index.ts'
+import type { Broker } from '../../../src/server/broker/core/index.ts'
 import { ModelClient } from './model-client.ts'
 import { type Answer, DEAD_LETTERS, QUEUE } from './model-publisher.ts'
 import type { Settling } from './mq-types.ts'

@@ -1,5 +1,6 @@
-import type { Outcome } from '../../../src/base/index.ts'
-import type { AnyMethod, Broker, FieldTable } from '../../../src/mq/core/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
+import type { AnyMethod, FieldTable } from '../../../src/protocols/amqp/index.ts'
+import type { Broker } from '../../../src/server/broker/core/index.ts'
 import { ModelClient } from './model-client.ts'
 
 export const QUEUE = 'orders'

@@ -1,12 +1,7 @@
-import { type Outcome, unreachable } from '../../../src/base/index.ts'
-import type { Raft, RaftMessage } from '../../../src/consensus/raft/index.ts'
-import {
-  type EntryLog,
-  type FieldTable,
-  type FieldValue,
-  LeaderLease,
-  mqError,
-} from '../../../src/mq/core/index.ts'
+import { type Outcome, unreachable } from '../../../src/platform/base/index.ts'
+import { type FieldTable, type FieldValue, mqError } from '../../../src/protocols/amqp/index.ts'
+import type { Raft, RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
+import { type EntryLog, LeaderLease } from '../../../src/server/broker/core/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
 import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'

@@ -1,4 +1,4 @@
-import type { RaftMessage } from '../../../src/consensus/raft/index.ts'
+import type { RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
 import type { RaftSettings } from '../raft/raft-settings.ts'
 import type { LogOperation, LogTypes } from '../replicated-log/log-types.ts'
 

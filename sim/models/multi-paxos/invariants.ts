@@ -1,5 +1,10 @@
-import type { Entry, NodeId } from '../../../src/consensus/index.ts'
-import type { Ballots, MultiPaxosMessage, Vote, VoteRun } from '../../../src/consensus/multi-paxos/index.ts'
+import type { Entry, NodeId } from '../../../src/protocols/consensus/index.ts'
+import type {
+  Ballots,
+  MultiPaxosMessage,
+  Vote,
+  VoteRun,
+} from '../../../src/protocols/consensus/multi-paxos/index.ts'
 
 /** The votes of one ballot in one slot. */
 interface Tally extends Vote {

@@ -1,4 +1,4 @@
-import type { Entry, RecoveredState } from '../../../src/consensus/index.ts'
+import type { Entry, RecoveredState } from '../../../src/protocols/consensus/index.ts'
 import {
   decodeBallots,
   decodeVoteRun,
@@ -6,7 +6,7 @@ import {
   MultiPaxos,
   type MultiPaxosMessage,
   type MultiPaxosOptions,
-} from '../../../src/consensus/multi-paxos/index.ts'
+} from '../../../src/protocols/consensus/multi-paxos/index.ts'
 import type { Host, Run } from '../../simulator/index.ts'
 import { type FixedGroupSettings, fixedGroupSetup } from '../replicated-log/fixed-group-model.ts'
 import { LogCluster } from '../replicated-log/log-cluster.ts'

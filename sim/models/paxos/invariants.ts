@@ -1,11 +1,11 @@
-import type { NodeId } from '../../../src/consensus/index.ts'
+import type { NodeId } from '../../../src/protocols/consensus/index.ts'
 import {
   type AcceptorState,
   type Ballot,
   compareBallots,
   isMajority,
   NO_BALLOT,
-} from '../../../src/consensus/paxos/index.ts'
+} from '../../../src/protocols/consensus/paxos/index.ts'
 
 /** The value and the acceptances of one ballot. */
 interface Vote {

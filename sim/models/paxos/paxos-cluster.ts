@@ -1,5 +1,5 @@
-import type { NodeId } from '../../../src/consensus/index.ts'
-import type { PaxosMessage } from '../../../src/consensus/paxos/index.ts'
+import type { NodeId } from '../../../src/protocols/consensus/index.ts'
+import type { PaxosMessage } from '../../../src/protocols/consensus/paxos/index.ts'
 import type { Call, ExploredCluster, Fingerprint, Host, Run } from '../../simulator/index.ts'
 import { PaxosInvariants } from './invariants.ts'
 import { PaxosDisk } from './paxos-disk.ts'

@@ -1,4 +1,4 @@
-import type { AcceptorState } from '../../../src/consensus/paxos/index.ts'
+import type { AcceptorState } from '../../../src/protocols/consensus/paxos/index.ts'
 import type { ExploredDisk, Fingerprint } from '../../simulator/index.ts'
 
 /** The acceptor state for one of a run's independent decisions. */

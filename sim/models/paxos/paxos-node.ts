@@ -1,4 +1,4 @@
-import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import {
   type AcceptorState,
   Paxos,
@@ -7,7 +7,7 @@ import {
   type PaxosOptions,
   type PaxosOutput,
   type PaxosWrite,
-} from '../../../src/consensus/paxos/index.ts'
+} from '../../../src/protocols/consensus/paxos/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
 import type { PaxosEnvelope, PaxosTypes, Proposal } from './paxos-types.ts'
 

@@ -1,4 +1,4 @@
-import type { PaxosMessage, PaxosOptions } from '../../../src/consensus/paxos/index.ts'
+import type { PaxosMessage, PaxosOptions } from '../../../src/protocols/consensus/paxos/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { PaxosDisk, PaxosUnit } from './paxos-disk.ts'
 

@@ -1,5 +1,9 @@
-import type { NodeId } from '../../../src/consensus/index.ts'
-import { type DurableView, decodeHardState, type HardState } from '../../../src/consensus/raft/index.ts'
+import type { NodeId } from '../../../src/protocols/consensus/index.ts'
+import {
+  type DurableView,
+  decodeHardState,
+  type HardState,
+} from '../../../src/protocols/consensus/raft/index.ts'
 import type { LogDisk } from '../replicated-log/log-disk.ts'
 
 /** One node's disk as the invariants of Raft see it. */

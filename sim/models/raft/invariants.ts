@@ -1,10 +1,15 @@
-import { firstMismatch, type Members, type NodeId, reachedByQuorum } from '../../../src/consensus/index.ts'
+import {
+  firstMismatch,
+  type Members,
+  type NodeId,
+  reachedByQuorum,
+} from '../../../src/protocols/consensus/index.ts'
 import {
   type DurableView,
   type RaftMessage,
   type RaftView,
   votingGroups,
-} from '../../../src/consensus/raft/index.ts'
+} from '../../../src/protocols/consensus/raft/index.ts'
 
 interface Commit {
   /** Term of the leader that committed the entry; it may be later than the entry's own term. */

@@ -4,8 +4,8 @@ import {
   type Members,
   type NodeId,
   type RecoveredState,
-} from '../../../src/consensus/index.ts'
-import { Raft, type RaftMessage } from '../../../src/consensus/raft/index.ts'
+} from '../../../src/protocols/consensus/index.ts'
+import { Raft, type RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
 import type { Host, Run } from '../../simulator/index.ts'
 import { LogCluster } from '../replicated-log/log-cluster.ts'
 import { LogDisk } from '../replicated-log/log-disk.ts'

@@ -1,4 +1,4 @@
-import type { RaftMessage } from '../../../src/consensus/raft/index.ts'
+import type { RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
 import type { Fingerprint, Renaming } from '../../simulator/index.ts'
 import type { LogUnit, SnapshotMessage } from '../replicated-log/log-disk.ts'
 import { fingerprintEntries } from '../replicated-log/log-disk.ts'

@@ -1,5 +1,5 @@
-import type { Members } from '../../../src/consensus/index.ts'
-import type { RaftOptions } from '../../../src/consensus/raft/index.ts'
+import type { Members } from '../../../src/protocols/consensus/index.ts'
+import type { RaftOptions } from '../../../src/protocols/consensus/raft/index.ts'
 import { type Profile, pick, type RandomSource } from '../../simulator/index.ts'
 import { randomLimits } from '../replicated-log/log-profiles.ts'
 import { memberOf } from '../replicated-log/node-ids.ts'

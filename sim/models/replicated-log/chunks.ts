@@ -1,4 +1,4 @@
-import type { SnapshotCursor, SnapshotLoader } from '../../../src/consensus/index.ts'
+import type { SnapshotCursor, SnapshotLoader } from '../../../src/protocols/consensus/index.ts'
 
 const CHUNK_BYTES = 1000
 

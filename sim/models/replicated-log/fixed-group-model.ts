@@ -1,4 +1,4 @@
-import type { FixedGroupSetup, LogOptions } from '../../../src/consensus/index.ts'
+import type { FixedGroupSetup, LogOptions } from '../../../src/protocols/consensus/index.ts'
 import {
   below,
   chance,

@@ -1,4 +1,4 @@
-import type { Entry, Message, RecoveredState } from '../../../src/consensus/index.ts'
+import type { Entry, Message, RecoveredState } from '../../../src/protocols/consensus/index.ts'
 import {
   type Call,
   checkLinearizability,

@@ -1,11 +1,11 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type {
   Entry,
   LogWrite,
   Message,
   RecoveredState,
   SnapshotPosition,
-} from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/consensus/index.ts'
 import type { ExploredDisk, Fingerprint, Renaming } from '../../simulator/index.ts'
 
 /** A snapshot transfer, with the protocol's accompanying message. */

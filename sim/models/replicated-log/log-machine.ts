@@ -1,4 +1,4 @@
-import type { Entry } from '../../../src/consensus/index.ts'
+import type { Entry } from '../../../src/protocols/consensus/index.ts'
 
 /** The state machine of a simulated log node. */
 export interface LogMachine {

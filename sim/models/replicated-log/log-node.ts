@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type {
   Entry,
   Instant,
@@ -14,7 +14,7 @@ import type {
   RequestId,
   SnapshotPosition,
   WriteId,
-} from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/consensus/index.ts'
 import type { Fingerprint, Host, ModelNode, Renaming } from '../../simulator/index.ts'
 import type { LogDisk, SnapshotMessage } from './log-disk.ts'
 import type { LogMachine } from './log-machine.ts'

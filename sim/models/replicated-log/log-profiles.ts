@@ -1,4 +1,4 @@
-import type { LogOptions } from '../../../src/consensus/index.ts'
+import type { LogOptions } from '../../../src/protocols/consensus/index.ts'
 import { type Profile, pick, type RandomSource, SURVIVABLE } from '../../simulator/index.ts'
 
 /** The fault profiles of Raft, ZAB and Multi-Paxos. */

@@ -1,4 +1,4 @@
-import type { Message } from '../../../src/consensus/index.ts'
+import type { Message } from '../../../src/protocols/consensus/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { LogDisk, LogUnit, SnapshotMessage } from './log-disk.ts'
 import type { MapOperation } from './map-machine.ts'

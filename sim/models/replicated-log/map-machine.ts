@@ -1,4 +1,4 @@
-import type { Entry } from '../../../src/consensus/index.ts'
+import type { Entry } from '../../../src/protocols/consensus/index.ts'
 import { below, pick, type RandomSource } from '../../simulator/index.ts'
 import type { LogMachine } from './log-machine.ts'
 

@@ -1,4 +1,4 @@
-import type { Member, NodeId } from '../../../src/consensus/index.ts'
+import type { Member, NodeId } from '../../../src/protocols/consensus/index.ts'
 
 const IDS = Array.from({ length: 9 }, (_, node) => `n${node + 1}` as NodeId)
 

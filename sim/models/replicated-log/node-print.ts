@@ -1,4 +1,4 @@
-import type { LogFingerprint } from '../../../src/consensus/index.ts'
+import type { LogFingerprint } from '../../../src/protocols/consensus/index.ts'
 import { Fingerprint, type Renaming } from '../../simulator/index.ts'
 import { nodeNumber } from './node-ids.ts'
 

@@ -1,5 +1,5 @@
-import type { Outcome } from '../../../src/base/index.ts'
-import type { Message } from '../../../src/consensus/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
+import type { Message } from '../../../src/protocols/consensus/index.ts'
 import type { Host } from '../../simulator/index.ts'
 import { hostWith } from '../host-with.ts'
 import type { LogTypes } from './log-types.ts'

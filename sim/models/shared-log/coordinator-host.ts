@@ -1,3 +1,4 @@
+import type { Outcome } from '../../../src/platform/base/index.ts'
 import {
   type Branch,
   type CommitWrite,
@@ -6,9 +7,8 @@ import {
   type TransactionEnd,
   type TransactionId,
   twoPhaseCommit,
-} from '../../../src/atomic-commit/index.ts'
-import type { Outcome } from '../../../src/base/index.ts'
-import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+} from '../../../src/protocols/atomic-commit/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../../src/protocols/consensus/index.ts'
 import type { Host } from '../../simulator/index.ts'
 import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
 import { CoordinatorDriver } from '../atomic-commit/coordinator-driver.ts'

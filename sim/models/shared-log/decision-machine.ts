@@ -1,5 +1,5 @@
-import { type CoordinatorRecord, DecisionLog } from '../../../src/atomic-commit/index.ts'
-import type { Entry } from '../../../src/consensus/index.ts'
+import { type CoordinatorRecord, DecisionLog } from '../../../src/protocols/atomic-commit/index.ts'
+import type { Entry } from '../../../src/protocols/consensus/index.ts'
 import { chunksOf, restoreFrom } from '../replicated-log/chunks.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
 import { COORDINATOR } from './coordinator-id.ts'

@@ -1,4 +1,4 @@
-import { type ParticipantRecord, twoPhaseCommit } from '../../../src/atomic-commit/index.ts'
+import { type ParticipantRecord, twoPhaseCommit } from '../../../src/protocols/atomic-commit/index.ts'
 import type { Cluster, Host, Run } from '../../simulator/index.ts'
 import { checkStock, DOUBT_MS } from '../atomic-commit/commit-cluster.ts'
 import { CommitDisk } from '../atomic-commit/commit-disk.ts'

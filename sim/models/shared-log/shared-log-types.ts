@@ -1,5 +1,5 @@
-import type { Outcome } from '../../../src/base/index.ts'
-import type { RaftMessage } from '../../../src/consensus/raft/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
+import type { RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { CommitUnit } from '../atomic-commit/commit-disk.ts'
 import type { Envelope } from '../atomic-commit/commit-types.ts'

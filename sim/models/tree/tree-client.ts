@@ -1,5 +1,5 @@
-import type { Outcome } from '../../../src/base/index.ts'
-import { PASSWORD_BYTES } from '../../../src/coordination/core/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
+import { PASSWORD_BYTES } from '../../../src/protocols/zookeeper/index.ts'
 import { TreeConnection } from './tree-connection.ts'
 import type { TreeNode } from './tree-node.ts'
 import type { TreeOperation } from './tree-types.ts'

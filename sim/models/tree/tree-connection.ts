@@ -1,5 +1,5 @@
-import { assert, unreachable } from '../../../src/base/index.ts'
-import { ByteReader, ByteWriter } from '../../../src/bytes/index.ts'
+import { assert, unreachable } from '../../../src/platform/base/index.ts'
+import { ByteReader, ByteWriter } from '../../../src/platform/bytes/index.ts'
 import {
   CREATE_FLAGS,
   ERROR_CODE,
@@ -10,7 +10,7 @@ import {
   readConnectResponse,
   watcherEvent,
   writeConnectRequest,
-} from '../../../src/coordination/core/index.ts'
+} from '../../../src/protocols/zookeeper/index.ts'
 import type { Answer, Row, TreeClient } from './tree-client.ts'
 import { type PacketListener, TreeLink } from './tree-link.ts'
 import { LIVE, ROWS } from './tree-machine.ts'

@@ -1,11 +1,11 @@
-import { FenbuError } from '../../../src/base/index.ts'
-import { ByteWriter } from '../../../src/bytes/index.ts'
+import { FenbuError } from '../../../src/platform/base/index.ts'
+import { ByteWriter } from '../../../src/platform/bytes/index.ts'
+import { frameBytes } from '../../../src/protocols/zookeeper/index.ts'
 import {
   ClientConnection,
   type ClientLink,
   type Coordinator,
-  frameBytes,
-} from '../../../src/coordination/core/index.ts'
+} from '../../../src/server/coordination/core/index.ts'
 
 /** Receives whole packets and the end of the connection. */
 export interface PacketListener {

@@ -1,6 +1,10 @@
-import type { Outcome } from '../../../src/base/index.ts'
-import type { Raft, RaftMessage } from '../../../src/consensus/raft/index.ts'
-import { type EntryEnd, type LogAccess, SERVING_LEASE_MS } from '../../../src/coordination/core/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
+import type { Raft, RaftMessage } from '../../../src/protocols/consensus/raft/index.ts'
+import {
+  type EntryEnd,
+  type LogAccess,
+  SERVING_LEASE_MS,
+} from '../../../src/server/coordination/core/index.ts'
 import type { Host } from '../../simulator/index.ts'
 import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogNode } from '../replicated-log/log-node.ts'

@@ -1,16 +1,18 @@
-import { assert } from '../../../src/base/index.ts'
-import { ByteWriter } from '../../../src/bytes/index.ts'
-import type { Entry } from '../../../src/consensus/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
+import { ByteWriter } from '../../../src/platform/bytes/index.ts'
+import type { Entry } from '../../../src/protocols/consensus/index.ts'
+import {
+  CREATE_FLAGS,
+  OPEN_ACL,
+  operations as op,
+  PASSWORD_BYTES,
+} from '../../../src/protocols/zookeeper/index.ts'
 import {
   CommandBatch,
   type CoordinationMachine,
   type CoordinationOutput,
   type Coordinator,
-  CREATE_FLAGS,
-  OPEN_ACL,
-  operations as op,
-  PASSWORD_BYTES,
-} from '../../../src/coordination/core/index.ts'
+} from '../../../src/server/coordination/core/index.ts'
 import { chunksOf, restoreFrom } from '../replicated-log/chunks.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
 

@@ -2,7 +2,7 @@ import {
   Coordinator,
   type CoordinatorWorld,
   resolveServerOptions,
-} from '../../../src/coordination/core/index.ts'
+} from '../../../src/server/coordination/core/index.ts'
 import { type Host, type ModelNode, seededRandom } from '../../simulator/index.ts'
 import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'

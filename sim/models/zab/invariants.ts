@@ -1,5 +1,10 @@
-import { firstMismatch, type NodeId } from '../../../src/consensus/index.ts'
-import type { ZabDiskView, ZabEpochs, ZabMessage, ZabView } from '../../../src/consensus/zab/index.ts'
+import { firstMismatch, type NodeId } from '../../../src/protocols/consensus/index.ts'
+import type {
+  ZabDiskView,
+  ZabEpochs,
+  ZabMessage,
+  ZabView,
+} from '../../../src/protocols/consensus/zab/index.ts'
 
 /** An established epoch. */
 interface Leadership {

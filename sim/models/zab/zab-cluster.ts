@@ -1,5 +1,10 @@
-import type { NodeId, RecoveredState } from '../../../src/consensus/index.ts'
-import { decodeZabEpochs, Zab, type ZabDiskView, type ZabMessage } from '../../../src/consensus/zab/index.ts'
+import type { NodeId, RecoveredState } from '../../../src/protocols/consensus/index.ts'
+import {
+  decodeZabEpochs,
+  Zab,
+  type ZabDiskView,
+  type ZabMessage,
+} from '../../../src/protocols/consensus/zab/index.ts'
 import type { Host, Run } from '../../simulator/index.ts'
 import { type FixedGroupSettings, fixedGroupSetup } from '../replicated-log/fixed-group-model.ts'
 import { LogCluster } from '../replicated-log/log-cluster.ts'

@@ -1,4 +1,4 @@
-import { assert, type Outcome } from '../../../src/base/index.ts'
+import { assert, type Outcome } from '../../../src/platform/base/index.ts'
 import type { Host, ModelTypes } from '../model.ts'
 
 /** A pending write, and the messages that wait for it. */

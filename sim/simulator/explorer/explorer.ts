@@ -1,4 +1,4 @@
-import { shownError } from '../../../src/base/index.ts'
+import { shownError } from '../../../src/platform/base/index.ts'
 import type { ExploredSystem } from './explored-system.ts'
 import { Fingerprint } from './fingerprint.ts'
 import { FingerprintSet } from './fingerprint-set.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 
 /**
  * The predecessor and action through which each state was first reached, in six bytes per state. Used to rebuild

@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type { ExploredStep, ExploredSystem } from './explored-system.ts'
 
 /** A sequence of transitions from an initial state. */

@@ -1,4 +1,4 @@
-import { type ErrorTable, errorFactory, type FenbuError } from '../../../src/base/index.ts'
+import { type ErrorTable, errorFactory, type FenbuError } from '../../../src/platform/base/index.ts'
 
 export type HistoryErrorCode = 'HISTORY_INVALID'
 

@@ -1,4 +1,4 @@
-import { assert, type Clock, type Outcome } from '../../../src/base/index.ts'
+import { assert, type Clock, type Outcome } from '../../../src/platform/base/index.ts'
 import type { HistoryEvent, HistoryValue } from './history-event.ts'
 
 /** Records the invocations and responses of concurrent clients, in order. */

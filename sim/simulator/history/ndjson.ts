@@ -1,4 +1,4 @@
-import { shown, shownError } from '../../../src/base/index.ts'
+import { shown, shownError } from '../../../src/platform/base/index.ts'
 import { historyError } from './errors.ts'
 import type { HistoryEvent, HistoryValue } from './history-event.ts'
 

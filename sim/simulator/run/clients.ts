@@ -1,4 +1,4 @@
-import type { Outcome } from '../../../src/base/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
 import type { Call } from '../model.ts'
 import type { PlannedOperation } from './plan.ts'
 import { EVENT, type Scheduler } from './scheduler.ts'

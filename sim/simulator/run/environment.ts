@@ -1,4 +1,4 @@
-import type { Outcome } from '../../../src/base/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
 import type { Cluster } from '../model.ts'
 import type { FaultDecisions } from './fault-decisions.ts'
 import type { MessageNetwork } from './message-network.ts'

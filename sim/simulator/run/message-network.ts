@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import { type FaultDecisions, type LinkConditions, LOST } from './fault-decisions.ts'
 import { EVENT, type Scheduler } from './scheduler.ts'
 import type { Watch } from './trace-event.ts'

@@ -1,4 +1,4 @@
-import type { Outcome } from '../../../src/base/index.ts'
+import type { Outcome } from '../../../src/platform/base/index.ts'
 import type { Host } from '../model.ts'
 import type { RunEnvironment } from './environment.ts'
 import type { NodeClock } from './node-clock.ts'

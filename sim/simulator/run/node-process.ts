@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type { ModelDisk, ModelNode } from '../model.ts'
 import type { RunEnvironment } from './environment.ts'
 import { NodeClock } from './node-clock.ts'

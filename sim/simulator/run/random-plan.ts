@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type { Model } from '../model.ts'
 import { below, chance, pick, type RandomSource, seededRandom } from '../random.ts'
 import type { Fault, FaultKind } from './fault.ts'

@@ -1,4 +1,4 @@
-import { type Outcome, unreachable } from '../../../src/base/index.ts'
+import { type Outcome, unreachable } from '../../../src/platform/base/index.ts'
 import type { Fault } from './fault.ts'
 
 /** An observable event of a run. */

@@ -1,4 +1,4 @@
-import { assert } from '../../../src/base/index.ts'
+import { assert } from '../../../src/platform/base/index.ts'
 import type { ModelDisk } from '../model.ts'
 import { type FaultDecisions, WRITE_MICROS } from './fault-decisions.ts'
 import { EVENT, type Scheduler } from './scheduler.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { invalidOption } from '../../base/index.ts'
-import { type Acl, ANYONE, PERMISSION } from '../core/index.ts'
+import { invalidOption } from '../../platform/base/index.ts'
+import { type Acl, ANYONE, PERMISSION } from '../../protocols/zookeeper/index.ts'
 
 /** A permission in an ACL entry. `create` and `delete` apply to children, and `admin` to the ACL itself. */
 export type Permission = 'read' | 'write' | 'create' | 'delete' | 'admin' | 'all'

@@ -1,5 +1,5 @@
-import { type Address, formatAddress } from '../../host/index.ts'
-import { coordinationError } from '../core/index.ts'
+import { type Address, formatAddress } from '../../platform/host/index.ts'
+import { coordinationError } from '../../protocols/zookeeper/index.ts'
 import type { Call } from './call.ts'
 
 /** The connection-related errors of a call, each with the outcome that is known at that point. */

@@ -1,4 +1,4 @@
-import { coordinationError } from '../core/index.ts'
+import { coordinationError } from '../../protocols/zookeeper/index.ts'
 import type { Call } from './call.ts'
 
 export interface CallBounds {

@@ -1,5 +1,5 @@
-import { isFenbuError } from '../../base/index.ts'
-import type { ByteReader, ByteWriter } from '../../bytes/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import type { ByteReader, ByteWriter } from '../../platform/bytes/index.ts'
 import { encodeRequest, type Request } from './request.ts'
 
 /** One request of the application, until its reply or failure. */

@@ -1,5 +1,5 @@
-import { invalidOption } from '../../base/index.ts'
-import type { Acl, Paths } from '../core/index.ts'
+import { invalidOption } from '../../platform/base/index.ts'
+import type { Acl, Paths } from '../../protocols/zookeeper/index.ts'
 
 /** A client's root node, which prefixes all its paths, and its default ACL. */
 export class Chroot implements Paths {

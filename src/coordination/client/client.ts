@@ -1,4 +1,4 @@
-import type { CallOptions, Operation, OperationMethods } from '../core/index.ts'
+import type { CallOptions, Operation, OperationMethods } from '../../protocols/zookeeper/index.ts'
 import type { Credential } from './credentials.ts'
 import type { ClientState } from './session/session-machine.ts'
 

@@ -1,13 +1,13 @@
-import { checkFunction, checkWaitOptions, invalidOption } from '../../base/index.ts'
-import { ByteReader } from '../../bytes/index.ts'
-import { type Address, nodeClock } from '../../host/index.ts'
+import { checkFunction, checkWaitOptions, invalidOption } from '../../platform/base/index.ts'
+import { ByteReader } from '../../platform/bytes/index.ts'
+import { type Address, nodeClock } from '../../platform/host/index.ts'
 import {
   type CallOptions,
   type ClientCall,
   ERROR_CODE,
   type Operation,
   type OperationMethods,
-} from '../core/index.ts'
+} from '../../protocols/zookeeper/index.ts'
 import { Chroot } from './chroot.ts'
 import type { CallableOperation, CallContext, CoordinationClient, Session } from './client.ts'
 import { type Credential, checkedCredential } from './credentials.ts'

@@ -1,4 +1,4 @@
-import { optionError, stringOption } from '../../base/index.ts'
+import { optionError, stringOption } from '../../platform/base/index.ts'
 
 /** A credential, as for ZooKeeper's `addauth`. */
 export interface Credential {

@@ -1,5 +1,5 @@
-import { invalidOption, isFenbuError } from '../../base/index.ts'
-import { type CallOptions, isValidPath, type OperationMethods } from '../core/index.ts'
+import { invalidOption, isFenbuError } from '../../platform/base/index.ts'
+import { type CallOptions, isValidPath, type OperationMethods } from '../../protocols/zookeeper/index.ts'
 
 const NO_DATA = new Uint8Array(0)
 /** Attempts at creating the parents, which other clients may delete before the child exists. */

@@ -19,7 +19,7 @@ export {
   type WatchEvent,
   type WatchListener,
   type WatchOptions,
-} from '../core/index.ts'
+} from '../../protocols/zookeeper/index.ts'
 export { acl, type Permission } from './acl.ts'
 export type { CallableOperation, CallContext, CoordinationClient, Session } from './client.ts'
 export { connect } from './connect.ts'

@@ -1,4 +1,9 @@
-import { type CallOptions, coordinationError, operations, STRICT_SYNC } from '../core/index.ts'
+import {
+  type CallOptions,
+  coordinationError,
+  operations,
+  STRICT_SYNC,
+} from '../../protocols/zookeeper/index.ts'
 import { type Request, replyBody } from './request.ts'
 import type { ClientSession } from './session/client-session.ts'
 

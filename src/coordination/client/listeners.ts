@@ -1,4 +1,4 @@
-import { callListener } from '../../async-context/index.ts'
+import { callListener } from '../../platform/async-context/index.ts'
 
 /** A set of application listeners, called in the order of their registration. */
 export class Listeners<Event> {

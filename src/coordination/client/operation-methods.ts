@@ -1,11 +1,11 @@
-import { checkKnownOptions } from '../../base/index.ts'
+import { checkKnownOptions } from '../../platform/base/index.ts'
 import {
   type ClientCall,
   OPERATIONS_WITH_METHOD,
   type OperationMethods,
   type OperationWithMethod,
   type Paths,
-} from '../core/index.ts'
+} from '../../protocols/zookeeper/index.ts'
 
 type Method = (...args: never[]) => Promise<unknown>
 

@@ -1,6 +1,11 @@
-import { booleanOption, checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../../base/index.ts'
-import { checkClientTls, type TlsOptions } from '../../host/index.ts'
-import { type Acl, checkedAcl, OPEN_ACL } from '../core/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
+import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
+import { type Acl, checkedAcl, OPEN_ACL } from '../../protocols/zookeeper/index.ts'
 import { type Credential, checkedCredentials } from './credentials.ts'
 
 /** Options of `connect`. */

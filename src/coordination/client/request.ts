@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../bytes/index.ts'
+import type { ByteReader, ByteWriter } from '../../platform/bytes/index.ts'
 import {
   coordinationError,
   ERROR_CODE,
@@ -6,7 +6,7 @@ import {
   MAX_PACKET_BYTES,
   type Operation,
   replyError,
-} from '../core/index.ts'
+} from '../../protocols/zookeeper/index.ts'
 
 /** A request and the decoder of its reply. */
 export interface Request<Fields, Result> {

@@ -1,4 +1,4 @@
-import { formatAddress } from '../../host/index.ts'
+import { formatAddress } from '../../platform/host/index.ts'
 import { type CoordinationClientOptions, resolveClientOptions } from './options.ts'
 import { fourLetterWord } from './server-version.ts'
 import { parseCoordinationUrl } from './url.ts'

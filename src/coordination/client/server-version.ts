@@ -1,4 +1,4 @@
-import { abortable } from '../../base/index.ts'
+import { abortable } from '../../platform/base/index.ts'
 import {
   type Address,
   type AttemptOptions,
@@ -7,8 +7,8 @@ import {
   nodeUnrefTimers,
   type Protocol,
   ServerSelector,
-} from '../../host/index.ts'
-import { coordinationError } from '../core/index.ts'
+} from '../../platform/host/index.ts'
+import { coordinationError } from '../../protocols/zookeeper/index.ts'
 import type { ResolvedClientOptions } from './options.ts'
 
 const ANSWER_BYTES_MAX = 64 * 1024

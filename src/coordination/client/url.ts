@@ -4,9 +4,9 @@ import {
   normalizeUrl,
   urlOption,
   withoutCredentials,
-} from '../../base/index.ts'
-import { type Address, formatAddress, parseAddress } from '../../host/index.ts'
-import { isValidPath } from '../core/index.ts'
+} from '../../platform/base/index.ts'
+import { type Address, formatAddress, parseAddress } from '../../platform/host/index.ts'
+import { isValidPath } from '../../protocols/zookeeper/index.ts'
 import type { Credential } from './credentials.ts'
 
 /** A parsed `zookeeper://user:password@h1:p1,h2:p2/chroot`. */

@@ -1,6 +1,6 @@
 // Column defaults that read the clock.
 import type * as K from 'kysely'
-import { replaceInSql } from '../../base/index.ts'
+import { replaceInSql } from '../../platform/base/index.ts'
 import { ast, type Node } from '../core/index.ts'
 
 const { is, raw } = ast

@@ -1,6 +1,6 @@
 // MySQL and SQLite store a `uuid` column as text. A mark on the column says that its values are converted to lower case.
 import type * as K from 'kysely'
-import { mapSql, sqlSpans } from '../../base/index.ts'
+import { mapSql, sqlSpans } from '../../platform/base/index.ts'
 import {
   ast,
   type EngineName,

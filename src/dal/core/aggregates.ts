@@ -1,6 +1,6 @@
 // Finds the parts of an expression that read several rows: aggregates and window functions.
 import type * as K from 'kysely'
-import { mapSql } from '../../base/index.ts'
+import { mapSql } from '../../platform/base/index.ts'
 import {
   aliasOf,
   type ColumnRef,

@@ -1,5 +1,5 @@
 import type * as K from 'kysely'
-import { shown } from '../../base/index.ts'
+import { shown } from '../../platform/base/index.ts'
 import type { Shard } from './algorithms.ts'
 import { column, is, type Node, rowNodes, unwrapRaw, value } from './ast.ts'
 import type { ColumnInfo } from './catalog.ts'

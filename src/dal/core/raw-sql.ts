@@ -1,7 +1,7 @@
 // Conservative checks of the text in `sql` fragments. This is no SQL parser: where a check cannot decide, it gives the answer
 // that makes the planner fan out or refuse.
 import type { RawNode } from 'kysely'
-import { mapSql } from '../../base/index.ts'
+import { mapSql } from '../../platform/base/index.ts'
 import { type ColumnRef, columnOf, is, isWrite, type Node, nodesOf, operatorOf, unwrapRaw } from './ast.ts'
 
 /** Deterministic functions of one row. Any other name may be an aggregate, a set-returning function or a write. */

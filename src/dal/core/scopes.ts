@@ -1,5 +1,5 @@
 import type * as K from 'kysely'
-import { assert } from '../../base/index.ts'
+import { assert } from '../../platform/base/index.ts'
 import { aliasOf, eachChild, is, isWrite, type Node, tableName, withoutAlias } from './ast.ts'
 import { dalError } from './errors.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'

@@ -1,8 +1,8 @@
 import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
-import { Semaphore } from '../../base/index.ts'
-import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
+import { Semaphore } from '../../platform/base/index.ts'
+import { nodeTimers, openMysqlPool } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnKind,

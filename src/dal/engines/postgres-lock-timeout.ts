@@ -1,4 +1,4 @@
-import { needsPgAutocommit } from '../../engines/index.ts'
+import { needsPgAutocommit } from '../../platform/engines/index.ts'
 
 const BEGINS = /^\s*(?:begin|start\s+transaction)\b/i
 const ENDS =

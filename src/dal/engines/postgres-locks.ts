@@ -1,5 +1,5 @@
-import { sleep } from '../../base/index.ts'
-import { nodeTimers } from '../../engines/index.ts'
+import { sleep } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import type { SchemaLock, Session } from './session.ts'

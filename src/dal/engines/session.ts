@@ -1,6 +1,6 @@
 import type { TransactionSettings } from 'kysely'
-import { isFenbuError } from '../../base/index.ts'
-import { classifySqlError, type SqlErrorKind } from '../../engines/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import { classifySqlError, type SqlErrorKind } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type DalErrorCode, dalError, type Flavor, type RawValue, rulesOf } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'

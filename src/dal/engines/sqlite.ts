@@ -1,5 +1,10 @@
-import { Semaphore, sleep } from '../../base/index.ts'
-import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
+import { Semaphore, sleep } from '../../platform/base/index.ts'
+import {
+  classifySqlError,
+  nodeTimers,
+  type SqliteConnection,
+  sqliteOf,
+} from '../../platform/engines/index.ts'
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {

@@ -1,5 +1,5 @@
 import type { QueryResult } from 'kysely'
-import { shown, shownError } from '../../base/index.ts'
+import { shown, shownError } from '../../platform/base/index.ts'
 import { dalError, parseMs, type RawRow } from '../core/index.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 

@@ -1,4 +1,4 @@
-import { withoutCredentials } from '../../base/index.ts'
+import { withoutCredentials } from '../../platform/base/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Engine } from '../engines/engine.ts'

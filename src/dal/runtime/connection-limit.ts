@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../base/index.ts'
+import type { Timer, Timers } from '../../platform/base/index.ts'
 
 /** `coordinator`: the branches and the recovery of `fenbu/transaction`. `local`: all other statements and transactions. */
 export type User = 'local' | 'coordinator'

@@ -1,6 +1,6 @@
 import type { TransactionSettings } from 'kysely'
-import { isFenbuError } from '../../base/index.ts'
-import type { SqlErrorKind } from '../../engines/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import type { SqlErrorKind } from '../../platform/engines/index.ts'
 import type { Transaction as GlobalTransaction, Transactions } from '../../transaction/index.ts'
 import { type OpenTransaction, txError } from '../../transaction/internal.ts'
 import { dalError, rulesOf } from '../core/index.ts'

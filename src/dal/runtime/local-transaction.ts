@@ -1,6 +1,6 @@
 import type { TransactionSettings } from 'kysely'
-import { shownError, withTimeout } from '../../base/index.ts'
-import { nodeTimers } from '../../engines/index.ts'
+import { shownError, withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'

@@ -1,5 +1,5 @@
 import type { CompiledQuery, KyselyPlugin, QueryId } from 'kysely'
-import { booleanOption, checkKnownOptions, invalidOption } from '../../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption } from '../../platform/base/index.ts'
 import type { Template } from '../compile/template.ts'
 import type { Freshness } from './replicas.ts'
 

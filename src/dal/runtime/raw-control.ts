@@ -1,5 +1,5 @@
 // Transaction control in raw SQL, which the router would send to the first source only.
-import { splitStatements } from '../../base/index.ts'
+import { splitStatements } from '../../platform/base/index.ts'
 import { classify } from '../../transaction/internal.ts'
 import type { Flavor } from '../core/index.ts'
 import type { SavepointCommand } from '../engines/session.ts'

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { isFenbuError, runWithTimeout, TIMER_MS_MAX, withTimeout } from '../../base/index.ts'
-import { peerTimers } from '../../engines/index.ts'
+import { isFenbuError, runWithTimeout, TIMER_MS_MAX, withTimeout } from '../../platform/base/index.ts'
+import { peerTimers } from '../../platform/engines/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
 

@@ -1,5 +1,5 @@
 // Statements that change the settings of a transaction, and so concern each of its sources.
-import { splitStatements } from '../../base/index.ts'
+import { splitStatements } from '../../platform/base/index.ts'
 import type { Statement } from '../compile/template.ts'
 import { type Flavor, rulesOf } from '../core/index.ts'
 

@@ -1,4 +1,4 @@
-import { invalidOption } from '../../base/index.ts'
+import { invalidOption } from '../../platform/base/index.ts'
 import { type ColumnInfo, isPlainRead } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'

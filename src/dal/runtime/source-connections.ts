@@ -4,8 +4,8 @@ import {
   PoolAdmission,
   type Timer,
   withTimeout,
-} from '../../base/index.ts'
-import { nodeTimers, nodeUnrefTimers } from '../../engines/index.ts'
+} from '../../platform/base/index.ts'
+import { nodeTimers, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import type { SharedPool } from '../../transaction/internal.ts'
 import { dalError } from '../core/index.ts'
 import type { Pool } from '../engines/engine.ts'

@@ -1,4 +1,4 @@
-import { abortable, isFenbuError, shownError } from '../../base/index.ts'
+import { abortable, isFenbuError, shownError } from '../../platform/base/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'

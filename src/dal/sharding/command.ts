@@ -1,5 +1,5 @@
 // The start that the commands `adopt`, `rebalance` and `verify` share.
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import type { Layout } from '../core/index.ts'
 import { BASE_ENGINES } from '../engines/base-engines.ts'
 import type { BaseEngine } from '../engines/engine.ts'

@@ -1,6 +1,6 @@
 // Translates between the names that constraints have on one database and in the actual tables.
 import type { InsertQueryNode } from 'kysely'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import type { Hole } from '../compile/template.ts'
 import {
   actualConstraintName,

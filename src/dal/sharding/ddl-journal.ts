@@ -2,8 +2,8 @@
 // tables to which each was applied: docs/internals/dal.md.
 import { createHash } from 'node:crypto'
 import type { RawNode } from 'kysely'
-import { shownError, sleep } from '../../base/index.ts'
-import { nodeTimers } from '../../engines/index.ts'
+import { shownError, sleep } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import { render, type Statement, statementOf, type Template } from '../compile/template.ts'
 import {
   actualName,

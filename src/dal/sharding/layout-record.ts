@@ -1,6 +1,6 @@
 // The table `fenbu_layout` of each source: docs/internals/dal.md describes it.
 import { randomUUID } from 'node:crypto'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import { ast, dalError, type Layout, specOf, type TableSpec } from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'

@@ -1,3 +1,4 @@
+import type { Ids } from '../../id/index.ts'
 import {
   booleanOption,
   checkFunction,
@@ -7,8 +8,7 @@ import {
   oneOfOption,
   stringOption,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { Ids } from '../../id/index.ts'
+} from '../../platform/base/index.ts'
 import type { Transactions, TransactionsOptions } from '../../transaction/index.ts'
 import {
   type Algorithm,

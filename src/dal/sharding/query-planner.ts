@@ -1,5 +1,5 @@
 import type { InsertQueryNode } from 'kysely'
-import { invalidOption, isFenbuError } from '../../base/index.ts'
+import { invalidOption, isFenbuError } from '../../platform/base/index.ts'
 import { render, type Statement, type Template } from '../compile/template.ts'
 import {
   Analysis,

@@ -1,6 +1,6 @@
 // While a schema change has reached only some shards, their results have different columns.
-import { isFenbuError, shownError } from '../../base/index.ts'
-import { isUnionMismatch } from '../../engines/index.ts'
+import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { isUnionMismatch } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { actualName, dalError, type Layout, type MergePlan, type RawRow, type Shard } from '../core/index.ts'
 import type { RawResult, ResultColumn } from '../engines/raw-result.ts'

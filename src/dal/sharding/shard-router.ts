@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import type { TypedColumn } from '../compile/by-column-type.ts'
 import { Analysis, ast, type Flavor, type Layout, namesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'

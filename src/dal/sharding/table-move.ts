@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { isFenbuError, shown } from '../../base/index.ts'
+import { isFenbuError, shown } from '../../platform/base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import {
   actualName,

@@ -1,4 +1,4 @@
-import type { AsyncClosable } from '../../base/index.ts'
+import type { AsyncClosable } from '../../platform/base/index.ts'
 
 /**
  * `{ key }`: each row is in the source of that column's value. `'broadcast'`: the application keeps the same rows in every

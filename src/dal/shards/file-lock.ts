@@ -1,4 +1,4 @@
-import { classifySqlError, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
+import { classifySqlError, type SqliteConnection, sqliteOf } from '../../platform/engines/index.ts'
 
 /** A connection that is garbage collected would release its lock. */
 const held = new Set<SqliteConnection>()

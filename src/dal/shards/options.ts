@@ -4,7 +4,7 @@ import {
   checkRecord,
   invalidOption,
   stringOption,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 import { type Algorithm, algorithmOf, Layout, type Table } from '../core/index.ts'
 import { BASE_ENGINES } from '../engines/base-engines.ts'
 import type { BaseEngine } from '../engines/engine.ts'

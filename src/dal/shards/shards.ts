@@ -1,5 +1,5 @@
-import { checkFunction, shown, shownError } from '../../base/index.ts'
-import { type OwnedClient, ownedClient } from '../../orm/internal.ts'
+import { checkFunction, shown, shownError } from '../../platform/base/index.ts'
+import { type OwnedClient, ownedClient } from '../../platform/orm/internal.ts'
 import {
   type Algorithm,
   algorithmOf,

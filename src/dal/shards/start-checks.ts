@@ -1,8 +1,8 @@
 // The checks with which `shards()` starts. They run before anything is recorded, so that a mistake can be corrected.
 import { isDeepStrictEqual } from 'node:util'
-import { invalidOption, shown } from '../../base/index.ts'
-import { engineError } from '../../engines/index.ts'
-import type { OwnedClient } from '../../orm/internal.ts'
+import { invalidOption, shown } from '../../platform/base/index.ts'
+import { engineError } from '../../platform/engines/index.ts'
+import type { OwnedClient } from '../../platform/orm/internal.ts'
 import { statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,

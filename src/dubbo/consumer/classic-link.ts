@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { type FenbuError, isFenbuError } from '../../base/index.ts'
+import { type FenbuError, isFenbuError } from '../../platform/base/index.ts'
 import type { Link, LinkEvents, LinkPeer, LinkReply, LinkRequest } from '../../rpc/client/index.ts'
 import { rpcError } from '../../rpc/core/index.ts'
 import { dubboError } from '../errors.ts'

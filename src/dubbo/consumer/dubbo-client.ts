@@ -1,4 +1,4 @@
-import { checkKnownOptions } from '../../base/index.ts'
+import { checkKnownOptions } from '../../platform/base/index.ts'
 import {
   createForeignClient,
   FOREIGN_CLIENT_OPTIONS,

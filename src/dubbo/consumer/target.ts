@@ -1,4 +1,4 @@
-import { FenbuError, isFenbuError } from '../../base/index.ts'
+import { FenbuError, isFenbuError } from '../../platform/base/index.ts'
 import type { Instance } from '../../registry/index.ts'
 import type { LinkPeer, LinkReply, LinkRequest } from '../../rpc/client/index.ts'
 import type { Metadata } from '../../rpc/core/index.ts'

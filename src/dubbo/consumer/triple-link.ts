@@ -5,8 +5,8 @@ import {
   constants,
   type IncomingHttpHeaders,
 } from 'node:http2'
-import type { FenbuError } from '../../base/index.ts'
-import { formatAddress } from '../../host/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
+import { formatAddress } from '../../platform/host/index.ts'
 import type { Link, LinkEvents, LinkPeer, LinkReply, LinkRequest } from '../../rpc/client/index.ts'
 import { ERROR_CODE, RemoteError, rpcError } from '../../rpc/core/index.ts'
 import { withoutToken } from '../token.ts'

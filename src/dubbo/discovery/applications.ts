@@ -1,6 +1,6 @@
-import { formatAddress } from '../../host/index.ts'
+import { formatAddress } from '../../platform/host/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import type { TreeView } from '../../registry/internal.ts'
-import { warn } from '../../telemetry/index.ts'
 import { DUBBO_TAG } from '../tags.ts'
 import { fetchMetadata } from './metadata-service.ts'
 import type { DubboPaths } from './paths.ts'

@@ -1,7 +1,7 @@
-import { checkKnownOptions, invalidOption } from '../../base/index.ts'
+import { checkKnownOptions, invalidOption } from '../../platform/base/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { type OpenedRegistry, REGISTRY_DEFAULTS, type RegistryOptions } from '../../registry/index.ts'
 import { type ForeignLayout, openRegistries, registryUrls } from '../../registry/internal.ts'
-import { warn } from '../../telemetry/index.ts'
 import { DubboLayout } from './layout.ts'
 
 /** Options of `openDubboRegistry`. With `app`, providers also register by application, under that name. */

@@ -1,5 +1,5 @@
-import { withTimeout } from '../../base/index.ts'
-import { type Address, nodeTimers } from '../../host/index.ts'
+import { withTimeout } from '../../platform/base/index.ts'
+import { type Address, nodeTimers } from '../../platform/host/index.ts'
 import { CLIENT_DEFAULTS, type Link } from '../../rpc/client/index.ts'
 import { encodeArguments, openLink } from '../consumer/dubbo-client.ts'
 import { JavaTypes } from '../types/java-types.ts'

@@ -1,4 +1,4 @@
-import { formatAddress } from '../../host/index.ts'
+import { formatAddress } from '../../platform/host/index.ts'
 import type { Instance } from '../../registry/index.ts'
 import { WEIGHT_MAX } from '../../registry/internal.ts'
 import { DUBBO_TAG } from '../tags.ts'

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../base/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
 import { DEPTH_MAX, objectsMax } from '../../rpc/core/index.ts'
 import { dubboError } from '../errors.ts'
 import { type HessianNode, type HessianValue, node } from './value.ts'

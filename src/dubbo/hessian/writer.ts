@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../bytes/index.ts'
+import type { ByteWriter } from '../../platform/bytes/index.ts'
 import type { HessianNode, HessianValue } from './value.ts'
 
 /** Code units or bytes in one chunk. */

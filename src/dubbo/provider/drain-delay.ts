@@ -1,6 +1,6 @@
 import type { ServerHttp2Session } from 'node:http2'
-import { withTimeout } from '../../base/index.ts'
-import { nodeTimers } from '../../host/index.ts'
+import { withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { USER_AGENT } from '../wire/triple.ts'
 
 /**

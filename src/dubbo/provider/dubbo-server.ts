@@ -4,12 +4,12 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { LISTENER_DEFAULTS } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import { LISTENER_DEFAULTS } from '../../platform/host/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import type { Metadata } from '../../rpc/core/index.ts'
 import { BodyBudget } from '../../rpc/http/index.ts'
 import { createForeignServer, type RpcServer, type RpcServerOptions } from '../../rpc/server/index.ts'
-import { warn } from '../../telemetry/index.ts'
 import { TOKEN_METADATA, tokenOption } from '../token.ts'
 import { type JavaTypeOptions, JavaTypes } from '../types/java-types.ts'
 import { versionOption } from '../versions.ts'

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import type { RemoteFailure } from '../../rpc/core/index.ts'
 import { publicFailureOf } from '../../rpc/server/index.ts'
 import { CAUSES_MAX, JavaException, type JavaExceptionDetails } from '../errors.ts'

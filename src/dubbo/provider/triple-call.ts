@@ -1,6 +1,6 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import { FenbuError, isFenbuError, type Timer } from '../../base/index.ts'
-import { nodeTimers } from '../../host/index.ts'
+import { FenbuError, isFenbuError, type Timer } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { type RemoteFailure, rpcError, TIMEOUT_MS_MAX } from '../../rpc/core/index.ts'
 import type { Backend, BodyBudget, CallAnswer, OpenedCall } from '../../rpc/http/index.ts'
 import { failureOf } from '../../rpc/server/index.ts'

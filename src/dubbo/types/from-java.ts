@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import { DEPTH_MAX, keysCollide } from '../../rpc/core/index.ts'
 import { CAUSES_MAX, dubboError, JAVA_NAME, JavaException } from '../errors.ts'
 import { fieldOf, type HessianNode, type HessianValue, isNode } from '../hessian/value.ts'

@@ -1,4 +1,4 @@
-import { checkRecord, foreignClassNames, invalidOption } from '../../base/index.ts'
+import { checkRecord, foreignClassNames, invalidOption } from '../../platform/base/index.ts'
 import { JAVA_NAME } from '../errors.ts'
 
 /** Returns a copy of `fields` that is sent as an instance of `javaClass`, whatever type is declared for its place. */

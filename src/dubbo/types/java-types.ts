@@ -1,4 +1,4 @@
-import { checkRecord, invalidOption } from '../../base/index.ts'
+import { checkRecord, invalidOption } from '../../platform/base/index.ts'
 import { type JavaType, parseSignature, parseType, type Signature, substitute } from './java-type.ts'
 
 /** Declarations of Java types, for what JavaScript values do not imply. */

@@ -1,4 +1,4 @@
-import { builtInTypeOf, opaqueTypeOf, shown } from '../../base/index.ts'
+import { builtInTypeOf, opaqueTypeOf, shown } from '../../platform/base/index.ts'
 import { DEPTH_MAX } from '../../rpc/core/index.ts'
 import { dubboError } from '../errors.ts'
 import { type HessianNode, type HessianValue, node, objectNode } from '../hessian/value.ts'

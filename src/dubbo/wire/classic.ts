@@ -1,8 +1,8 @@
 // A frame of the dubbo:// protocol has a header of 16 bytes, big-endian, and a body that is one Hessian stream:
 //
 //   u16 0xdabb   u8 flags and serialization   u8 status   u64 request id   u32 body length
-import { isFenbuError } from '../../base/index.ts'
-import { ByteWriter } from '../../bytes/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
 import { dubboError } from '../errors.ts'
 import { HessianReader } from '../hessian/reader.ts'
 import type { HessianValue } from '../hessian/value.ts'

@@ -4,8 +4,8 @@
 //   1  the serialization; `hessian4` means Hessian 2
 //   2  each argument, or the result, as a Hessian stream of its own
 //   3  the Java type of each argument, or of the result
-import type { FenbuError } from '../../base/index.ts'
-import { ByteWriter } from '../../bytes/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
 import { dubboError } from '../errors.ts'
 import { HessianReader, objectBudget } from '../hessian/reader.ts'
 import type { HessianValue } from '../hessian/value.ts'

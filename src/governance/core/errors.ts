@@ -4,7 +4,7 @@ import {
   errorFactory,
   FenbuError,
   recogniseAcrossCopies,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 
 export type GovernanceRefusalCode =
   | 'GOVERNANCE_LIMITED'

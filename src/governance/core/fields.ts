@@ -7,7 +7,7 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 
 const RATE_MAX = 1e9
 

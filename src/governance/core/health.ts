@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/index.ts'
+import { backoffMs } from '../../platform/base/index.ts'
 
 /** Time for which an instance is avoided after its first failure, in ms; it doubles with each further one. */
 export const AVOID_MS_MIN = 1_000

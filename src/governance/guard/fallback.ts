@@ -1,4 +1,4 @@
-import { copyUnlessFrozen } from '../../base/index.ts'
+import { copyUnlessFrozen } from '../../platform/base/index.ts'
 import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../core/index.ts'
 import type { FallbackOptions } from './guard-options.ts'
 

@@ -1,4 +1,4 @@
-import { isFenbuError, isHttpAnswer } from '../../base/index.ts'
+import { isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
 import {
   Fields,
   type HedgeOptions,

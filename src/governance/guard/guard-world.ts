@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '../../base/index.ts'
+import type { Clock, Timer, Timers } from '../../platform/base/index.ts'
 import { LoopDelay } from './loop-delay.ts'
 
 /** Clock, timers and randomness of a guard. Tests and simulations inject their own. */

@@ -5,7 +5,7 @@ import {
   invalidOption,
   sleep,
   throwLater,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 import {
   type CallOutcome,
   callerCauseOf,

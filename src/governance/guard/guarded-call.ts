@@ -1,4 +1,4 @@
-import type { Timer } from '../../base/index.ts'
+import type { Timer } from '../../platform/base/index.ts'
 import type { BreakerTicket, Priority } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
 import type { GuardedRun } from './guarded-run.ts'

@@ -1,4 +1,4 @@
-import { isNotExecuted, withOverallOutcome } from '../../base/index.ts'
+import { isNotExecuted, withOverallOutcome } from '../../platform/base/index.ts'
 import { callerCauseOf, causedByCaller, type Priority } from '../core/index.ts'
 
 export interface RunOptions {

@@ -1,4 +1,4 @@
-import { isNotExecuted } from '../../base/index.ts'
+import { isNotExecuted } from '../../platform/base/index.ts'
 import { Race } from '../core/index.ts'
 import type { GuardedCall } from './guarded-call.ts'
 

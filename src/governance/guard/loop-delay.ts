@@ -1,6 +1,6 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { runDetached } from '../../async-context/index.ts'
-import { nodeUnrefTimers } from '../../host/internal.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { nodeUnrefTimers } from '../../platform/host/internal.ts'
 
 const RESOLUTION_MS = 20
 /** Sampling interval, in ms. */

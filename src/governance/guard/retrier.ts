@@ -1,4 +1,4 @@
-import { backoffMs, isNotExecuted } from '../../base/index.ts'
+import { backoffMs, isNotExecuted } from '../../platform/base/index.ts'
 import {
   callerCauseOf,
   Fields,

@@ -1,8 +1,13 @@
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { BackgroundTask, checkKnownOptions, stringOption, wholeNumberOption } from '../../base/index.ts'
-import { readInput } from '../../config/index.ts'
-import { nodeTaskWorld } from '../../host/internal.ts'
+import {
+  BackgroundTask,
+  checkKnownOptions,
+  stringOption,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
+import { readInput } from '../../platform/config/index.ts'
+import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { governanceError, RULES_CHARACTERS_MAX, RuleBook } from '../core/index.ts'
 import { parseRuleFile } from './rule-file.ts'
 import { RuleHolder } from './rule-holder.ts'

@@ -1,5 +1,5 @@
-import { TIMER_MS_MAX } from '../../base/index.ts'
-import { parseDuration, parseJsonText } from '../../config/index.ts'
+import { TIMER_MS_MAX } from '../../platform/base/index.ts'
+import { parseDuration, parseJsonText } from '../../platform/config/index.ts'
 import { RulesError } from '../core/index.ts'
 
 /** Keys whose values are the application's own data, such as a mocked result. */

@@ -1,6 +1,6 @@
-import { callListener } from '../../async-context/index.ts'
-import { boundedWait, FenbuError } from '../../base/index.ts'
-import { nodeTimers } from '../../host/internal.ts'
+import { callListener } from '../../platform/async-context/index.ts'
+import { boundedWait, FenbuError } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/internal.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
 import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.ts'
 

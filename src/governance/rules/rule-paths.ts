@@ -1,5 +1,5 @@
-import { invalidOption, stringOption } from '../../base/index.ts'
 import type { CoordinationClient } from '../../coordination/client/index.ts'
+import { invalidOption, stringOption } from '../../platform/base/index.ts'
 
 /** Top-level znode, the same as the registry's. */
 const ROOT_DEFAULT = 'fenbu'

@@ -1,4 +1,4 @@
-import type { AsyncClosable, FenbuError } from '../../base/index.ts'
+import type { AsyncClosable, FenbuError } from '../../platform/base/index.ts'
 import type { RuleBook } from '../core/index.ts'
 
 /** Rules in force. */

@@ -1,5 +1,5 @@
-import { checkKnownOptions, type FenbuError, wholeNumberOption } from '../../base/index.ts'
 import type { CoordinationClient } from '../../coordination/client/index.ts'
+import { checkKnownOptions, type FenbuError, wholeNumberOption } from '../../platform/base/index.ts'
 import { governanceError, RuleBook, type RuleDocument } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { treeBackend } from './backends/tree.ts'

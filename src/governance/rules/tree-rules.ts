@@ -1,6 +1,11 @@
-import { BackgroundTask, checkKnownOptions, type TaskWorld, wholeNumberOption } from '../../base/index.ts'
 import type { CoordinationClient } from '../../coordination/client/index.ts'
-import { nodeTaskWorld } from '../../host/internal.ts'
+import {
+  BackgroundTask,
+  checkKnownOptions,
+  type TaskWorld,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
+import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { governanceError, RULE_FORMAT, RuleBook } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { treeBackend } from './backends/tree.ts'

@@ -4,8 +4,8 @@ import {
   normalizeUrl,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { TlsOptions } from '../../engines/index.ts'
+} from '../../platform/base/index.ts'
+import type { TlsOptions } from '../../platform/engines/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { rulePaths } from './rule-paths.ts'
 import type { RuleSource } from './rule-source.ts'

@@ -8,9 +8,9 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
   withoutCredentials,
-} from '../../base/index.ts'
-import type { TlsOptions } from '../../engines/index.ts'
-import { nodeTaskWorld } from '../../host/internal.ts'
+} from '../../platform/base/index.ts'
+import type { TlsOptions } from '../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { type Grant, governanceError } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 

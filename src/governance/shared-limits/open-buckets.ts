@@ -4,7 +4,7 @@ import {
   openRedisDatabase,
   schemeOf,
   type TlsOptions,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import type { BucketStore } from './bucket-store.ts'
 import { redisBuckets } from './redis-buckets.ts'
 import { TreeBuckets } from './tree-buckets.ts'

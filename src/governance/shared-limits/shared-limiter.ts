@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { warn } from '../../telemetry/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import {
   type Admission,
   KeyedLimiter,

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert } from '../../platform/base/index.ts'
 import { BASE62, BASE62_DIGITS, fromBase62, toBase62 } from './digits.ts'
 import { idError } from './errors.ts'
 import { Speck } from './speck.ts'

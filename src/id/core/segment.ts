@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert } from '../../platform/base/index.ts'
 
 /** A range that the store has allocated to one process: `first`, `first + stride`, … up to `last`. */
 export interface IdRange {

@@ -1,4 +1,4 @@
-import { assert, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
+import { assert, checkKnownOptions, invalidOption, wholeNumberOption } from '../../platform/base/index.ts'
 import type { Uint64 } from './uint64.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert } from '../../platform/base/index.ts'
 import { idError } from './errors.ts'
 import { joinStep, type SnowflakeLayout } from './snowflake-layout.ts'
 import type { Uint64 } from './uint64.ts'

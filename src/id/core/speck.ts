@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert } from '../../platform/base/index.ts'
 import type { Uint64 } from './uint64.ts'
 
 /** Speck64/128 (Beaulieu et al., "The Simon and Speck Families of Lightweight Block Ciphers", 2013, §4). */

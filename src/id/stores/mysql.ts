@@ -1,11 +1,11 @@
-import { withoutCredentials } from '../../base/index.ts'
+import { withoutCredentials } from '../../platform/base/index.ts'
 import {
   classifySqlError,
   missingTable,
   mysqlDiskFindings,
   mysqlRows,
   openTimedMysqlPool,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import { idError } from '../core/index.ts'
 import { CALL_MS, type Store } from './store.ts'
 

@@ -1,4 +1,4 @@
-import { sleep } from '../../base/index.ts'
+import { sleep } from '../../platform/base/index.ts'
 import {
   allowWhenFull,
   openRedis,
@@ -6,7 +6,7 @@ import {
   redisScript,
   redisSetting,
   type TlsOptions,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import { idError } from '../core/index.ts'
 import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'

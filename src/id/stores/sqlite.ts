@@ -1,5 +1,5 @@
-import { sleep } from '../../base/index.ts'
-import { classifySqlError, missingTable, type SqliteResult, sqliteOf } from '../../engines/index.ts'
+import { sleep } from '../../platform/base/index.ts'
+import { classifySqlError, missingTable, type SqliteResult, sqliteOf } from '../../platform/engines/index.ts'
 import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 

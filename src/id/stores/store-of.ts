@@ -1,6 +1,6 @@
-import { normalizeUrl } from '../../base/index.ts'
-import { checkRedisClient, engineUrl, type TlsOptions } from '../../engines/index.ts'
 import type { LocksTarget } from '../../lock/index.ts'
+import { normalizeUrl } from '../../platform/base/index.ts'
+import { checkRedisClient, engineUrl, type TlsOptions } from '../../platform/engines/index.ts'
 import { openMysqlStore } from './mysql.ts'
 import { openRedisStore } from './redis.ts'
 import { openSqliteStore } from './sqlite.ts'

@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto'
-import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import {
   type Additions,
   agreeOnLayout,
@@ -10,6 +9,7 @@ import {
   reservedUntilMs,
   type SharedCounter,
 } from '../../lock/core/index.ts'
+import { isFenbuError, shownError, sleep } from '../../platform/base/index.ts'
 import { idError } from '../core/index.ts'
 import type { IdWorld } from '../waiting.ts'
 import type { Numbers, Worker, WorkerRequest } from '../worker.ts'

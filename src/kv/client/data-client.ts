@@ -1,6 +1,6 @@
-import { type FenbuError, isFenbuError, sleep, withTimeout } from '../../base/index.ts'
-import { copyOf } from '../../bytes/index.ts'
-import { nodeClock, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { type FenbuError, isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { copyOf } from '../../platform/bytes/index.ts'
+import { nodeClock, nodeTimers, type TlsOptions } from '../../platform/host/index.ts'
 import {
   type DataFrame,
   type DataFrameOf,
@@ -8,7 +8,7 @@ import {
   readDataFrame,
   type ServerReport,
   writeDataFrame,
-} from '../core/index.ts'
+} from '../../protocols/data-sets/index.ts'
 import type { Call } from '../data-sets/backend.ts'
 import type { FenbuUrl } from '../data-sets/url.ts'
 import { dataProtocol } from '../protocol.ts'

@@ -1,5 +1,5 @@
-import { isFenbuError, shown } from '../../base/index.ts'
-import type { TlsOptions } from '../../host/index.ts'
+import { isFenbuError, shown } from '../../platform/base/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import {
   AP_TYPES,
   type ApReport,
@@ -17,7 +17,7 @@ import {
   type ReadLevel,
   type WriteOperation,
   type WriteResult,
-} from '../core/index.ts'
+} from '../../protocols/data-sets/index.ts'
 import type { ApBackend, ApTarget, Call, DataBackend } from '../data-sets/backend.ts'
 import type { FenbuUrl } from '../data-sets/url.ts'
 import { DataClient } from './data-client.ts'

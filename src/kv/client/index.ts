@@ -1,5 +1,5 @@
-export type { Consistency, MapResult } from '../core/index.ts'
-export { KV_ERRORS, type KvErrorCode } from '../core/index.ts'
+export type { Consistency, MapResult } from '../../protocols/data-sets/index.ts'
+export { KV_ERRORS, type KvErrorCode } from '../../protocols/data-sets/index.ts'
 export { connect, KvClient, type KvValue } from './kv-client.ts'
 export {
   KV_CLIENT_DEFAULTS,

@@ -1,6 +1,6 @@
-import { type AsyncClosable, type FenbuError, isFenbuError, sleep } from '../../base/index.ts'
-import { copyOf } from '../../bytes/index.ts'
-import { type Address, nodeClock, nodeTimers } from '../../host/index.ts'
+import { type AsyncClosable, type FenbuError, isFenbuError, sleep } from '../../platform/base/index.ts'
+import { copyOf } from '../../platform/bytes/index.ts'
+import { type Address, nodeClock, nodeTimers } from '../../platform/host/index.ts'
 import {
   CONSISTENCIES,
   kvError,
@@ -8,7 +8,7 @@ import {
   type MapResult,
   readMapFrame,
   writeMapFrame,
-} from '../core/index.ts'
+} from '../../protocols/data-sets/index.ts'
 import { mapProtocol } from '../protocol.ts'
 import {
   checkChangeOptions,

@@ -7,15 +7,15 @@ import {
   urlOption,
   wholeNumberOption,
   withoutCredentials,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 import {
   type Address,
   CONNECTION_DEFAULTS,
   checkClientTls,
   parseAddress,
   type TlsOptions,
-} from '../../host/index.ts'
-import { CONSISTENCIES, type Consistency, KEY_BYTES_MAX, kvError } from '../core/index.ts'
+} from '../../platform/host/index.ts'
+import { CONSISTENCIES, type Consistency, KEY_BYTES_MAX, kvError } from '../../protocols/data-sets/index.ts'
 
 export interface KvClientOptions {
   /** Default timeout of a call, in ms. Default 5 000. */

@@ -1,5 +1,5 @@
-import type { FenbuError, Outcome, Timer } from '../../base/index.ts'
-import type { ByteWriter } from '../../bytes/index.ts'
+import type { FenbuError, Outcome, Timer } from '../../platform/base/index.ts'
+import type { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   type Connection,
   type ConnectionHandler,
@@ -7,8 +7,8 @@ import {
   nodeTimers,
   nodeUnrefTimers,
   type PrefacedProtocol,
-} from '../../host/index.ts'
-import { KV_ERRORS, type KvErrorCode, kvError } from '../core/index.ts'
+} from '../../platform/host/index.ts'
+import { KV_ERRORS, type KvErrorCode, kvError } from '../../protocols/data-sets/index.ts'
 
 /** A request without its id. */
 export type Unnumbered<Frame> = Frame extends unknown ? Omit<Frame, 'id'> : never

@@ -1,4 +1,4 @@
-import { type FenbuError, isFenbuError, shownError, withTimeout } from '../../base/index.ts'
+import { type FenbuError, isFenbuError, shownError, withTimeout } from '../../platform/base/index.ts'
 import {
   type Address,
   type AttemptOptions,
@@ -9,8 +9,8 @@ import {
   nodeUnrefTimers,
   ServerSelector,
   type TlsOptions,
-} from '../../host/index.ts'
-import { kvError } from '../core/index.ts'
+} from '../../platform/host/index.ts'
+import { kvError } from '../../protocols/data-sets/index.ts'
 import { RequestConnection, type RequestProtocol, type Unnumbered } from './request-connection.ts'
 
 /** Idle time after which a connection is replaced. A write must not meet the server's idle timeout of five minutes. */

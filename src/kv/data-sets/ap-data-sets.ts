@@ -5,9 +5,9 @@ import {
   shown,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { ApType, KeyRange, Page } from '../core/index.ts'
-import { kvError, PAGE_RECORDS_MAX } from '../core/internal.ts'
+} from '../../platform/base/index.ts'
+import type { ApType, KeyRange, Page } from '../../protocols/data-sets/index.ts'
+import { kvError, PAGE_RECORDS_MAX } from '../../protocols/data-sets/internal.ts'
 import {
   callOf,
   checkSize,

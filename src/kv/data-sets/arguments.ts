@@ -8,9 +8,14 @@ import {
   stringifyJson,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { KeyRange } from '../core/index.ts'
-import { KEY_BYTES_MAX, kvError, PAGE_RECORDS_MAX, WRITE_BYTES_MAX } from '../core/internal.ts'
+} from '../../platform/base/index.ts'
+import type { KeyRange } from '../../protocols/data-sets/index.ts'
+import {
+  KEY_BYTES_MAX,
+  kvError,
+  PAGE_RECORDS_MAX,
+  WRITE_BYTES_MAX,
+} from '../../protocols/data-sets/internal.ts'
 import type { Call, Link } from './backend.ts'
 
 /** Options of every call on a data set. */

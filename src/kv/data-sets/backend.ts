@@ -8,7 +8,7 @@ import type {
   VersionVector,
   WriteOperation,
   WriteResult,
-} from '../core/index.ts'
+} from '../../protocols/data-sets/index.ts'
 
 /** The limits of one call. */
 export interface Call {

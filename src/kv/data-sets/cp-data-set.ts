@@ -10,9 +10,9 @@ import {
   type StandardSchema,
   shown,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { DataRecord, ReadLevel, WriteOperation, WriteResult } from '../core/index.ts'
-import { kvError, OPERATIONS_MAX, TTL_MS_MAX } from '../core/internal.ts'
+} from '../../platform/base/index.ts'
+import type { DataRecord, ReadLevel, WriteOperation, WriteResult } from '../../protocols/data-sets/index.ts'
+import { kvError, OPERATIONS_MAX, TTL_MS_MAX } from '../../protocols/data-sets/internal.ts'
 import {
   CALL_OPTIONS,
   callOf,

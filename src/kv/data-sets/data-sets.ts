@@ -8,9 +8,9 @@ import {
   optionError,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { checkClientTls, type TlsOptions } from '../../host/index.ts'
-import { AP_TYPES, kvError, NAME_BYTES_MAX } from '../core/internal.ts'
+} from '../../platform/base/index.ts'
+import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
+import { AP_TYPES, kvError, NAME_BYTES_MAX } from '../../protocols/data-sets/internal.ts'
 import { ApCounter, ApMap, type ApOptions, ApRegister, ApSet, type ApValueOptions } from './ap-data-sets.ts'
 import { callOf, type DataCallOptions, isText } from './arguments.ts'
 import type { DataBackend, Link } from './backend.ts'

@@ -1,6 +1,11 @@
-import { FENBU_PORT_DEFAULT, invalidOption, urlOption, withoutCredentials } from '../../base/index.ts'
-import { type Address, parseAddress } from '../../host/index.ts'
-import { KEY_BYTES_MAX, NAME_BYTES_MAX } from '../core/internal.ts'
+import {
+  FENBU_PORT_DEFAULT,
+  invalidOption,
+  urlOption,
+  withoutCredentials,
+} from '../../platform/base/index.ts'
+import { type Address, parseAddress } from '../../platform/host/index.ts'
+import { KEY_BYTES_MAX, NAME_BYTES_MAX } from '../../protocols/data-sets/internal.ts'
 
 export interface FenbuUrl {
   readonly scheme: 'fenbu'

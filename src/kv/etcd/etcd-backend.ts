@@ -1,6 +1,6 @@
-import { isFenbuError, sleep } from '../../base/index.ts'
-import { type EngineCallOptions, type EtcdEngine, openEtcd } from '../../engines/index.ts'
-import { nodeClock, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { isFenbuError, sleep } from '../../platform/base/index.ts'
+import { type EngineCallOptions, type EtcdEngine, openEtcd } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers, type TlsOptions } from '../../platform/host/index.ts'
 import {
   compareKeys,
   type DataRecord,
@@ -10,7 +10,7 @@ import {
   type ReadLevel,
   type WriteOperation,
   type WriteResult,
-} from '../core/index.ts'
+} from '../../protocols/data-sets/index.ts'
 import type { Call, DataBackend } from '../data-sets/backend.ts'
 import { base64, type EtcdPair, endOf, recordOf, rootOf } from './keys.ts'
 import { watchDataSet } from './watch.ts'

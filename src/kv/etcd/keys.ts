@@ -1,5 +1,5 @@
 // The layout of data sets in etcd: /fenbu/kv/1/<name>/<key> holds the JSON text, and its mod_revision is the version.
-import type { DataRecord } from '../core/index.ts'
+import type { DataRecord } from '../../protocols/data-sets/index.ts'
 
 /** A key and value as the gateway sends them: bytes in Base64, 64-bit numbers as strings, zero values omitted. */
 export interface EtcdPair {

@@ -1,8 +1,8 @@
-import { abortableWait, BackgroundTask, isFenbuError, onAbort, shown } from '../../base/index.ts'
-import type { EtcdEngine } from '../../engines/index.ts'
-import { nodeTaskWorld } from '../../host/index.ts'
-import { TaskLog } from '../../telemetry/index.ts'
-import { type DataRecord, kvError } from '../core/index.ts'
+import { abortableWait, BackgroundTask, isFenbuError, onAbort, shown } from '../../platform/base/index.ts'
+import type { EtcdEngine } from '../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../platform/host/index.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
+import { type DataRecord, kvError } from '../../protocols/data-sets/index.ts'
 import { base64, endOf, recordOf, rootOf } from './keys.ts'
 
 /** Size of the unread changes at which the stream is closed until the consumer has caught up, in characters. */

@@ -1,4 +1,4 @@
-import { invalidOption } from '../../base/index.ts'
+import { invalidOption } from '../../platform/base/index.ts'
 
 const NAME_LENGTH_MAX = 200
 /** NUL and lone surrogates, which some engines cannot store. */

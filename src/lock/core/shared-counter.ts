@@ -1,4 +1,4 @@
-import { isFenbuError, shownError, wholeNumberOption } from '../../base/index.ts'
+import { isFenbuError, shownError, wholeNumberOption } from '../../platform/base/index.ts'
 import { lockError } from './errors.ts'
 import type { RecordStore, VersionedRecord } from './records.ts'
 

@@ -1,4 +1,4 @@
-import { invalidOption } from '../../base/index.ts'
+import { invalidOption } from '../../platform/base/index.ts'
 
 /**
  * Orders the holders of a lock. The protected resource stores the highest token that it has accepted and rejects lower

@@ -1,4 +1,4 @@
-import { abortableWait } from '../../base/index.ts'
+import { abortableWait } from '../../platform/base/index.ts'
 
 /**
  * Resolves on the first event of any item. Rejects with the signal's reason, or if a watch cannot be set. `watch`

@@ -1,5 +1,5 @@
 // Reads all lock queues of an engine, for operators. It needs no session, and writes nothing.
-import { unlessCode } from '../../base/index.ts'
+import { unlessCode } from '../../platform/base/index.ts'
 import {
   engineUrl,
   etcdKeysBelow,
@@ -11,7 +11,7 @@ import {
   schemeOf,
   type TlsOptions,
   type ZooKeeperEngine,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
 import { lockSchemaOf } from './postgres/lock-tables.ts'

@@ -1,4 +1,4 @@
-import type { EngineCallOptions } from '../../engines/index.ts'
+import type { EngineCallOptions } from '../../platform/engines/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import type { OwnEntry } from '../session/lock-session.ts'
 

@@ -1,4 +1,4 @@
-import { abortable, isFenbuError, sleep } from '../../base/index.ts'
+import { abortable, isFenbuError, sleep } from '../../platform/base/index.ts'
 import { lockError, type QueueEntry, statusOf } from '../core/index.ts'
 import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'

@@ -1,4 +1,4 @@
-import { LinkedList } from '../../base/index.ts'
+import { LinkedList } from '../../platform/base/index.ts'
 
 /**
  * A one-time cancellation that creates its `AbortSignal` and its reason on demand. A signal, an event and a stack trace

@@ -1,4 +1,4 @@
-import { isFenbuError, sleep, withTimeout } from '../../base/index.ts'
+import { isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'

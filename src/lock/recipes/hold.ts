@@ -1,5 +1,5 @@
-import { AsyncContext } from '../../async-context/index.ts'
-import { log } from '../../telemetry/index.ts'
+import { AsyncContext } from '../../platform/async-context/index.ts'
+import { log } from '../../platform/telemetry/index.ts'
 import { type FencingToken, lockError, type QueueEntry } from '../core/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { Expiry } from '../session/expiry.ts'

@@ -7,7 +7,7 @@ import {
   LinkedList,
   shownError,
   wholeNumberOption,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
 import {
   type Additions,

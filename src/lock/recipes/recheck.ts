@@ -1,4 +1,4 @@
-import { abortableWait } from '../../base/index.ts'
+import { abortableWait } from '../../platform/base/index.ts'
 import type { EntryStatus } from '../core/index.ts'
 import type { LockSession } from '../session/lock-session.ts'
 import type { LockWorld } from '../world.ts'

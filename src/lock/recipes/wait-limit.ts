@@ -1,4 +1,4 @@
-import { abortableWait, onAbort } from '../../base/index.ts'
+import { abortableWait, onAbort } from '../../platform/base/index.ts'
 import type { LockWorld } from '../world.ts'
 import { CancellationToken } from './cancellation-token.ts'
 

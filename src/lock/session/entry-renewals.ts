@@ -1,5 +1,5 @@
-import { BackgroundTask } from '../../base/index.ts'
-import { TaskLog } from '../../telemetry/index.ts'
+import { BackgroundTask } from '../../platform/base/index.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Moment, QueueEntry } from '../core/index.ts'
 import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import { Expiry } from './expiry.ts'

@@ -1,4 +1,4 @@
-import { LinkedList, type Timer } from '../../base/index.ts'
+import { LinkedList, type Timer } from '../../platform/base/index.ts'
 import { LeaseValidity, lockError, type Moment } from '../core/index.ts'
 import { type LockWorld, momentOf } from '../world.ts'
 

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
-import { abortable, abortableWait, BackgroundTask, sleep } from '../../base/index.ts'
-import { TaskLog } from '../../telemetry/index.ts'
+import { abortable, abortableWait, BackgroundTask, sleep } from '../../platform/base/index.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Moment, QueueEntry } from '../core/index.ts'
 import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import { EntryRenewals } from './entry-renewals.ts'

@@ -1,4 +1,4 @@
-import { Semaphore } from '../../base/index.ts'
+import { Semaphore } from '../../platform/base/index.ts'
 import type { LockWorld } from '../world.ts'
 import type { LockSession } from './lock-session.ts'
 

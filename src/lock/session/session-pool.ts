@@ -1,5 +1,5 @@
-import { runDetached } from '../../async-context/index.ts'
-import { invalidOption, isFenbuError, shownError } from '../../base/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { invalidOption, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { lockError } from '../core/index.ts'
 import { type LockWorld, momentOf } from '../world.ts'
 import { KeepAliveSession } from './keep-alive-session.ts'

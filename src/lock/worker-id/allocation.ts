@@ -1,4 +1,4 @@
-import { isFenbuError, sleep, wholeNumberOption } from '../../base/index.ts'
+import { isFenbuError, sleep, wholeNumberOption } from '../../platform/base/index.ts'
 import { lockError, type RecordStore, Reservation, reservedUntilMs } from '../core/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { WaitLimit } from '../recipes/wait-limit.ts'

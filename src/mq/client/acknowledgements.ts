@@ -1,5 +1,5 @@
-import { type Clock, LinkedList, type ListNode } from '../../base/index.ts'
-import { EMPTY_TABLE, type FieldTable } from '../core/index.ts'
+import { type Clock, LinkedList, type ListNode } from '../../platform/base/index.ts'
+import { EMPTY_TABLE, type FieldTable } from '../../protocols/amqp/index.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
 

@@ -1,4 +1,4 @@
-import { runDetached } from '../../async-context/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
 import {
   BackgroundTask,
   type FenbuError,
@@ -6,8 +6,8 @@ import {
   onAbort,
   shownError,
   withTimeout,
-} from '../../base/index.ts'
-import type { FieldTable } from '../core/index.ts'
+} from '../../platform/base/index.ts'
+import type { FieldTable } from '../../protocols/amqp/index.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Delivery } from './delivery.ts'
 import {

@@ -1,5 +1,5 @@
-import { runDetached } from '../../async-context/index.ts'
-import { checkFunction, checkOptions, type Timer, wholeNumberOption } from '../../base/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { checkFunction, checkOptions, type Timer, wholeNumberOption } from '../../platform/base/index.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
 import type { HandlerTimeout } from './handler-timeout.ts'
 import type { ConsumeOptions } from './message-options.ts'

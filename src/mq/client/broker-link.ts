@@ -1,6 +1,6 @@
-import { type FenbuError, isFenbuError, type Timer } from '../../base/index.ts'
-import type { ByteWriter } from '../../bytes/index.ts'
-import type { Connection, ConnectionHandler, ConnectionWorld } from '../../host/index.ts'
+import { type FenbuError, isFenbuError, type Timer } from '../../platform/base/index.ts'
+import type { ByteWriter } from '../../platform/bytes/index.ts'
+import type { Connection, ConnectionHandler, ConnectionWorld } from '../../platform/host/index.ts'
 import {
   type AnyMethod,
   channelOf,
@@ -14,7 +14,7 @@ import {
   PROTOCOL_HEADER,
   readMethod,
   writeMethod,
-} from '../core/index.ts'
+} from '../../protocols/amqp/index.ts'
 import { Channel, type ChannelHandlers } from './channel.ts'
 import {
   failsOverEarly,

@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../base/index.ts'
-import { ByteWriter } from '../../bytes/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   errorCodeOf,
   FRAME_TYPE,
@@ -11,7 +11,7 @@ import {
   mqError,
   readMethod,
   writeMethod,
-} from '../core/index.ts'
+} from '../../protocols/amqp/index.ts'
 import { IncomingContent, type ReceivedMessage, writeBody, writeHeader } from './content.ts'
 import { mqClientError } from './errors.ts'
 import {

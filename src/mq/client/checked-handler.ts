@@ -1,5 +1,5 @@
-import { checkFunction } from '../../base/index.ts'
-import { warningOfObservables } from '../../telemetry/index.ts'
+import { checkFunction } from '../../platform/base/index.ts'
+import { warningOfObservables } from '../../platform/telemetry/index.ts'
 
 /** Validates the handler of a consumer, and makes it cause a warning if it returns an Observable. Throws `OPTION_INVALID`. */
 export function checkedHandler<Args extends readonly unknown[], Result>(

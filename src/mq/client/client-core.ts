@@ -5,9 +5,9 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
-} from '../../base/index.ts'
-import { isLogging, log, warn } from '../../telemetry/index.ts'
-import type { MessageProperties } from '../core/index.ts'
+} from '../../platform/base/index.ts'
+import { isLogging, log, warn } from '../../platform/telemetry/index.ts'
+import type { MessageProperties } from '../../protocols/amqp/index.ts'
 import type { BaseConsumer, BaseConsumerSetup } from './base-consumer.ts'
 import type { Batcher } from './batcher.ts'
 import type { Delivery, MessageContext } from './delivery.ts'

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../bytes/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
@@ -9,7 +9,7 @@ import {
   type MethodFields,
   mqError,
   writeTable,
-} from '../core/index.ts'
+} from '../../protocols/amqp/index.ts'
 import type { AuthMechanism } from './url-parameters.ts'
 
 /** Credentials and preferences that the client presents in the connection handshake. */

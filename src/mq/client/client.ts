@@ -1,4 +1,4 @@
-import type { AsyncClosable } from '../../base/index.ts'
+import type { AsyncClosable } from '../../platform/base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { Queue, QueueOptions } from './queue.ts'
 import type { ConnectionState } from './recovering-connection.ts'

@@ -1,4 +1,4 @@
-import { type JsonSender, parseExactJson, stringifyJson } from '../../base/index.ts'
+import { type JsonSender, parseExactJson, stringifyJson } from '../../platform/base/index.ts'
 
 /** Converts between message bodies and bytes. */
 export interface MessageCodec {

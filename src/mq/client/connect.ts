@@ -1,5 +1,5 @@
-import { runDetached } from '../../async-context/index.ts'
-import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../../base/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../../platform/base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { ClientCore } from './client-core.ts'

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
-import { runDetached } from '../../async-context/index.ts'
-import type { FenbuError } from '../../base/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'

@@ -1,4 +1,4 @@
-import { ByteReader, type ByteWriter } from '../../bytes/index.ts'
+import { ByteReader, type ByteWriter } from '../../platform/bytes/index.ts'
 import {
   FRAME_END,
   FRAME_HEAD_BYTES,
@@ -9,7 +9,7 @@ import {
   mqError,
   readProperties,
   writeProperties,
-} from '../core/index.ts'
+} from '../../protocols/amqp/index.ts'
 import { mqClientError } from './errors.ts'
 
 /** Methods from the broker that carry a message. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { isFenbuError } from '../../base/index.ts'
-import type { FieldValue } from '../core/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import type { FieldValue } from '../../protocols/amqp/index.ts'
 import type { Channel } from './channel.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'

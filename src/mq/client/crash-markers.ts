@@ -1,5 +1,5 @@
-import { BackgroundTask, isFenbuError, shownError } from '../../base/index.ts'
-import { TaskLog } from '../../telemetry/index.ts'
+import { BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Channel } from './channel.ts'
 import { CrashMarker, type MarkerOwner } from './crash-marker.ts'
 import type { Delivery } from './delivery.ts'

@@ -1,4 +1,4 @@
-import type { FieldValue } from '../core/index.ts'
+import type { FieldValue } from '../../protocols/amqp/index.ts'
 import { shortText } from './options.ts'
 import type { Destination } from './outgoing-message.ts'
 import { durableExchange, durableQueue, type Step, waitingQueueArguments } from './topology.ts'

@@ -5,9 +5,9 @@ import {
   type ListNode,
   shownError,
   sleep,
-} from '../../base/index.ts'
-import { log, warn } from '../../telemetry/index.ts'
-import type { FieldTable } from '../core/index.ts'
+} from '../../platform/base/index.ts'
+import { log, warn } from '../../platform/telemetry/index.ts'
+import type { FieldTable } from '../../protocols/amqp/index.ts'
 import type { CrashMarker, Evidence, RunKind } from './crash-marker.ts'
 import { CrashMarkers } from './crash-markers.ts'
 import type { Delivery } from './delivery.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../platform/base/index.ts'
 import type { ReceivedMessage } from './content.ts'
 import { HEADER } from './message-headers.ts'
 

@@ -1,4 +1,4 @@
-import { backoffMs, isFenbuError, shownError, sleep, type Timers } from '../../base/index.ts'
+import { backoffMs, isFenbuError, shownError, sleep, type Timers } from '../../platform/base/index.ts'
 import type { Delivery } from './delivery.ts'
 import { HEADER, withHeaders, withShortError } from './message-headers.ts'
 import type { Publisher } from './publisher.ts'

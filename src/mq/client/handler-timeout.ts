@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
-import { onAbort, type Timers, withTimeout } from '../../base/index.ts'
-import { warn } from '../../telemetry/index.ts'
+import { onAbort, type Timers, withTimeout } from '../../platform/base/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
 import { mqClientError } from './errors.ts'
 import type { DeliveryHandler } from './message-format.ts'

@@ -1,11 +1,11 @@
-export { FenbuError, isFenbuError, type Outcome } from '../../base/index.ts'
+export { FenbuError, isFenbuError, type Outcome } from '../../platform/base/index.ts'
 export {
   type FieldTable,
   type FieldValue,
   type MessageProperties,
   MQ_ERRORS,
   type MqErrorCode,
-} from '../core/index.ts'
+} from '../../protocols/amqp/index.ts'
 export type { BatchHandler, BatchOptions } from './batcher.ts'
 export type { Channel, ChannelHandlers, PublishTo } from './channel.ts'
 export type { ConsumerStatus, MqClient, MqClientStatus, WaitOptions } from './client.ts'

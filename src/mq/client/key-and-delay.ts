@@ -1,4 +1,4 @@
-import { invalidOption, wholeNumberOption } from '../../base/index.ts'
+import { invalidOption, wholeNumberOption } from '../../platform/base/index.ts'
 
 /** Options that determine when, and after which other messages, a message is handled. */
 export interface KeyAndDelayOptions {

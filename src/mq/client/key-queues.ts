@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../base/index.ts'
+import type { Timer, Timers } from '../../platform/base/index.ts'
 import type { Delivery } from './delivery.ts'
 
 /** The deliveries of one key, oldest first. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../platform/base/index.ts'
 import type { Channel } from './channel.ts'
 
 /** Time without input, or lateness of the heartbeat timer or of a probe's reply, from which a connection is in doubt, in ms. */

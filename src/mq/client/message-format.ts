@@ -1,5 +1,11 @@
-import { copyOf, invalidOption, type JsonSender, type SchemaIssue, shownError } from '../../base/index.ts'
-import { EMPTY_TABLE, type MessageProperties } from '../core/index.ts'
+import {
+  copyOf,
+  invalidOption,
+  type JsonSender,
+  type SchemaIssue,
+  shownError,
+} from '../../platform/base/index.ts'
+import { EMPTY_TABLE, type MessageProperties } from '../../protocols/amqp/index.ts'
 import { decodeBody, encodeBody, isJsonCodec, jsonCodec } from './codec.ts'
 import type { ReceivedMessage } from './content.ts'
 import type { Delivery } from './delivery.ts'

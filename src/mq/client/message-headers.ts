@@ -1,5 +1,5 @@
-import { shownError } from '../../base/index.ts'
-import type { FieldTable, FieldValue, MessageProperties } from '../core/index.ts'
+import { shownError } from '../../platform/base/index.ts'
+import type { FieldTable, FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
 import { tableOption } from './table-option.ts'
 
 /** Headers that this client adds to messages; `docs/guide/mq-reference.md` lists them. */

@@ -7,8 +7,8 @@ import {
   type StandardSchema,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { FieldValue, MessageProperties } from '../core/index.ts'
+} from '../../platform/base/index.ts'
+import type { FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
 import { jsonCodec, type MessageCodec } from './codec.ts'
 import type { MessageContext } from './delivery.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.ts'

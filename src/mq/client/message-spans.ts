@@ -1,8 +1,8 @@
 import type { Attributes, Context, Span } from '@opentelemetry/api'
-import { isFenbuError } from '../../base/index.ts'
-import { ObserverFailures } from '../../telemetry/index.ts'
-import { failSpan, findOpenTelemetry, type OpenTelemetry, SDK } from '../../telemetry/internal.ts'
-import { EMPTY_TABLE, type FieldTable } from '../core/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import { ObserverFailures } from '../../platform/telemetry/index.ts'
+import { failSpan, findOpenTelemetry, type OpenTelemetry, SDK } from '../../platform/telemetry/internal.ts'
+import { EMPTY_TABLE, type FieldTable } from '../../protocols/amqp/index.ts'
 import type { Delivery } from './delivery.ts'
 import type { Destination, Envelope } from './outgoing-message.ts'
 

@@ -1,4 +1,10 @@
-import { EMPTY_TABLE, METHODS, type MethodFields, type MethodName, type MethodSpec } from '../core/index.ts'
+import {
+  EMPTY_TABLE,
+  METHODS,
+  type MethodFields,
+  type MethodName,
+  type MethodSpec,
+} from '../../protocols/amqp/index.ts'
 
 /** Methods that `Channel.call` does not take: those of the connection, and `basic.get`, which has two replies. */
 type OtherMethod = `connection.${string}` | 'basic.get'

@@ -4,8 +4,8 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { checkClientTls, type TlsOptions } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
 import { loadUrlTls, type UrlParameters } from './url-parameters.ts'
 
 export interface MqClientOptions {

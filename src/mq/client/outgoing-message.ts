@@ -1,5 +1,5 @@
-import { FenbuError, isFenbuError } from '../../base/index.ts'
-import type { MessageProperties } from '../core/index.ts'
+import { FenbuError, isFenbuError } from '../../platform/base/index.ts'
+import type { MessageProperties } from '../../protocols/amqp/index.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
 import { HEADER, withHeaders } from './message-headers.ts'
 import type { Declaration } from './topology.ts'

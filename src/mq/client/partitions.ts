@@ -1,6 +1,6 @@
 // The mapping of keys to the partitions of an ordered queue. It is part of the stored format: a change would split the waiting
 // messages of a key between two partitions.
-import { crc32 } from '../../bytes/index.ts'
+import { crc32 } from '../../platform/bytes/index.ts'
 
 /**
  * Number of slots that keys are hashed to. A publisher sends the slot, and each subscription binds the slots to its own number

@@ -1,5 +1,5 @@
-import { type FenbuError, withTimeout } from '../../base/index.ts'
-import { type FieldTable, mqError } from '../core/index.ts'
+import { type FenbuError, withTimeout } from '../../platform/base/index.ts'
+import { type FieldTable, mqError } from '../../protocols/amqp/index.ts'
 import { FLUSH_TAG, flushAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
 import { BaseConsumer, SETTLE_TIMEOUT_MS } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'

@@ -5,8 +5,8 @@ import {
   isFenbuError,
   oneOfOption,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { EMPTY_TABLE, type FieldTable, type FieldValue, mqError } from '../core/index.ts'
+} from '../../platform/base/index.ts'
+import { EMPTY_TABLE, type FieldTable, type FieldValue, mqError } from '../../protocols/amqp/index.ts'
 import { mqClientError } from './errors.ts'
 import { HEADER } from './message-headers.ts'
 import { membersName, partitionName, SLOTS } from './partitions.ts'

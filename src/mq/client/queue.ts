@@ -1,5 +1,5 @@
-import { booleanOption, checkKnownOptions, invalidOption, isFenbuError } from '../../base/index.ts'
-import type { FieldValue } from '../core/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, isFenbuError } from '../../platform/base/index.ts'
+import type { FieldValue } from '../../protocols/amqp/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import { checkedHandler } from './checked-handler.ts'
 import type { ClientCore, Consumer } from './client-core.ts'

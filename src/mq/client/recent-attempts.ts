@@ -1,6 +1,6 @@
-import { LinkedList, type ListNode } from '../../base/index.ts'
-import { ByteWriter, crc32 } from '../../bytes/index.ts'
-import { type FieldTable, withWireTypes, writeEntry } from '../core/index.ts'
+import { LinkedList, type ListNode } from '../../platform/base/index.ts'
+import { ByteWriter, crc32 } from '../../platform/bytes/index.ts'
+import { type FieldTable, withWireTypes, writeEntry } from '../../protocols/amqp/index.ts'
 import { HEADER, isDeliveryHeader } from './message-headers.ts'
 
 /**

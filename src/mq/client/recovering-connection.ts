@@ -1,4 +1,4 @@
-import { boundedWait, type FenbuError, type Timer } from '../../base/index.ts'
+import { boundedWait, type FenbuError, type Timer } from '../../platform/base/index.ts'
 import {
   type Address,
   type Connection,
@@ -7,9 +7,9 @@ import {
   reconnectDelayMs,
   ServerSelector,
   type TlsOptions,
-} from '../../host/index.ts'
-import { ConnectionLog } from '../../telemetry/index.ts'
-import { brokerFrameBytes, PROTOCOL_HEADER } from '../core/index.ts'
+} from '../../platform/host/index.ts'
+import { ConnectionLog } from '../../platform/telemetry/index.ts'
+import { brokerFrameBytes, PROTOCOL_HEADER } from '../../protocols/amqp/index.ts'
 import { BrokerLink, isRefusal } from './broker-link.ts'
 import type { HandshakeSettings } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'

@@ -1,4 +1,4 @@
-import { invalidOption, shownError, TIMER_MS_MAX } from '../../base/index.ts'
+import { invalidOption, shownError, TIMER_MS_MAX } from '../../platform/base/index.ts'
 
 /** A handler's decision about the next attempt of its message. */
 export interface RetryDecision {

@@ -1,11 +1,11 @@
-import { type Clock, isFenbuError } from '../../base/index.ts'
+import { type Clock, isFenbuError } from '../../platform/base/index.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
   type FieldValue,
   type MessageProperties,
   withWireTypes,
-} from '../core/index.ts'
+} from '../../protocols/amqp/index.ts'
 import type { Delivery } from './delivery.ts'
 import { expiresAtMs } from './expiry.ts'
 import {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { isFenbuError, shownError } from '../../base/index.ts'
-import { warn } from '../../telemetry/index.ts'
+import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { mqClientError } from './errors.ts'
 import { membersName } from './partitions.ts'
 import type { RunStep, Step } from './topology.ts'

@@ -1,5 +1,5 @@
-import { checkRecord, invalidOption } from '../../base/index.ts'
-import { type FieldValue, mqError, TABLE_DEPTH_MAX } from '../core/index.ts'
+import { checkRecord, invalidOption } from '../../platform/base/index.ts'
+import { type FieldValue, mqError, TABLE_DEPTH_MAX } from '../../protocols/amqp/index.ts'
 
 const NAME_BYTES_MAX = 255
 const VALUES = 'a string, number, 64-bit bigint, boolean, null, Uint8Array, array, Map or { timestamp }'

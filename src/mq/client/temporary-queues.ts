@@ -1,6 +1,6 @@
 // The helper queues of a subscription with `expiresMs`. The broker deletes them when they are unused (`x-expires`), so they
 // also go when their process is killed. The publisher renews one whenever it sends a message to it.
-import type { FieldTable, FieldValue } from '../core/index.ts'
+import type { FieldTable, FieldValue } from '../../protocols/amqp/index.ts'
 import type { Destination } from './outgoing-message.ts'
 import { DELIVERY_LIMIT_NONE, durableQueue, waitingQueueArguments } from './topology.ts'
 

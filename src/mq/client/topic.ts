@@ -5,7 +5,7 @@ import {
   invalidOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import { checkedHandler } from './checked-handler.ts'
 import type { ClientCore, Consumer } from './client-core.ts'

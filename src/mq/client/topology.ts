@@ -1,5 +1,5 @@
-import type { Clock, FenbuError } from '../../base/index.ts'
-import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../core/index.ts'
+import type { Clock, FenbuError } from '../../platform/base/index.ts'
+import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../protocols/amqp/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { CallableMethod, GivenFields } from './methods.ts'
 

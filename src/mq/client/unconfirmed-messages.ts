@@ -1,4 +1,4 @@
-import { mqError } from '../core/index.ts'
+import { mqError } from '../../protocols/amqp/index.ts'
 import type { ReceivedMessage } from './content.ts'
 import { HEADER } from './message-headers.ts'
 import type { OutgoingMessage } from './outgoing-message.ts'

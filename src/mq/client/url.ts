@@ -1,5 +1,5 @@
-import { FENBU_PORT_DEFAULT, invalidOption, withoutCredentials } from '../../base/index.ts'
-import { type Address, formatAddress, parseAddress } from '../../host/index.ts'
+import { FENBU_PORT_DEFAULT, invalidOption, withoutCredentials } from '../../platform/base/index.ts'
+import { type Address, formatAddress, parseAddress } from '../../platform/host/index.ts'
 import { parseUrlParameters, type UrlParameters } from './url-parameters.ts'
 
 /** A parsed broker URL, such as `amqps://user:password@h1:5671,h2/vhost?heartbeat=30`. */

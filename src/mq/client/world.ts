@@ -1,5 +1,5 @@
-import type { Random, Timers } from '../../base/index.ts'
-import { type DialWorld, nodeDialWorld, nodeRandom, nodeTimers } from '../../host/index.ts'
+import type { Random, Timers } from '../../platform/base/index.ts'
+import { type DialWorld, nodeDialWorld, nodeRandom, nodeTimers } from '../../platform/host/index.ts'
 
 /** The client's environment: clock, timers, randomness and network. Simulations inject their own. */
 export interface MqClientWorld extends DialWorld {

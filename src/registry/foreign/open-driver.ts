@@ -1,5 +1,10 @@
-import { withoutCredentials } from '../../base/index.ts'
-import { completeCoordinationUrl, engineUrl, openCoordinationEngine, schemeOf } from '../../engines/index.ts'
+import { withoutCredentials } from '../../platform/base/index.ts'
+import {
+  completeCoordinationUrl,
+  engineUrl,
+  openCoordinationEngine,
+  schemeOf,
+} from '../../platform/engines/index.ts'
 import { decodeForeignInstance } from '../core/index.ts'
 import type { RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
-import { onAbort } from '../../base/index.ts'
+import { onAbort } from '../../platform/base/index.ts'
 import {
   type ConsulEngine,
   type EngineCallOptions,
   engineError,
   isCatalogHidden,
   openConsul,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import { encodeName, type Instance } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { ConsulEntry, ConsulLayout, ConsulMeta } from './consul-layout.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { isFenbuError, onAbort } from '../../base/index.ts'
+import { isFenbuError, onAbort } from '../../platform/base/index.ts'
 import {
   type EngineCallOptions,
   type EtcdEngine,
@@ -8,7 +8,7 @@ import {
   etcdKeysBelow,
   etcdNameBelow,
   openEtcd,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import { encodeInstance, type Instance, providerPath, providersPath, servicesPath } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { LeaseStore, ReadChanges } from './lease-store.ts'

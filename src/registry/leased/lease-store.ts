@@ -1,4 +1,4 @@
-import type { EngineCallOptions } from '../../engines/index.ts'
+import type { EngineCallOptions } from '../../platform/engines/index.ts'
 import type { Instance } from '../core/index.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { onAbort, type Timer } from '../../base/index.ts'
+import { onAbort, type Timer } from '../../platform/base/index.ts'
 import {
   type EngineCallOptions,
   nodeTimers,
@@ -6,7 +6,7 @@ import {
   openRedisDatabase,
   type RedisEngine,
   type RedisScript,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import { decodeName, encodeInstance, encodeName, type Instance } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { LeaseStore, ReadChanges } from './lease-store.ts'

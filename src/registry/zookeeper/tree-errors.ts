@@ -1,4 +1,4 @@
-import { isFenbuError, unlessCode } from '../../base/index.ts'
+import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 
 /** Permanent errors. All others are connection problems and are retried. */
 const REFUSALS: ReadonlySet<string> = new Set([

@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../../engines/index.ts'
+import type { CoordinationClient } from '../../platform/engines/index.ts'
 import {
   decodeName,
   encodeInstance,

@@ -1,4 +1,4 @@
-import { checkKnownOptions, shown } from '../../base/index.ts'
+import { checkKnownOptions, shown } from '../../platform/base/index.ts'
 import { type AnyServiceDefinition, errorsOf, InputInvalid, idempotentNames } from '../core/index.ts'
 import { CHOSEN_SERVICE_OPTIONS, type ServiceOptions } from './options.ts'
 

@@ -1,16 +1,4 @@
 import {
-  booleanOption,
-  checkFunction,
-  checkKnownOptions,
-  checkRecord,
-  invalidOption,
-  oneOfOption,
-  stringOption,
-  TIMER_MS_MAX,
-  textsOption,
-  wholeNumberOption,
-} from '../../base/index.ts'
-import {
   BALANCER_NAMES,
   type BalancerName,
   type LimitStore,
@@ -22,7 +10,19 @@ import {
   RETRIES_DEFAULT,
   RETRIES_MAX,
 } from '../../governance/internal.ts'
-import { checkClientTls, type TlsOptions } from '../../host/index.ts'
+import {
+  booleanOption,
+  checkFunction,
+  checkKnownOptions,
+  checkRecord,
+  invalidOption,
+  oneOfOption,
+  stringOption,
+  TIMER_MS_MAX,
+  textsOption,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
+import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import {
   type AnyErrorDefinition,

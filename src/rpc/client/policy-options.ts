@@ -1,4 +1,3 @@
-import { checkKnownOptions, invalidOption, oneOfOption, wholeNumberOption } from '../../base/index.ts'
 import {
   type BalancerName,
   BREAKER_DEFAULTS,
@@ -32,6 +31,12 @@ import {
   resolveLimitOptions,
   resolveRetryBudgetOptions,
 } from '../../governance/internal.ts'
+import {
+  checkKnownOptions,
+  invalidOption,
+  oneOfOption,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
 
 /** The fault-tolerance mode, which decides what follows a failed attempt. `broadcast()` is a separate method. */
 export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>

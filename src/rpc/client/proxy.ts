@@ -1,4 +1,4 @@
-import { shown } from '../../base/index.ts'
+import { shown } from '../../platform/base/index.ts'
 import { isLocalName, type LocalName, rpcError } from '../core/index.ts'
 import type { Call } from './call/call.ts'
 import type { CallOptions } from './options.ts'

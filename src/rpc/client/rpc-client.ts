@@ -1,5 +1,8 @@
 import { randomUUID } from 'node:crypto'
-import { AsyncContext } from '../../async-context/index.ts'
+import type { RuleBook, RuleSource } from '../../governance/index.ts'
+import type { RoutedCall } from '../../governance/internal.ts'
+import { isShortened } from '../../governance/internal.ts'
+import { AsyncContext } from '../../platform/async-context/index.ts'
 import {
   checkKnownOptions,
   copyOf,
@@ -7,14 +10,11 @@ import {
   invalidOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { ByteWriter } from '../../bytes/index.ts'
-import type { RuleBook, RuleSource } from '../../governance/index.ts'
-import type { RoutedCall } from '../../governance/internal.ts'
-import { isShortened } from '../../governance/internal.ts'
-import { type Certificates, MemoryBudget, renewedTls } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
+import { type Certificates, MemoryBudget, renewedTls } from '../../platform/host/index.ts'
+import type { MetricSource } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
-import type { MetricSource } from '../../telemetry/index.ts'
 import { ambientCall } from '../call-context.ts'
 import { HOLDERS_KEY, outgoingHolders } from '../connection-holders.ts'
 import {

@@ -4,7 +4,7 @@ export type {
   SchemaIssue,
   SchemaResult,
   StandardSchema,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 export {
   argumentsWith,
   CALLBACK_BYTES_MAX,

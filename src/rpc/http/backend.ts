@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../base/index.ts'
-import type { PeerCertificate } from '../../host/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
+import type { PeerCertificate } from '../../platform/host/index.ts'
 import type { Metadata, RemoteFailure, ServiceDescription } from '../core/index.ts'
 
 /** The description of a call that is known before the request body is read. */

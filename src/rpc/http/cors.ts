@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { shown } from '../../base/index.ts'
+import { shown } from '../../platform/base/index.ts'
 import type { CorsOptions } from './options.ts'
 import { requestInvalid } from './request-invalid.ts'
 

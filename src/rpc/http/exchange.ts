@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { FenbuError } from '../../base/index.ts'
+import { FenbuError } from '../../platform/base/index.ts'
 import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
 import type { AnswerStream, Backend, CallAnswer, CallHead, OpenedCall } from './backend.ts'
 import { argumentsOf, readBody } from './body.ts'

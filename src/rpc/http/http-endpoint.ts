@@ -1,5 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { type Address, HttpListener, type PeerCertificate, type TlsOptions } from '../../host/index.ts'
+import {
+  type Address,
+  HttpListener,
+  type PeerCertificate,
+  type TlsOptions,
+} from '../../platform/host/index.ts'
 import type { Backend } from './backend.ts'
 import { checkContentType } from './body.ts'
 import { BodyBudget } from './body-budget.ts'

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { isLoopback, type PeerCertificate } from '../../host/index.ts'
+import { isLoopback, type PeerCertificate } from '../../platform/host/index.ts'
 import type { RequestCredentials } from './backend.ts'
 import type { ResolvedHttpOptions } from './options.ts'
 import { requestInvalid } from './request-invalid.ts'

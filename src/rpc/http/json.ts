@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { EXACT_INTEGERS_HEADER, type JsonSender, type JsonText } from '../../base/index.ts'
+import { EXACT_INTEGERS_HEADER, type JsonSender, type JsonText } from '../../platform/base/index.ts'
 import { type RemoteFailure, toJson, withoutDetails } from '../core/index.ts'
 
 const JAVASCRIPT_AGENT = /^(?:mozilla|node|undici|axios|got|deno|bun)\b/i

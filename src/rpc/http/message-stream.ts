@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
-import type { Timer, Timers } from '../../base/index.ts'
-import type { BudgetShare } from '../../host/index.ts'
+import type { Timer, Timers } from '../../platform/base/index.ts'
+import type { BudgetShare } from '../../platform/host/index.ts'
 import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
 import { jsonFailure } from './json.ts'
 import type { ResponseLimits } from './response-limits.ts'

@@ -4,8 +4,8 @@ import {
   invalidOption,
   stringOption,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { checkServerTls, type TlsOptions } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import { checkServerTls, type TlsOptions } from '../../platform/host/index.ts'
 import { TIMEOUT_MS_MAX } from '../core/index.ts'
 
 /** The web origins that may call the endpoint from a browser. */

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../base/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
 import { rpcError } from '../core/index.ts'
 
 /** The HTTP status of each `RPC_REQUEST_INVALID` error. */

@@ -1,5 +1,5 @@
-import type { Timers } from '../../base/index.ts'
-import type { MemoryBudget } from '../../host/index.ts'
+import type { Timers } from '../../platform/base/index.ts'
+import type { MemoryBudget } from '../../platform/host/index.ts'
 
 /** Memory budget and timers for responses that clients have not read yet. */
 export interface ResponseLimits {

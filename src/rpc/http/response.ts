@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
-import { EXACT_INTEGERS_HEADER, FenbuError, type JsonText } from '../../base/index.ts'
 import { pushBackMs } from '../../governance/internal.ts'
+import { EXACT_INTEGERS_HEADER, FenbuError, type JsonText } from '../../platform/base/index.ts'
 import type { RemoteFailure } from '../core/index.ts'
 import { pushBackDetails } from '../policy/push-back.ts'
 import { jsonFailure } from './json.ts'

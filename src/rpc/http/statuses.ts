@@ -1,4 +1,4 @@
-import type { Outcome } from '../../base/index.ts'
+import type { Outcome } from '../../platform/base/index.ts'
 
 /** HTTP statuses of error codes. `docs/guide/http.md` shows this table. */
 const STATUSES: Readonly<Record<string, number>> = {

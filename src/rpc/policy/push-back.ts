@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../base/index.ts'
 import { GovernanceRefusal } from '../../governance/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
 
 /**
  * Retry-after period of an overloaded server that has no better estimate, in ms. If it is too short, rejected calls add

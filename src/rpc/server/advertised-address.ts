@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
-import { shown } from '../../base/index.ts'
-import { type Address, formatAddress, isDialable, isLoopback } from '../../host/index.ts'
-import { warn } from '../../telemetry/index.ts'
+import { shown } from '../../platform/base/index.ts'
+import { type Address, formatAddress, isDialable, isLoopback } from '../../platform/host/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 
 /** The options of a server that decide which address it registers. */
 interface AdvertiseOptions {

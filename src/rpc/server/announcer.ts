@@ -1,4 +1,4 @@
-import type { Address } from '../../host/index.ts'
+import type { Address } from '../../platform/host/index.ts'
 import type { InstanceDescription, Registration, Registry, WaitOptions } from '../../registry/index.ts'
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA, type ProvidedService } from '../core/index.ts'
 import type { ProvideOptions } from './schema/provided-service.ts'

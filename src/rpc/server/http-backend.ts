@@ -1,6 +1,6 @@
-import { runDetached } from '../../async-context/index.ts'
-import { type Clock, type FenbuError, type Timers, withTimeout } from '../../base/index.ts'
-import { expose, inspected, type Metrics } from '../../telemetry/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { type Clock, type FenbuError, type Timers, withTimeout } from '../../platform/base/index.ts'
+import { expose, inspected, type Metrics } from '../../platform/telemetry/index.ts'
 import {
   describeService,
   findMethod,

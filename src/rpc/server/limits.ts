@@ -1,4 +1,4 @@
-import { type FenbuError, optionError, TIMER_MS_MAX, wholeNumberOption } from '../../base/index.ts'
+import { type FenbuError, optionError, TIMER_MS_MAX, wholeNumberOption } from '../../platform/base/index.ts'
 
 /** Limits on the resources that clients can use on a server. Calls above them are rejected before they are decoded. */
 export interface ServerLimits {

@@ -1,4 +1,3 @@
-import { type Clock, invalidOption, isFenbuError, oneOfOption } from '../../base/index.ts'
 import {
   type AdaptiveOptions,
   type BulkheadOptions,
@@ -25,6 +24,7 @@ import {
   resolveLimitOptions,
   resolveSheddingOptions,
 } from '../../governance/internal.ts'
+import { type Clock, invalidOption, isFenbuError, oneOfOption } from '../../platform/base/index.ts'
 import { LIMIT_KEY, PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
 import { Admission, type Permits, RateLimits } from '../policy/admission.ts'
 import { Bulkheads } from '../policy/bulkheads.ts'

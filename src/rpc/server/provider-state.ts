@@ -1,5 +1,5 @@
-import type { Connection, MemoryBudget } from '../../host/index.ts'
-import type { Metrics } from '../../telemetry/index.ts'
+import type { Connection, MemoryBudget } from '../../platform/host/index.ts'
+import type { Metrics } from '../../platform/telemetry/index.ts'
 import type { Hello, ServiceTable } from '../core/index.ts'
 import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
 import type { MemoryUsage } from '../transport/memory-usage.ts'

@@ -1,6 +1,11 @@
 import { randomUUID } from 'node:crypto'
-import { type Connection, type ConnectionHandler, MemoryBudget, type Service } from '../../host/index.ts'
-import { type MetricSource, Metrics } from '../../telemetry/index.ts'
+import {
+  type Connection,
+  type ConnectionHandler,
+  MemoryBudget,
+  type Service,
+} from '../../platform/host/index.ts'
+import { type MetricSource, Metrics } from '../../platform/telemetry/index.ts'
 import {
   type AnyServiceDefinition,
   DEFINITIONS_MAX,

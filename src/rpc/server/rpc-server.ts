@@ -6,10 +6,10 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
-} from '../../base/index.ts'
-import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../platform/host/index.ts'
+import { log, type MetricSource } from '../../platform/telemetry/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
-import { log, type MetricSource } from '../../telemetry/index.ts'
 import {
   type AnyServiceDefinition,
   type ImplementationOf,

@@ -5,10 +5,10 @@ import {
   invalidOption,
   stringOption,
   wholeNumberOption,
-} from '../../base/index.ts'
-import type { TlsOptions } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
+import type { MetricSource } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
-import type { MetricSource } from '../../telemetry/index.ts'
 import type { HttpOptions } from '../http/index.ts'
 import { interceptorsOption } from '../interceptor-chain.ts'
 import { type CompressionOptions, resolveCompressionOptions } from '../transport/compression-options.ts'

@@ -1,5 +1,5 @@
 import type { Attributes, Context, Histogram, Span } from '@opentelemetry/api'
-import { failSpan, findOpenTelemetry, type OpenTelemetry } from '../../telemetry/internal.ts'
+import { failSpan, findOpenTelemetry, type OpenTelemetry } from '../../platform/telemetry/internal.ts'
 import type { CallTrace, CallTraceAttempt } from '../client/internal.ts'
 import { DURATION_BOUNDS_SECONDS, type Metadata, OK_CODE } from '../core/index.ts'
 import { ATTRIBUTE, peerAttributes, resultAttributes } from './attributes.ts'

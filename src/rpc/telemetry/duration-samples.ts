@@ -1,4 +1,4 @@
-import type { MetricSample } from '../../telemetry/index.ts'
+import type { MetricSample } from '../../platform/telemetry/index.ts'
 import { DURATION_BOUNDS_SECONDS, type MethodStatistics } from '../core/index.ts'
 
 /** Yields one histogram sample for each result code of a method. */

@@ -1,5 +1,5 @@
-import { ObserverFailures } from '../../telemetry/index.ts'
-import { SDK } from '../../telemetry/internal.ts'
+import { ObserverFailures } from '../../platform/telemetry/index.ts'
+import { SDK } from '../../platform/telemetry/internal.ts'
 import type { CallTrace } from '../client/internal.ts'
 import { type Metadata, NO_METADATA } from '../core/index.ts'
 import type { ConsumerSpan, ConsumerSpans, HandledCall, ProviderSpan, ProviderSpans } from './spans.ts'

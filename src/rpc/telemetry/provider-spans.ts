@@ -1,5 +1,5 @@
 import type { Attributes, Context, Histogram, Span } from '@opentelemetry/api'
-import { failSpan, findOpenTelemetry, type OpenTelemetry } from '../../telemetry/internal.ts'
+import { failSpan, findOpenTelemetry, type OpenTelemetry } from '../../platform/telemetry/internal.ts'
 import { DURATION_BOUNDS_SECONDS, OK_CODE } from '../core/index.ts'
 import { ATTRIBUTE, methodName, peerAttributes, resultAttributes, SYSTEM } from './attributes.ts'
 import { GuardedProviderSpans } from './guarded-spans.ts'

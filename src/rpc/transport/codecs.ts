@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../bytes/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   type Agreement,
   CODEC_IDS,

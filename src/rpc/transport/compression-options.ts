@@ -1,4 +1,4 @@
-import { checkKnownOptions, wholeNumberOption } from '../../base/index.ts'
+import { checkKnownOptions, wholeNumberOption } from '../../platform/base/index.ts'
 
 /** Compression settings. Messages are compressed only if both client and server set this option. */
 export interface CompressionOptions {

@@ -1,5 +1,5 @@
 import { deflateRaw, deflateRawSync, inflateRaw, inflateRawSync, type ZlibOptions } from 'node:zlib'
-import { FenbuError } from '../../base/index.ts'
+import { FenbuError } from '../../platform/base/index.ts'
 import { type CompressedBody, compressionInvalid, encodeCompressed, FRAGMENT_BYTES } from '../core/index.ts'
 import type { ResolvedCompressionOptions } from './compression-options.ts'
 import { schedulePoolJob } from './thread-pool.ts'

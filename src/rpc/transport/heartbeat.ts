@@ -1,4 +1,4 @@
-import type { Connection } from '../../host/index.ts'
+import type { Connection } from '../../platform/host/index.ts'
 import { encodeFrame } from '../core/index.ts'
 
 const TOKEN = new Uint8Array(8)

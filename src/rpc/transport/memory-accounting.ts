@@ -1,4 +1,4 @@
-import { type BudgetShare, type Connection, hostError, type MemoryBudget } from '../../host/index.ts'
+import { type BudgetShare, type Connection, hostError, type MemoryBudget } from '../../platform/host/index.ts'
 import type { Bodies, ReceiveWindow, SendQueue } from '../core/index.ts'
 import type { MemoryUsage } from './memory-usage.ts'
 

@@ -1,6 +1,6 @@
-import { FenbuError, type Timer, type Timers } from '../../base/index.ts'
-import { ByteWriter } from '../../bytes/index.ts'
-import type { Connection, MemoryBudget } from '../../host/index.ts'
+import { FenbuError, type Timer, type Timers } from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
+import type { Connection, MemoryBudget } from '../../platform/host/index.ts'
 import {
   type Agreement,
   Bodies,

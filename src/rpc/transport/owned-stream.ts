@@ -1,5 +1,5 @@
-import { AsyncContext } from '../../async-context/index.ts'
-import type { FenbuError } from '../../base/index.ts'
+import { AsyncContext } from '../../platform/async-context/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
 import { rpcError } from '../core/index.ts'
 import {
   alreadyRead,

@@ -1,4 +1,4 @@
-import type { Protocol } from '../../host/index.ts'
+import type { Protocol } from '../../platform/host/index.ts'
 import { frameLength } from '../core/index.ts'
 
 /** The RPC framing, for the framed connection of `host`. */

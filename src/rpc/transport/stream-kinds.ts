@@ -1,7 +1,7 @@
 // What differs between the kinds of stream that application code hands to a call: how each reports an error, and how it
 // is stopped while a read is pending. Kinds are recognised by their members, because libraries bring their own classes.
 
-import type { FenbuError } from '../../base/index.ts'
+import type { FenbuError } from '../../platform/base/index.ts'
 import { rpcError } from '../core/index.ts'
 
 interface NodeStream {

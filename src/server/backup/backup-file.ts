@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { isFenbuError, shownError } from '../../platform/base/index.ts'
 import { serverError } from '../errors.ts'
 import { type BackupRecord, decodeBackup, type Manifest } from './format.ts'
 import type { BackupProgress, BackupSummary, ProgressOptions } from './types.ts'

@@ -13,9 +13,9 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
-} from '../../base/index.ts'
-import { type AdminOptions, type AdminSession, openAdminSession } from '../../cluster/peers/index.ts'
-import { nodeUnrefTimers, SELECTIONS_MAX, type Selection, ServerSelector } from '../../host/index.ts'
+} from '../../platform/base/index.ts'
+import { nodeUnrefTimers, SELECTIONS_MAX, type Selection, ServerSelector } from '../../platform/host/index.ts'
+import { type AdminOptions, type AdminSession, openAdminSession } from '../cluster/peers/index.ts'
 import { syncNames } from '../data-folder.ts'
 import { serverError } from '../errors.ts'
 import { isSystemError, readBackupFile } from './backup-file.ts'

@@ -9,7 +9,7 @@
 //   data      u64 offset, bytes of that file. Ranges that no snapshot refers to are left out
 //   end       empty; the last record
 import { crc32 } from 'node:zlib'
-import { ByteReader, type ByteWriter } from '../../bytes/index.ts'
+import { ByteReader, type ByteWriter } from '../../platform/bytes/index.ts'
 import type { ConsensusName } from '../cluster-options.ts'
 import { serverError } from '../errors.ts'
 

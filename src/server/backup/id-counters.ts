@@ -1,6 +1,6 @@
-import { type Files, isFenbuError } from '../../base/index.ts'
-import type { Entry } from '../../consensus/index.ts'
-import type { openCoordinationGroup } from '../../coordination/server/index.ts'
+import { type Files, isFenbuError } from '../../platform/base/index.ts'
+import type { Entry } from '../../protocols/consensus/index.ts'
+import type { openCoordinationGroup } from '../coordination/index.ts'
 import { serverError } from '../errors.ts'
 
 type Machine = Awaited<ReturnType<typeof openCoordinationGroup>>['machine']

@@ -1,4 +1,4 @@
-import { type Files, isFenbuError } from '../../base/index.ts'
+import { type Files, isFenbuError } from '../../platform/base/index.ts'
 import { serverError } from '../errors.ts'
 
 /** The file in a data directory that holds the start of the last good backup, in ISO 8601. */

@@ -1,6 +1,6 @@
 // Requests of the backup protocol. A request is one byte and its argument. An answer is a status byte, followed by the result or by the
 // text of an error.
-import type { AdminSession } from '../../cluster/peers/index.ts'
+import type { AdminSession } from '../cluster/peers/index.ts'
 import { serverError } from '../errors.ts'
 
 export const REQUEST = {

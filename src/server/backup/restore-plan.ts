@@ -1,6 +1,11 @@
 import { resolve, sep } from 'node:path'
-import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
-import { formatAddress, parseAddress } from '../../host/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  invalidOption,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
+import { formatAddress, parseAddress } from '../../platform/host/index.ts'
 import type { ConsensusName } from '../cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from '../consensus-protocols.ts'
 import type { RestoreOptions } from './types.ts'

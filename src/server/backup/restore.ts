@@ -1,5 +1,5 @@
-import type { Member, NodeId } from '../../consensus/index.ts'
-import { nodeClock } from '../../host/index.ts'
+import { nodeClock } from '../../platform/host/index.ts'
+import type { Member, NodeId } from '../../protocols/consensus/index.ts'
 import { newIdentity, type ServerIdentity } from '../identity.ts'
 import { restoredLog } from '../restoration.ts'
 import { withLedger } from '../restore-ledger.ts'

@@ -1,15 +1,15 @@
-import type { Files } from '../../base/index.ts'
-import type { PeerCredentials } from '../../cluster/peers/index.ts'
+import type { Files } from '../../platform/base/index.ts'
 import {
   type ConnectionHandler,
   hostError,
   type PrefacedProtocol,
   prefacedProtocol,
   type Service,
-} from '../../host/index.ts'
-import type { DataServer } from '../../kv/server/index.ts'
-import type { OpenSnapshot } from '../../storage/internal.ts'
+} from '../../platform/host/index.ts'
+import type { PeerCredentials } from '../cluster/peers/index.ts'
+import type { DataServer } from '../data-sets/index.ts'
 import type { ServerIdentity } from '../identity.ts'
+import type { OpenSnapshot } from '../storage/internal.ts'
 import type { LastBackup } from './last-backup.ts'
 
 /** The stored state of one replica group. */

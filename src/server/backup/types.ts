@@ -1,5 +1,5 @@
 // The options and results of the public functions of backups.
-import type { TlsOptions } from '../../host/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { ConsensusName } from '../cluster-options.ts'
 
 /** The progress of one phase of a backup or a restore. */

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { booleanOption, isFenbuError, shownError, stringOption } from '../../base/index.ts'
+import { booleanOption, isFenbuError, shownError, stringOption } from '../../platform/base/index.ts'
 import { serverError } from '../errors.ts'
 import { isSystemError, readBackupFile } from './backup-file.ts'
 import { restore } from './restore.ts'

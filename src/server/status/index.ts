@@ -1,7 +1,8 @@
 // The status request of the backup protocol. That is the only admin protocol that a standalone server speaks too.
-import { type AdminOptions, openAdminSession } from '../../cluster/peers/index.ts'
+
 import { ask, REQUEST } from '../backup/requests.ts'
 import { backupProtocol, type ServerStatus } from '../backup/service.ts'
+import { type AdminOptions, openAdminSession } from '../cluster/peers/index.ts'
 
 export type { ServerStatus }
 

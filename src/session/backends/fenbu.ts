@@ -1,5 +1,5 @@
-import { withoutCredentials } from '../../base/index.ts'
 import { connectDataSets } from '../../kv/internal.ts'
+import { withoutCredentials } from '../../platform/base/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 
 const DATA_SET = 'fenbu.sessions'

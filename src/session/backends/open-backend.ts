@@ -1,12 +1,17 @@
-import { checkKnownOptions, invalidOption, normalizeUrl, withoutCredentials } from '../../base/index.ts'
+import {
+  checkKnownOptions,
+  invalidOption,
+  normalizeUrl,
+  withoutCredentials,
+} from '../../platform/base/index.ts'
 import {
   engineError,
   engineUrl,
   isSecureRedis,
   type RedisClient,
   type TlsOptions,
-} from '../../engines/index.ts'
-import { warn } from '../../telemetry/index.ts'
+} from '../../platform/engines/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 
 /** A Redis or Valkey URL, or the application's `ioredis` client, which may use Sentinel or be a `Cluster`. */

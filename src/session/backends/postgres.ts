@@ -1,5 +1,5 @@
-import { withoutCredentials } from '../../base/index.ts'
-import { openTimedPostgresPool } from '../../engines/index.ts'
+import { withoutCredentials } from '../../platform/base/index.ts'
+import { openTimedPostgresPool } from '../../platform/engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'

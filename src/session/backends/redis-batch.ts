@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 
 const CALLS_MAX = 128
 

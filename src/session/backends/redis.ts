@@ -1,5 +1,11 @@
 import { randomUUID } from 'node:crypto'
-import { allowWhenFull, onAnyShard, openRedis, type RedisClient, redisScript } from '../../engines/index.ts'
+import {
+  allowWhenFull,
+  onAnyShard,
+  openRedis,
+  type RedisClient,
+  redisScript,
+} from '../../platform/engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { batched, isFull, unbatched } from './redis-batch.ts'
 

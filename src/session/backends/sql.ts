@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto'
-import { Semaphore } from '../../base/index.ts'
+import { Semaphore } from '../../platform/base/index.ts'
 import {
   classifySqlError,
   missingTable,
   nodeTimers,
   type SqlDialect,
   type SqlErrorKind,
-} from '../../engines/index.ts'
+} from '../../platform/engines/index.ts'
 import type { Backend, Row } from './backend.ts'
 
 /** Rows per statement of a sweep, which keeps its locks short. */

@@ -1,5 +1,5 @@
-import { sleep } from '../../base/index.ts'
-import { classifySqlError, nodeTimers, sqliteOf } from '../../engines/index.ts'
+import { sleep } from '../../platform/base/index.ts'
+import { classifySqlError, nodeTimers, sqliteOf } from '../../platform/engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'

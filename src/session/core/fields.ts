@@ -1,4 +1,4 @@
-import { shown, shownError, stringifyJson } from '../../base/index.ts'
+import { shown, shownError, stringifyJson } from '../../platform/base/index.ts'
 import { sessionError } from './errors.ts'
 
 /** The top-level fields of a session. Names and values are JSON texts, so the names have quotes. */

@@ -1,4 +1,4 @@
-import { Semaphore, type Timers } from '../../base/index.ts'
+import { Semaphore, type Timers } from '../../platform/base/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /** The same database with at most `limit` open sessions, so that recovery leaves connections for the application. */

@@ -1,3 +1,4 @@
+import { abortable, assert, BackgroundTask, withTimeout } from '../../platform/base/index.ts'
 import {
   type CommitWrite,
   type Coordinator,
@@ -12,9 +13,8 @@ import {
   type TwoPhaseMessage,
   twoPhaseCommit,
   type Vote,
-} from '../../atomic-commit/index.ts'
-import { abortable, assert, BackgroundTask, withTimeout } from '../../base/index.ts'
-import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
+} from '../../protocols/atomic-commit/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../protocols/consensus/index.ts'
 import type { Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'

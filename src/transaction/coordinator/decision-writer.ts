@@ -1,6 +1,6 @@
-import type { CommitWrite, CoordinatorRecord, TransactionId } from '../../atomic-commit/index.ts'
-import { isFenbuError, sleep } from '../../base/index.ts'
-import type { WriteId } from '../../consensus/index.ts'
+import { isFenbuError, sleep } from '../../platform/base/index.ts'
+import type { CommitWrite, CoordinatorRecord, TransactionId } from '../../protocols/atomic-commit/index.ts'
+import type { WriteId } from '../../protocols/consensus/index.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
 import type { TransactionWorld } from '../world.ts'
 

@@ -1,4 +1,4 @@
-import { commandHint } from '../../base/internal.ts'
+import { commandHint } from '../../platform/base/internal.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo } from '../log/decision-log.ts'
 import { identityOfLog } from '../log/open.ts'

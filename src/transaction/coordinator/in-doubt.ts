@@ -1,7 +1,7 @@
 // Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 
-import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
-import { shownError, sleep } from '../../base/index.ts'
+import { shownError, sleep } from '../../platform/base/index.ts'
+import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'

@@ -1,5 +1,5 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
-import { sleep, withTimeout } from '../../base/index.ts'
+import { sleep, withTimeout } from '../../platform/base/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../log/last-agent.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { TransactionWorld } from '../world.ts'

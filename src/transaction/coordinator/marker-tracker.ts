@@ -1,5 +1,5 @@
-import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
-import { BackgroundTask, type TaskWorld } from '../../base/index.ts'
+import { BackgroundTask, type TaskWorld } from '../../platform/base/index.ts'
+import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { type Position, type Span, settledSpans } from '../core/index.ts'
 import { ownerOf } from '../resource/commit-markers.ts'
 import { withSession } from '../resource/operations.ts'

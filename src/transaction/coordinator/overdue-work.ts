@@ -1,5 +1,5 @@
-import { abortable, BackgroundTask } from '../../base/index.ts'
-import { commandHint } from '../../base/internal.ts'
+import { abortable, BackgroundTask } from '../../platform/base/index.ts'
+import { commandHint } from '../../platform/base/internal.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLog, DecisionLogView } from '../log/decision-log.ts'
 import { pendingSteps } from '../log/saga-log.ts'

@@ -1,5 +1,11 @@
-import { abortable, BackgroundTask, runWithTimeout, shownError, type Timer } from '../../base/index.ts'
-import { commandHint } from '../../base/internal.ts'
+import {
+  abortable,
+  BackgroundTask,
+  runWithTimeout,
+  shownError,
+  type Timer,
+} from '../../platform/base/index.ts'
+import { commandHint } from '../../platform/base/internal.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'

@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../../base/index.ts'
+import type { Clock, Timers } from '../../platform/base/index.ts'
 import type { Waiter } from './waiter.ts'
 
 /** Returned instead of a result when another writer or a prepared branch blocks the file. Nothing was changed. */

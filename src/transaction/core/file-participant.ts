@@ -1,4 +1,4 @@
-import { Semaphore } from '../../base/index.ts'
+import { Semaphore } from '../../platform/base/index.ts'
 import { Busy, type FileHost, type PreparedStore } from './file-host.ts'
 import { andThen, type Waiter } from './waiter.ts'
 

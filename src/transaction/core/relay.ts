@@ -1,4 +1,4 @@
-import { assert, type Timer } from '../../base/index.ts'
+import { assert, type Timer } from '../../platform/base/index.ts'
 import { andThen, type Waiter } from './waiter.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/index.ts'
+import { backoffMs } from '../../platform/base/index.ts'
 
 /** The delay stops growing after this many doublings. */
 const DOUBLINGS_MAX = 6

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert } from '../../platform/base/index.ts'
 import { type Decision, isPivot, PIVOT_NUMBER, type Saga, type SagaStep } from './saga.ts'
 
 export interface SettlementOutput {

@@ -1,6 +1,11 @@
-import { type AsyncClosable, checkFunction, checkKnownOptions, invalidOption } from '../../base/index.ts'
-import type { TransactionOf } from '../../orm/internal.ts'
-import { TaskLog } from '../../telemetry/index.ts'
+import {
+  type AsyncClosable,
+  checkFunction,
+  checkKnownOptions,
+  invalidOption,
+} from '../../platform/base/index.ts'
+import type { TransactionOf } from '../../platform/orm/internal.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { ApplicationPool } from '../resource/application-pool.ts'
 import { InboxBypassWarning } from '../run/bypass-warning.ts'

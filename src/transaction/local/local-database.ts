@@ -6,8 +6,13 @@ import {
   optionError,
   shownError,
   withTimeout,
-} from '../../base/index.ts'
-import { classifySqlError, mysqlStatement, nodeTimers, type SqlDialect } from '../../engines/index.ts'
+} from '../../platform/base/index.ts'
+import {
+  classifySqlError,
+  mysqlStatement,
+  nodeTimers,
+  type SqlDialect,
+} from '../../platform/engines/index.ts'
 import {
   driverBeneath,
   driverErrorOf,
@@ -18,8 +23,8 @@ import {
   plainRows,
   type Query,
   TransactionEnded,
-} from '../../orm/internal.ts'
-import { warn } from '../../telemetry/index.ts'
+} from '../../platform/orm/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { TABLE_SQL } from '../resource/definitions.ts'
 import { createSchemaSql, warnOfTablesLeftBehind } from '../resource/postgres/schemas.ts'

@@ -9,10 +9,10 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
-} from '../../base/index.ts'
-import { nodeTimers } from '../../engines/index.ts'
-import type { TransactionOf } from '../../orm/internal.ts'
-import type { MetricSource } from '../../telemetry/index.ts'
+} from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
+import type { TransactionOf } from '../../platform/orm/internal.ts'
+import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'

@@ -1,5 +1,5 @@
-import type { CoordinatorRecord } from '../../atomic-commit/index.ts'
-import type { AsyncClosable } from '../../base/index.ts'
+import type { AsyncClosable } from '../../platform/base/index.ts'
+import type { CoordinatorRecord } from '../../protocols/atomic-commit/index.ts'
 import type { CommitRecord, LastAgent } from './last-agent.ts'
 import type { SagaLog } from './saga-log.ts'
 

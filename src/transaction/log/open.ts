@@ -1,5 +1,5 @@
-import { normalizeUrl } from '../../base/index.ts'
-import { type CoordinationClient, openPostgres, type PostgresClient } from '../../engines/index.ts'
+import { normalizeUrl } from '../../platform/base/index.ts'
+import { type CoordinationClient, openPostgres, type PostgresClient } from '../../platform/engines/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
 import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'

@@ -1,4 +1,4 @@
-import { nodeTimers } from '../../engines/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
 import { dueSql, workLeaseMsOf } from './work-lease.ts'

@@ -1,4 +1,4 @@
-import { BackgroundTask, shown } from '../../base/index.ts'
+import { BackgroundTask, shown } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'

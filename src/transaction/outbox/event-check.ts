@@ -1,6 +1,7 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
-import { invalidOption, shown, wholeNumberOption } from '../../base/index.ts'
+
 import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/internal.ts'
+import { invalidOption, shown, wholeNumberOption } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { jsonOf } from '../run/json.ts'
 import type { EventTopic } from './event-topic.ts'

@@ -1,6 +1,7 @@
 // The headers of an outbox event, and how such an event is kept from the relays that would publish it without them.
-import { invalidOption } from '../../base/index.ts'
+
 import { resolveHeaders } from '../../mq/client/internal.ts'
+import { invalidOption } from '../../platform/base/index.ts'
 
 /** Headers are stored as JSON, so only the values that JSON keeps are allowed. */
 export type StoredHeaders = Readonly<Record<string, string | number | boolean | null>>

@@ -1,5 +1,5 @@
-import { ObserverFailures } from '../../telemetry/index.ts'
-import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../telemetry/internal.ts'
+import { ObserverFailures } from '../../platform/telemetry/index.ts'
+import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../platform/telemetry/internal.ts'
 import { HEADERS_BYTES_MAX } from './event-headers.ts'
 import type { TraceHeaders } from './stored-trace.ts'
 

@@ -1,5 +1,5 @@
-import { backoffMs, isFenbuError, shownError } from '../../base/index.ts'
-import { log } from '../../telemetry/index.ts'
+import { backoffMs, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { log } from '../../platform/telemetry/index.ts'
 import type { EventRow } from '../resource/tables.ts'
 import type { TransactionWorld } from '../world.ts'
 import { chunksOf, type EventStore, type EventTableName, type Failure, IDS_MAX } from './event-store.ts'

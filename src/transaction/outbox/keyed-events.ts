@@ -1,4 +1,4 @@
-import type { BackgroundTask } from '../../base/index.ts'
+import type { BackgroundTask } from '../../platform/base/index.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'

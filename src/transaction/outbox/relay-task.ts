@@ -1,4 +1,4 @@
-import { abortable, assert, BackgroundTask } from '../../base/index.ts'
+import { abortable, assert, BackgroundTask } from '../../platform/base/index.ts'
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
-import { checkKnownOptions, shown } from '../../base/index.ts'
 import type { SendOptions } from '../../mq/client/index.ts'
 import {
   KEY_AND_DELAY_OPTIONS,
   type KeyAndDelayOptions,
   resolveKeyAndDelay,
 } from '../../mq/client/internal.ts'
+import { checkKnownOptions, shown } from '../../platform/base/index.ts'
 import { isConflict, txError } from '../errors.ts'
 import { withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'

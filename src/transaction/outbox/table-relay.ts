@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'

@@ -1,4 +1,4 @@
-import { isSqlRefusal, missingTable, type SqlDialect } from '../../engines/index.ts'
+import { isSqlRefusal, missingTable, type SqlDialect } from '../../platform/engines/index.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { locateTables } from '../resource/table-names.ts'
 import { topicNameOf, topicWithHeaders } from './event-headers.ts'

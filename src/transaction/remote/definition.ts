@@ -1,4 +1,4 @@
-import type { StandardSchema } from '../../base/index.ts'
+import type { StandardSchema } from '../../platform/base/index.ts'
 import type { BranchOutcome } from './protocol.ts'
 
 /** The extra methods that `defineService` needs for a `participant`: `methods: { ...PARTICIPANT_METHODS, take }`. */

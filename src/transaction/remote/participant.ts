@@ -1,5 +1,5 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
-import { checkFunction, checkRecord, invalidOption } from '../../base/index.ts'
+import { checkFunction, checkRecord, invalidOption } from '../../platform/base/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
 import { txError } from '../errors.ts'
 import type { Transaction } from '../run/transaction.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
+import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 
 /** Metadata key for the name of the branch that a call must prepare. */
 export const BRANCH_KEY = 'fenbu-part'

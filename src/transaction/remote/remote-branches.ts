@@ -1,4 +1,3 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
 import {
   boundedWait,
   ConnectionHolder,
@@ -7,7 +6,8 @@ import {
   sleep,
   type Timer,
   withTimeout,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { checkFunction, invalidOption, isFenbuError, type Timer } from '../../base/index.ts'
-import { commandHint } from '../../base/internal.ts'
+import { checkFunction, invalidOption, isFenbuError, type Timer } from '../../platform/base/index.ts'
+import { commandHint } from '../../platform/base/internal.ts'
 import type { Client } from '../../rpc/index.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'

@@ -1,4 +1,4 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { txError } from '../errors.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { OpenTransaction } from '../run/open-transaction.ts'

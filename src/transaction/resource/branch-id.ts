@@ -1,4 +1,4 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 
 /** Identifies a branch by its transaction and the name of its database, like an XID. */
 export interface BranchId {

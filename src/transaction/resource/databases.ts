@@ -1,4 +1,4 @@
-import { invalidOption, isFenbuError, shownError, withoutCredentials } from '../../base/index.ts'
+import { invalidOption, isFenbuError, shownError, withoutCredentials } from '../../platform/base/index.ts'
 import {
   corePoolOf,
   hasMethods,
@@ -7,7 +7,7 @@ import {
   type Orm,
   ormOf,
   unsupported,
-} from '../../orm/internal.ts'
+} from '../../platform/orm/internal.ts'
 import { txError } from '../errors.ts'
 import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { ApplicationPool } from './application-pool.ts'

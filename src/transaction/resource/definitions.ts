@@ -1,5 +1,5 @@
 // The tables of this module, as `fenbu schema` prints and creates them.
-import type { ModuleTables, SqlDialect, TableDefinition } from '../../engines/index.ts'
+import type { ModuleTables, SqlDialect, TableDefinition } from '../../platform/engines/index.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'

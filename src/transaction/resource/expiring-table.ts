@@ -1,4 +1,9 @@
-import { type BackgroundTask, runWithTimeout, type TaskReporter, type TaskWorld } from '../../base/index.ts'
+import {
+  type BackgroundTask,
+  runWithTimeout,
+  type TaskReporter,
+  type TaskWorld,
+} from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { admitted, isNested } from '../run/holders.ts'
 import { checkNotHeld } from '../run/propagation.ts'

@@ -1,4 +1,4 @@
-import type { ConnectionOf, TransactionOf } from '../../orm/internal.ts'
+import type { ConnectionOf, TransactionOf } from '../../platform/orm/internal.ts'
 import type { SqliteClient, SqliteDatabase } from './sqlite/sqlite-file.ts'
 
 /** The members that fenbu uses of a `Pool` of `pg`. */

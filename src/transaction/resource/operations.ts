@@ -1,7 +1,7 @@
 // Operations on a resource manager that run outside of any transaction.
 
-import { abortable, isFenbuError, shownError } from '../../base/index.ts'
-import { missingTable } from '../../engines/index.ts'
+import { abortable, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { missingTable } from '../../platform/engines/index.ts'
 import { txError } from '../errors.ts'
 import type { PreparedBranch, ResourceManager, TableDatabase } from './resource-manager.ts'
 import type { Session } from './session.ts'

@@ -1,4 +1,4 @@
-import type { Method } from '../../orm/internal.ts'
+import type { Method } from '../../platform/orm/internal.ts'
 import type { ApplicationPool } from './application-pool.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'

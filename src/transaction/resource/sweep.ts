@@ -1,4 +1,4 @@
-import { BackgroundTask, type TaskReporter, type TaskWorld } from '../../base/index.ts'
+import { BackgroundTask, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
 import { RUN_TIMEOUT_MS } from '../tasks.ts'
 import { withSession } from './operations.ts'
 import type { TableDatabase } from './resource-manager.ts'

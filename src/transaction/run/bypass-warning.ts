@@ -1,5 +1,5 @@
-import { type Method, type Orm, replaceMethod } from '../../orm/internal.ts'
-import { warn } from '../../telemetry/index.ts'
+import { type Method, type Orm, replaceMethod } from '../../platform/orm/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import type { ApplicationPool } from '../resource/application-pool.ts'
 import { type Context, currentContext, inContext } from './context.ts'
 import { noteCheckout } from './holders.ts'

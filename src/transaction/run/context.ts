@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { AsyncContext } from '../../async-context/index.ts'
-import type { ConnectionHolder } from '../../base/index.ts'
+import type { AsyncContext } from '../../platform/async-context/index.ts'
+import type { ConnectionHolder } from '../../platform/base/index.ts'
 import type { RunningStep } from '../saga/step.ts'
 import type { AmbientTransaction } from './transaction.ts'
 

@@ -1,4 +1,4 @@
-import { invalidOption } from '../../base/index.ts'
+import { invalidOption } from '../../platform/base/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
 import type { Transaction } from './transaction.ts'

@@ -1,6 +1,6 @@
 // Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
 import { randomBytes } from 'node:crypto'
-import { ConnectionHolder } from '../../base/index.ts'
+import { ConnectionHolder } from '../../platform/base/index.ts'
 import { incomingHolders, nameHoldersWith } from '../../rpc/internal.ts'
 import type { ApplicationPool } from '../resource/application-pool.ts'
 import { currentContext, inContext, OWN_CHECKOUT } from './context.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { type Clock, invalidOption, shownError } from '../../base/index.ts'
-import { ByteWriter } from '../../bytes/index.ts'
+import { type Clock, invalidOption, shownError } from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
 import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../rpc/internal.ts'
 import { isConflict, TxAborted, TxOutcomeUnknown, txError } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'

@@ -1,4 +1,4 @@
-import { invalidOption, optionError, shownError, stringifyJson } from '../../base/index.ts'
+import { invalidOption, optionError, shownError, stringifyJson } from '../../platform/base/index.ts'
 
 /** Serialises an event or a step input, which another process may have to read. */
 export function jsonOf(where: string, name: string, value: unknown): string {

@@ -1,5 +1,5 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
-import { invalidOption, isFenbuError, shownError } from '../../base/index.ts'
+import { invalidOption, isFenbuError, shownError } from '../../platform/base/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'

@@ -1,5 +1,5 @@
 // Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
-import { AsyncContext } from '../../async-context/index.ts'
+import { AsyncContext } from '../../platform/async-context/index.ts'
 import { txError } from '../errors.ts'
 import type { ResourceManager, TableDatabase } from '../resource/resource-manager.ts'
 import { currentContext, inContext } from './context.ts'

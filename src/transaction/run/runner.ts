@@ -1,5 +1,5 @@
-import type { TransactionEnd, TransactionId } from '../../atomic-commit/index.ts'
-import { isFenbuError, shownError, type Timers, withTimeout } from '../../base/index.ts'
+import { isFenbuError, shownError, type Timers, withTimeout } from '../../platform/base/index.ts'
+import type { TransactionEnd, TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { Begun, TransactionCoordinator } from '../coordinator/coordinator.ts'
 import type { RecoveryManager } from '../coordinator/recovery.ts'
 import { heuristicRollback, isConflict, TxAborted, TxOutcomeUnknown } from '../errors.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { invalidOption, type TaskReporter, type TaskWorld } from '../../base/index.ts'
+import { invalidOption, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
 import { messageOpsOf, messageVerdict, type StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'

@@ -1,5 +1,5 @@
-import type { AsyncContext } from '../../async-context/index.ts'
-import { shownError } from '../../base/index.ts'
+import type { AsyncContext } from '../../platform/async-context/index.ts'
+import { shownError } from '../../platform/base/index.ts'
 import type { Decision, SagaStep } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { runStep, stepIn } from './running-step.ts'
 

@@ -1,4 +1,4 @@
-import { warningOfObservables } from '../../telemetry/index.ts'
+import { warningOfObservables } from '../../platform/telemetry/index.ts'
 import type { StepOperation } from '../core/index.ts'
 
 /**

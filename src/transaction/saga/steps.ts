@@ -1,5 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-import { AsyncContext } from '../../async-context/index.ts'
+import { AsyncContext } from '../../platform/async-context/index.ts'
 import {
   abortable,
   BackgroundTask,
@@ -8,7 +8,7 @@ import {
   invalidOption,
   shownError,
   withTimeout,
-} from '../../base/index.ts'
+} from '../../platform/base/index.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
 import {
   type Decision,

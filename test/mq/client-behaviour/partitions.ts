@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { findQueue, measureQueue } from '../../../src/inspect/queues/find.ts'
 import { partitionOf } from '../../../src/mq/client/internal.ts'
+import { findQueue, measureQueue } from '../../../src/tools/inspect/queues/find.ts'
 import type { ClientScene } from './scene.ts'
 
 const PARTITIONS = 4

@@ -6,7 +6,7 @@ import {
   type MqClientOptions,
   type Queue,
 } from '../../../src/mq/index.ts'
-import type { ConfigurableBroker } from '../embedded-broker.ts'
+import type { ConfigurableBroker } from '../../server/broker/embedded-broker.ts'
 
 export const QUORUM = { 'x-queue-type': 'quorum' }
 export const RESTART_MS_MAX = 180_000

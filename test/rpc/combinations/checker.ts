@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../../src/base/index.ts'
+import { isFenbuError } from '../../../src/platform/base/index.ts'
 import { ROWS } from './application.ts'
 
 /** The options with which the application allows a handler to run more than once for a call. */

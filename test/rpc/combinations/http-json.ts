@@ -1,7 +1,7 @@
 import { createServer, request } from 'node:http'
 import { Duplex } from 'node:stream'
 import { between } from '../../../sim/simulator/index.ts'
-import { MemoryBudget } from '../../../src/host/index.ts'
+import { MemoryBudget } from '../../../src/platform/host/index.ts'
 import { rpcError } from '../../../src/rpc/core/index.ts'
 import { BodyBudget } from '../../../src/rpc/http/body-budget.ts'
 import { readCallHead } from '../../../src/rpc/http/call-head.ts'

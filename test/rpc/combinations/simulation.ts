@@ -1,6 +1,6 @@
 import { chance, pick, VirtualNetwork, VirtualTime } from '../../../sim/simulator/index.ts'
 import { govern } from '../../../src/governance/index.ts'
-import { Connection } from '../../../src/host/index.ts'
+import { Connection } from '../../../src/platform/host/index.ts'
 import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
 import { FenbuError, Provider, SERVER_LIMITS } from '../../../src/rpc/index.ts'
 import { MemoryDedupeStore } from '../../../src/rpc/server/deduplication/memory-store.ts'

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../../src/base/index.ts'
+import { isFenbuError } from '../../../src/platform/base/index.ts'
 import type { CallPlan } from './plan.ts'
 
 /** One time that the handler of a call began. */

@@ -1,5 +1,5 @@
 import type { VirtualTime } from '../../../sim/simulator/index.ts'
-import { FenbuError } from '../../../src/base/index.ts'
+import { FenbuError } from '../../../src/platform/base/index.ts'
 import { currentCall } from '../../../src/rpc/index.ts'
 import type { CallRecord, HandlerRun } from './call-record.ts'
 

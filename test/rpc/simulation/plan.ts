@@ -1,5 +1,5 @@
 import { below, between, chance, pick } from '../../../sim/simulator/index.ts'
-import type { Random } from '../../../src/base/index.ts'
+import type { Random } from '../../../src/platform/base/index.ts'
 
 export type Kind = 'unary' | 'download' | 'upload' | 'chat'
 

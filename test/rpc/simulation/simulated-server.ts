@@ -1,5 +1,5 @@
-import type { ByteStream } from '../../../src/base/index.ts'
-import { Connection } from '../../../src/host/index.ts'
+import type { ByteStream } from '../../../src/platform/base/index.ts'
+import { Connection } from '../../../src/platform/host/index.ts'
 import { Provider } from '../../../src/rpc/index.ts'
 import { SERVER_LIMITS } from '../../../src/rpc/server/limits.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'

@@ -7,8 +7,11 @@ import {
   VirtualNetwork,
   VirtualTime,
 } from '../../../sim/simulator/index.ts'
-import { isFenbuError, type Timer, type Timers } from '../../../src/base/index.ts'
-import { processReceiveBudget, processSendBudget } from '../../../src/host/connection/memory-budget.ts'
+import { isFenbuError, type Timer, type Timers } from '../../../src/platform/base/index.ts'
+import {
+  processReceiveBudget,
+  processSendBudget,
+} from '../../../src/platform/host/connection/memory-budget.ts'
 import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
 import type { CallTrace, Client, RpcClient } from '../../../src/rpc/index.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'

@@ -1,5 +1,5 @@
 import { seededRandom, type VirtualNetwork, type VirtualTime } from '../../../sim/simulator/index.ts'
-import type { Timers } from '../../../src/base/index.ts'
+import type { Timers } from '../../../src/platform/base/index.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'
 
 /** Lets everything that is ready run before time goes on. */

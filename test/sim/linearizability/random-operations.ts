@@ -5,7 +5,7 @@ import {
   pick,
   type SequentialObject,
 } from '../../../sim/simulator/index.ts'
-import type { Random } from '../../../src/base/index.ts'
+import type { Random } from '../../../src/platform/base/index.ts'
 
 /** An object that runs, and what its clients may ask of it. */
 export interface Sample<State = unknown> {

@@ -6,7 +6,7 @@ import type {
   ViewEvent,
   ViewName,
   Views,
-} from '../../../src/console/api.ts'
+} from '../../../src/tools/console/api.ts'
 import { queryString } from './route.ts'
 import { readEvents } from './server-sent-events.ts'
 import { store, stored, update } from './state.ts'

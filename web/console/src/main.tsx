@@ -1,6 +1,6 @@
 import { type FunctionComponent, render, type VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import type { ViewName } from '../../../src/console/api.ts'
+import type { ViewName } from '../../../src/tools/console/api.ts'
 import { takeToken } from './client.ts'
 import { ClusterView } from './pages/cluster.tsx'
 import { LocksView, ZnodeView } from './pages/locks.tsx'

@@ -1,4 +1,4 @@
-import type { ListQuery, ViewName } from '../../../src/console/api.ts'
+import type { ListQuery, ViewName } from '../../../src/tools/console/api.ts'
 import { update } from './state.ts'
 
 /** A view, and the service, queue, transaction or znode that it shows. */

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import type { Session } from '../../../src/console/api.ts'
+import type { Session } from '../../../src/tools/console/api.ts'
 
 /** The state of the whole page, apart from its URL and language. */
 interface State {

@@ -1,5 +1,5 @@
-import type { LogStatus } from '../../../../src/consensus/index.ts'
-import type { RaftMessage } from '../../../../src/consensus/raft/index.ts'
+import type { LogStatus } from '../../../../src/protocols/consensus/index.ts'
+import type { RaftMessage } from '../../../../src/protocols/consensus/raft/index.ts'
 import type { Plan } from '../../../simulator/index.ts'
 import { apDataModel } from '../../data-sets/ap-model.ts'
 import type { ApNode, ApSettings, ApTypes } from '../../data-sets/ap-node.ts'

@@ -1,4 +1,4 @@
-import type { Termination } from '../../../../src/atomic-commit/index.ts'
+import type { Termination } from '../../../../src/protocols/atomic-commit/index.ts'
 import type { Fault, Model, Plan } from '../../../simulator/index.ts'
 import { threePhaseCommitModel, twoPhaseCommitModel } from '../../atomic-commit/commit-model.ts'
 import type { CommitTypes } from '../../atomic-commit/commit-types.ts'

@@ -1,5 +1,5 @@
-import type { Outcome } from '../../../../src/base/index.ts'
 import { type FencingToken, LeaseValidity, type Moment } from '../../../../src/lock/core/index.ts'
+import type { Outcome } from '../../../../src/platform/base/index.ts'
 import type { Host, ModelNode } from '../../../simulator/index.ts'
 import { type LockMessage, type LockTypes, SERVICE, STORAGE, TTL_MS } from './lock-types.ts'
 

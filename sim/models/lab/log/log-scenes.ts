@@ -1,4 +1,4 @@
-import type { Message } from '../../../../src/consensus/index.ts'
+import type { Message } from '../../../../src/protocols/consensus/index.ts'
 import type { LiveNode, Model, Plan } from '../../../simulator/index.ts'
 import type { LogTypes } from '../../replicated-log/log-types.ts'
 import { calmPlan, firstFrame, type Setup, withRequests } from '../plans.ts'

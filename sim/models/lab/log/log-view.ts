@@ -1,4 +1,4 @@
-import type { Entry, LogStatus, Message } from '../../../../src/consensus/index.ts'
+import type { Entry, LogStatus, Message } from '../../../../src/protocols/consensus/index.ts'
 import type { Frame, LiveNode } from '../../../simulator/index.ts'
 import type { CopiedLog, LogNode } from '../../replicated-log/log-node.ts'
 import type { LogTypes } from '../../replicated-log/log-types.ts'

@@ -1,9 +1,9 @@
-import type { Message } from '../../../../src/consensus/index.ts'
+import type { Message } from '../../../../src/protocols/consensus/index.ts'
 import {
   decodeVoteRun,
   epochOf,
   type MultiPaxosMessage,
-} from '../../../../src/consensus/multi-paxos/index.ts'
+} from '../../../../src/protocols/consensus/multi-paxos/index.ts'
 import type { LiveNode } from '../../../simulator/index.ts'
 import type { MultiPaxosSettings } from '../../multi-paxos/multi-paxos-cluster.ts'
 import { multiPaxosModel } from '../../multi-paxos/multi-paxos-model.ts'

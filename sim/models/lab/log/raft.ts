@@ -1,4 +1,4 @@
-import type { RaftMessage } from '../../../../src/consensus/raft/index.ts'
+import type { RaftMessage } from '../../../../src/protocols/consensus/raft/index.ts'
 import { raftModel } from '../../raft/raft-model.ts'
 import type { RaftSettings } from '../../raft/raft-settings.ts'
 import { explainRaft } from '../raft/raft-remarks.ts'

@@ -1,4 +1,4 @@
-import type { Message } from '../../../../src/consensus/index.ts'
+import type { Message } from '../../../../src/protocols/consensus/index.ts'
 import type { Host, LiveNode, Plan } from '../../../simulator/index.ts'
 import type { LogDisk } from '../../replicated-log/log-disk.ts'
 import type { LogNode } from '../../replicated-log/log-node.ts'

@@ -1,5 +1,5 @@
-import type { Message } from '../../../../src/consensus/index.ts'
-import type { ZabMessage } from '../../../../src/consensus/zab/index.ts'
+import type { Message } from '../../../../src/protocols/consensus/index.ts'
+import type { ZabMessage } from '../../../../src/protocols/consensus/zab/index.ts'
 import type { LiveNode } from '../../../simulator/index.ts'
 import type { FixedGroupSettings } from '../../replicated-log/fixed-group-model.ts'
 import type { LogTypes } from '../../replicated-log/log-types.ts'

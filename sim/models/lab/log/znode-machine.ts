@@ -1,15 +1,14 @@
-import { assert } from '../../../../src/base/index.ts'
-import { ByteReader, ByteWriter } from '../../../../src/bytes/index.ts'
-import type { Entry } from '../../../../src/consensus/index.ts'
+import { assert } from '../../../../src/platform/base/index.ts'
+import { ByteReader, ByteWriter } from '../../../../src/platform/bytes/index.ts'
+import type { Entry } from '../../../../src/protocols/consensus/index.ts'
 import {
   ANY_VERSION,
-  CommandBatch,
-  CoordinationMachine,
   CREATE_FLAGS,
   OPEN_ACL,
   operations as op,
   PASSWORD_BYTES,
-} from '../../../../src/coordination/core/index.ts'
+} from '../../../../src/protocols/zookeeper/index.ts'
+import { CommandBatch, CoordinationMachine } from '../../../../src/server/coordination/core/index.ts'
 import type { LogMachine } from '../../replicated-log/log-machine.ts'
 import { NO_OUTPUT } from '../../tree/tree-machine.ts'
 import { textOf } from './log-view.ts'

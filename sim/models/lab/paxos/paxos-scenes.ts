@@ -1,4 +1,4 @@
-import type { PaxosOptions } from '../../../../src/consensus/paxos/index.ts'
+import type { PaxosOptions } from '../../../../src/protocols/consensus/paxos/index.ts'
 import type { PlannedOperation } from '../../../simulator/index.ts'
 import { paxosModel } from '../../paxos/paxos-model.ts'
 import type { PaxosTypes } from '../../paxos/paxos-types.ts'

@@ -1,4 +1,4 @@
-import type { Ballot } from '../../../../src/consensus/paxos/index.ts'
+import type { Ballot } from '../../../../src/protocols/consensus/paxos/index.ts'
 import type { LiveNode } from '../../../simulator/index.ts'
 import type { PaxosNode } from '../../paxos/paxos-node.ts'
 import type { PaxosTypes } from '../../paxos/paxos-types.ts'

@@ -1,4 +1,4 @@
-import type { RaftMessage } from '../../../../src/consensus/raft/index.ts'
+import type { RaftMessage } from '../../../../src/protocols/consensus/raft/index.ts'
 import type { Frame } from '../../../simulator/index.ts'
 import { explainTruncation } from '../log/log-view.ts'
 import type { Remark } from '../scene.ts'

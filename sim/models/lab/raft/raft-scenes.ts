@@ -1,5 +1,5 @@
-import type { Message } from '../../../../src/consensus/index.ts'
-import type { RaftOptions } from '../../../../src/consensus/raft/index.ts'
+import type { Message } from '../../../../src/protocols/consensus/index.ts'
+import type { RaftOptions } from '../../../../src/protocols/consensus/raft/index.ts'
 import type { Plan } from '../../../simulator/index.ts'
 import { ELECTION_TIMEOUT_MS } from '../../raft/raft-settings.ts'
 import type { LogTypes } from '../../replicated-log/log-types.ts'

@@ -1,4 +1,4 @@
-import type { Raft, RaftMessage } from '../../../../src/consensus/raft/index.ts'
+import type { Raft, RaftMessage } from '../../../../src/protocols/consensus/raft/index.ts'
 import type { LiveNode } from '../../../simulator/index.ts'
 import { readHardState } from '../../raft/disk-view.ts'
 import type { LogNode } from '../../replicated-log/log-node.ts'

@@ -1,4 +1,3 @@
-import { isFenbuError } from '../../../../src/base/index.ts'
 import {
   joinStep,
   SNOWFLAKE_LAYOUT,
@@ -7,6 +6,7 @@ import {
   splitSnowflake,
   type Uint64,
 } from '../../../../src/id/core/index.ts'
+import { isFenbuError } from '../../../../src/platform/base/index.ts'
 import type { Host, Model, ModelNode, ModelTypes, Run } from '../../../simulator/index.ts'
 import { RecordDisk, smallModel } from '../small-model.ts'
 

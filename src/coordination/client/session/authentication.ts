@@ -1,4 +1,4 @@
-import { coordinationError, ERROR_CODE } from '../../core/index.ts'
+import { coordinationError, ERROR_CODE } from '../../../protocols/zookeeper/index.ts'
 import type { Credential } from '../credentials.ts'
 import type { ServerLink } from './server-link.ts'
 

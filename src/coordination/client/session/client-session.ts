@@ -1,6 +1,6 @@
-import { boundedWait, type Clock, onAbort, TIMER_MS_MAX, type Timers } from '../../../base/index.ts'
-import { type ByteReader, ByteWriter } from '../../../bytes/index.ts'
-import { Alarm, type Connection, nodeClock, nodeTimers } from '../../../host/index.ts'
+import { boundedWait, type Clock, onAbort, TIMER_MS_MAX, type Timers } from '../../../platform/base/index.ts'
+import { type ByteReader, ByteWriter } from '../../../platform/bytes/index.ts'
+import { Alarm, type Connection, nodeClock, nodeTimers } from '../../../platform/host/index.ts'
 import {
   ANY_WATCH,
   type CallOptions,
@@ -13,7 +13,7 @@ import {
   type WatchEvent,
   type WatcherEvent,
   operations as wire,
-} from '../../core/index.ts'
+} from '../../../protocols/zookeeper/index.ts'
 import { type Call, RequestCall } from '../call.ts'
 import { callErrors } from '../call-errors.ts'
 import { CallQueue } from '../call-queue.ts'

@@ -8,8 +8,8 @@ import {
   type Protocol,
   reconnectDelayMs,
   ServerSelector,
-} from '../../../host/index.ts'
-import { frameBytes } from '../../core/index.ts'
+} from '../../../platform/host/index.ts'
+import { frameBytes } from '../../../protocols/zookeeper/index.ts'
 import type { ResolvedClientOptions } from '../options.ts'
 import type { CoordinationUrl } from '../url.ts'
 

@@ -1,5 +1,5 @@
-import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
-import type { Connection, ConnectionHandler } from '../../../host/index.ts'
+import { ByteReader, ByteWriter } from '../../../platform/bytes/index.ts'
+import type { Connection, ConnectionHandler } from '../../../platform/host/index.ts'
 import {
   type ConnectRequest,
   coordinationError,
@@ -9,7 +9,7 @@ import {
   watcherEvent,
   operations as wire,
   writeConnectRequest,
-} from '../../core/index.ts'
+} from '../../../protocols/zookeeper/index.ts'
 import type { Credential } from '../credentials.ts'
 import type { WatchBatch } from '../watch/watch-batches.ts'
 import type { SessionIdentity } from './session-machine.ts'

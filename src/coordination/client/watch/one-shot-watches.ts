@@ -1,5 +1,5 @@
-import { callListener } from '../../../async-context/index.ts'
-import type { Paths, WatchEvent, WatchListener } from '../../core/index.ts'
+import { callListener } from '../../../platform/async-context/index.ts'
+import type { Paths, WatchEvent, WatchListener } from '../../../protocols/zookeeper/index.ts'
 import type { WatchedPath } from './watch-batches.ts'
 
 /**

@@ -1,5 +1,5 @@
-import { callListener } from '../../../async-context/index.ts'
-import type { Paths, PersistentWatch, WatchEvent } from '../../core/index.ts'
+import { callListener } from '../../../platform/async-context/index.ts'
+import type { Paths, PersistentWatch, WatchEvent } from '../../../protocols/zookeeper/index.ts'
 import type { WatchBatch, WatchedPath } from './watch-batches.ts'
 
 const KINDS = ['persistent', 'recursive'] as const

@@ -1,4 +1,4 @@
-import type { ClientWatch, Paths, PersistentWatch, WatchEvent } from '../../core/index.ts'
+import type { ClientWatch, Paths, PersistentWatch, WatchEvent } from '../../../protocols/zookeeper/index.ts'
 import { OneShotWatches } from './one-shot-watches.ts'
 import { PersistentWatches } from './persistent-watches.ts'
 import { type WatchBatch, type WatchedPath, watchBatches } from './watch-batches.ts'

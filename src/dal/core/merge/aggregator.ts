@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import type { EngineRules } from '../engine-rules.ts'
 import { compareKeys, identityOf, isNumeric, type SortKey } from './compare-keys.ts'
 import type { InputColumn } from './computation.ts'

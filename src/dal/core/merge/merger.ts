@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import type { EngineRules } from '../engine-rules.ts'
 import { dalError } from '../errors.ts'
 import { rulesOf } from '../rules-by-engine.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import { dalError } from '../errors.ts'
 import type { SortKey } from './compare-keys.ts'
 import type { Operand } from './merge-plan.ts'

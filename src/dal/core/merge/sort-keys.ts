@@ -1,5 +1,5 @@
 // Turns the raw values of a column into keys that compare as the database compares the values.
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import type { Flavor } from '../catalog.ts'
 import { dalError } from '../errors.ts'
 import { withoutTrailingSpaces } from '../keys.ts'

@@ -1,7 +1,7 @@
 // Makes an existing database the only source of a layout of `sharded()`. docs/internals/dal.md lists the steps.
 import { randomUUID } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { isFenbuError, shownError } from '../../../base/index.ts'
+import { isFenbuError, shownError } from '../../../platform/base/index.ts'
 import { actualName, type Flavor, type Layout, specOf, type Table, type TableSpec } from '../../core/index.ts'
 import { BASE_ENGINES } from '../../engines/base-engines.ts'
 import type { Session } from '../../engines/session.ts'

@@ -1,6 +1,6 @@
 // Applies the rules of `createTable` to the catalog of an existing database, and checks that each row has a shard. It changes
 // nothing, and reports every problem, so that one run gives the whole list.
-import { isFenbuError, shown } from '../../../base/index.ts'
+import { isFenbuError, shown } from '../../../platform/base/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import {
   actualName,

@@ -1,6 +1,6 @@
 // Checks the triggers and routines of a database that is to be adopted. No catalog says which tables their code uses, so this
 // looks for names after the keywords that precede a table. It misses a name that follows a comma or is computed.
-import { mapSql } from '../../../base/index.ts'
+import { mapSql } from '../../../platform/base/index.ts'
 import type { Flavor, Table } from '../../core/index.ts'
 
 export interface Program {

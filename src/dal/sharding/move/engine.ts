@@ -1,4 +1,4 @@
-import { shownError } from '../../../base/index.ts'
+import { shownError } from '../../../platform/base/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import { type ColumnInfo, dalError, type RawValue } from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'

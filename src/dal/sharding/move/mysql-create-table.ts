@@ -1,6 +1,6 @@
 // SHOW CREATE TABLE prints in utf8mb3. So it puts `?` for an emoji in the labels of an enum or set, and on MariaDB in a
 // default, where it also prints binary values as text. A temporary copy of the column gives the exact values.
-import { mapSql, sqlSpans } from '../../../base/index.ts'
+import { mapSql, sqlSpans } from '../../../platform/base/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import type { RawValue } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'

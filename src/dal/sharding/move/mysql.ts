@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
-import { sleep } from '../../../base/index.ts'
-import { nodeTimers } from '../../../engines/index.ts'
+import { sleep } from '../../../platform/base/index.ts'
+import { nodeTimers } from '../../../platform/engines/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import {

@@ -1,4 +1,4 @@
-import { isFenbuError, mapSql, shownError } from '../../../base/index.ts'
+import { isFenbuError, mapSql, shownError } from '../../../platform/base/index.ts'
 import { actualName, type Shard } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'

@@ -1,4 +1,4 @@
-import { shown } from '../../../base/index.ts'
+import { shown } from '../../../platform/base/index.ts'
 import { actualName, type Shard, type ShardedTable } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import type { TableMove } from '../table-move.ts'

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { sqlSpans } from '../../../base/index.ts'
+import { sqlSpans } from '../../../platform/base/index.ts'
 import type { ColumnInfo, RawValue } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'

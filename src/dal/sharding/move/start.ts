@@ -1,5 +1,5 @@
 // The start of a rebalance and of its abort: the lock, the recorded layout, and its comparison with the configured one.
-import { shownError } from '../../../base/index.ts'
+import { shownError } from '../../../platform/base/index.ts'
 import {
   type CommandOptions,
   type Configured,

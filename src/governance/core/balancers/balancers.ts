@@ -1,4 +1,4 @@
-import { invalidOption } from '../../../base/index.ts'
+import { invalidOption } from '../../../platform/base/index.ts'
 import type { Member } from '../member.ts'
 import type { Balancer } from './balancer.ts'
 import { ConsistentHashBalancer } from './consistent-hash.ts'

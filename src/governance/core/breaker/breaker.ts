@@ -1,4 +1,4 @@
-import { assert, backoffMs } from '../../../base/index.ts'
+import { assert, backoffMs } from '../../../platform/base/index.ts'
 import type { ResolvedBreakerOptions } from './breaker-options.ts'
 import { CountedOutcomes, type OutcomeWindow, TimedOutcomes } from './outcome-window.ts'
 

@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import type { ResolvedBulkheadOptions } from './bulkhead-options.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { copyOf } from '../../../base/index.ts'
+import { copyOf } from '../../../platform/base/index.ts'
 
 export const LAST_GOOD_DEFAULTS = { entriesMax: 1_000, maxAgeMs: 60_000 } as const
 export const LAST_GOOD_ENTRIES_MAX = 1_000_000

@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption } from '../../../base/index.ts'
+import { checkKnownOptions, invalidOption } from '../../../platform/base/index.ts'
 import type { Member } from '../member.ts'
 
 /** The properties of a call that routing uses. */

@@ -1,4 +1,4 @@
-import { FenbuError, isFenbuError, optionError, recogniseAcrossCopies } from '../../../base/index.ts'
+import { FenbuError, isFenbuError, optionError, recogniseAcrossCopies } from '../../../platform/base/index.ts'
 import { GOVERNANCE_ERRORS, type GovernanceErrorCode } from '../errors.ts'
 import { Fields } from '../fields.ts'
 import { type ResolvedRule, resolveRule } from './resolve-rule.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 
 /** A ring buffer of the last `size` events, which counts how many have each flag. */
 export class CountWindow {

@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 
 /**
  * Sliding-window sums in buckets of equal length. A sum covers the last `windowMs` and at most one bucket more, so a

@@ -1,4 +1,4 @@
-import type { Timer } from '../../../base/index.ts'
+import type { Timer } from '../../../platform/base/index.ts'
 import { Bulkhead, GovernanceRefusal, type ResolvedBulkheadOptions } from '../../core/index.ts'
 import type { GuardWorld } from '../guard-world.ts'
 import type { GuardedCall } from '../guarded-call.ts'

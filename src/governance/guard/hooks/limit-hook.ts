@@ -1,4 +1,4 @@
-import { invalidOption } from '../../../base/index.ts'
+import { invalidOption } from '../../../platform/base/index.ts'
 import {
   type Admission,
   causedByCaller,

@@ -1,4 +1,4 @@
-import { type ConsulEngine, type EngineCallOptions, engineError } from '../../../engines/index.ts'
+import { type ConsulEngine, type EngineCallOptions, engineError } from '../../../platform/engines/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend, StoredRules } from './rule-backend.ts'
 

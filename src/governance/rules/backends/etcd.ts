@@ -5,7 +5,7 @@ import {
   etcdKey,
   etcdKeysBelow,
   etcdNameBelow,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 

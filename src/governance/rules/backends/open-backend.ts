@@ -7,7 +7,7 @@ import {
   openRedisDatabase,
   schemeOf,
   type TlsOptions,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import { consulBackend } from './consul.ts'
 import { etcdBackend } from './etcd.ts'

@@ -1,4 +1,4 @@
-import { type EngineCallOptions, type RedisEngine, redisScript } from '../../../engines/index.ts'
+import { type EngineCallOptions, type RedisEngine, redisScript } from '../../../platform/engines/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 

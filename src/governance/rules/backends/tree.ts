@@ -1,5 +1,5 @@
-import { FenbuError, unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient, MultiOperation } from '../../../coordination/client/index.ts'
+import { FenbuError, unlessCode } from '../../../platform/base/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { type EtcdEngine, openEtcd, type TlsOptions } from '../../../engines/index.ts'
+import { type EtcdEngine, openEtcd, type TlsOptions } from '../../../platform/engines/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { EtcdLockSession, type GrantedLease } from './etcd-session.ts'
 import { base64, ROOT, type TransactionReply, text } from './requests.ts'

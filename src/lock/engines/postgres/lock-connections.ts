@@ -1,4 +1,4 @@
-import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../engines/index.ts'
+import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../platform/engines/index.ts'
 import { RowQueues } from './row-queues.ts'
 
 /** The connections of the locks: one for renewals, one for everything else. The application's client serves as both. */

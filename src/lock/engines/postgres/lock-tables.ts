@@ -3,7 +3,7 @@ import {
   missingTable,
   type PostgresEngine,
   type TableDefinition,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import { lockError } from '../../core/index.ts'
 
 /** The form of a schema name that the application may give. */

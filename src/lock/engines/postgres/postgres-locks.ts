@@ -1,5 +1,5 @@
-import { invalidOption, withoutCredentials } from '../../../base/index.ts'
-import type { PostgresClient } from '../../../engines/index.ts'
+import { invalidOption, withoutCredentials } from '../../../platform/base/index.ts'
+import type { PostgresClient } from '../../../platform/engines/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { type LockConnections, openLockConnections } from './lock-connections.ts'
 import { lockSchemaOf, SCHEMA_NAME } from './lock-tables.ts'

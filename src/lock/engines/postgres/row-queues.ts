@@ -1,5 +1,5 @@
-import { backoffMs, sleep } from '../../../base/index.ts'
-import { classifySqlError, engineError, nodeTimers } from '../../../engines/index.ts'
+import { backoffMs, sleep } from '../../../platform/base/index.ts'
+import { classifySqlError, engineError, nodeTimers } from '../../../platform/engines/index.ts'
 
 /** Time for which a request waits for a row that stays locked, in ms. */
 const LOCKED_TIMEOUT_MS = 5_000

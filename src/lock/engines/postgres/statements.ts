@@ -1,4 +1,4 @@
-import { POSTGRES_ON_DISK } from '../../../engines/index.ts'
+import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
 
 /**
  * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds

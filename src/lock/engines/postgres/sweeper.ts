@@ -1,6 +1,6 @@
-import { BackgroundTask } from '../../../base/index.ts'
-import { nodeTaskWorld, type PostgresEngine } from '../../../engines/index.ts'
-import { TaskLog } from '../../../telemetry/index.ts'
+import { BackgroundTask } from '../../../platform/base/index.ts'
+import { nodeTaskWorld, type PostgresEngine } from '../../../platform/engines/index.ts'
+import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { LockStatements } from './statements.ts'
 
 /** Each enqueue adds at most one row, and pays for the examination of ten. */

@@ -1,5 +1,10 @@
-import { withoutCredentials } from '../../../base/index.ts'
-import { openRedis, type RedisClient, type RedisEngine, type TlsOptions } from '../../../engines/index.ts'
+import { withoutCredentials } from '../../../platform/base/index.ts'
+import {
+  openRedis,
+  type RedisClient,
+  type RedisEngine,
+  type TlsOptions,
+} from '../../../platform/engines/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
 

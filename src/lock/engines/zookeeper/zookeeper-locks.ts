@@ -1,6 +1,10 @@
 import { randomUUID } from 'node:crypto'
-import { withoutCredentials } from '../../../base/index.ts'
-import { openCoordinationEngine, type TlsOptions, type ZooKeeperEngine } from '../../../engines/index.ts'
+import { withoutCredentials } from '../../../platform/base/index.ts'
+import {
+  openCoordinationEngine,
+  type TlsOptions,
+  type ZooKeeperEngine,
+} from '../../../platform/engines/index.ts'
 import { lockError } from '../../core/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { ROOT } from './layout.ts'

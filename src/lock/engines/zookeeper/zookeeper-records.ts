@@ -1,5 +1,5 @@
-import { unlessCode } from '../../../base/index.ts'
-import type { CoordinationClient } from '../../../engines/index.ts'
+import { unlessCode } from '../../../platform/base/index.ts'
+import type { CoordinationClient } from '../../../platform/engines/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 
 const ROOT = '/fenbu/records'

@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../bytes/index.ts'
+import type { ByteWriter } from '../../../platform/bytes/index.ts'
 
 /** V8 keeps typed arrays up to this size on the JavaScript heap, where allocation is cheapest. */
 const OWN_BYTES_MAX = 64

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { Attempt } from './attempt.ts'
 import { UNREAD_MS_MAX } from './open-stream.ts'

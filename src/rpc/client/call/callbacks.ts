@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { AsyncContext } from '../../../async-context/index.ts'
-import { FenbuError } from '../../../base/index.ts'
-import type { Connection } from '../../../host/index.ts'
-import { inspected, warn } from '../../../telemetry/index.ts'
+import { AsyncContext } from '../../../platform/async-context/index.ts'
+import { FenbuError } from '../../../platform/base/index.ts'
+import type { Connection } from '../../../platform/host/index.ts'
+import { inspected, warn } from '../../../platform/telemetry/index.ts'
 import {
   CALLBACKS_PER_CALL_MAX,
   CALLBACKS_PER_CONNECTION_MAX,

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import { type AnyErrorDefinition, DefinedError, definitionsByCode, RemoteError } from '../../core/index.ts'
 import { andThen, validate } from '../../validation.ts'
 

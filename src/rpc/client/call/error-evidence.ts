@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../../base/index.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 
 /**
  * The errors with which a handler fails because something that it depends on is unavailable: another service, an engine,

@@ -1,4 +1,4 @@
-import { copyOf } from '../../../base/index.ts'
+import { copyOf } from '../../../platform/base/index.ts'
 
 /** Arguments as they were when a call was made, for a call that is sent later. */
 export interface FixedArguments {

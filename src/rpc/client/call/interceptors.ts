@@ -5,7 +5,7 @@ import {
   isFenbuError,
   isNotExecuted,
   withOverallOutcome,
-} from '../../../base/index.ts'
+} from '../../../platform/base/index.ts'
 import { ambientCall, asCurrentCall, type DependentCall, outsideCalls } from '../../call-context.ts'
 import type { OutcomeRules } from '../../chain-outcome.ts'
 import type { Deadline } from '../../core/index.ts'

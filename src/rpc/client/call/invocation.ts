@@ -1,12 +1,12 @@
+import type { AttemptOutcome } from '../../../governance/index.ts'
+import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
 import {
   copyOf,
   type FenbuError,
   isFenbuError,
   type Outcome,
   withOverallOutcome,
-} from '../../../base/index.ts'
-import type { AttemptOutcome } from '../../../governance/index.ts'
-import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
+} from '../../../platform/base/index.ts'
 import type { DependentCall } from '../../call-context.ts'
 import { type Deadline, OK_CODE, rpcError } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'

@@ -1,5 +1,5 @@
-import type { AsyncContext } from '../../../async-context/index.ts'
 import type { RoutedCall } from '../../../governance/internal.ts'
+import type { AsyncContext } from '../../../platform/async-context/index.ts'
 import type { AmbientCall } from '../../call-context.ts'
 import type { Instance } from '../discovery/instance.ts'
 import type { ServiceTarget } from '../discovery/service-target.ts'

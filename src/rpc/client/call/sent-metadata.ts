@@ -1,5 +1,5 @@
-import { isFenbuError } from '../../../base/index.ts'
 import type { Priority } from '../../../governance/index.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
 import { encodeMetadata, type Metadata, NO_METADATA, PRIORITY_KEY } from '../../core/index.ts'
 import type { ResolvedCallOptions } from '../options.ts'
 

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import type { CANCEL_REASON, WrittenCall } from '../../core/index.ts'
 import type { MemoryUsage } from '../../transport/memory-usage.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'

@@ -1,4 +1,4 @@
-import type { MemoryBudget } from '../../../host/index.ts'
+import type { MemoryBudget } from '../../../platform/host/index.ts'
 import type { Codec, Hello } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { ResolvedClientOptions } from '../options.ts'

@@ -1,5 +1,5 @@
-import { type FenbuError, isFenbuError } from '../../../base/index.ts'
 import { Health } from '../../../governance/internal.ts'
+import { type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import { helloWithout, type LostCalls, rpcError } from '../../core/index.ts'
 import { type MemoryUsage, totalUsage } from '../../transport/memory-usage.ts'

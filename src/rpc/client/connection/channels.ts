@@ -1,5 +1,5 @@
-import type { FenbuError, Timer } from '../../../base/index.ts'
-import { formatAddress } from '../../../host/index.ts'
+import type { FenbuError, Timer } from '../../../platform/base/index.ts'
+import { formatAddress } from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { MemoryUsage } from '../../transport/memory-usage.ts'

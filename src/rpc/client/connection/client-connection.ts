@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { FenbuError } from '../../../base/index.ts'
-import type { Connection, ConnectionHandler, MemoryBudget } from '../../../host/index.ts'
+import { FenbuError } from '../../../platform/base/index.ts'
+import type { Connection, ConnectionHandler, MemoryBudget } from '../../../platform/host/index.ts'
 import {
   type Agreement,
   type AnyFrame,

@@ -1,6 +1,6 @@
-import { runDetached } from '../../../async-context/index.ts'
-import { booleanOption, checkKnownOptions, invalidOption, optionError } from '../../../base/index.ts'
-import { secretProblem } from '../../../host/index.ts'
+import { runDetached } from '../../../platform/async-context/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, optionError } from '../../../platform/base/index.ts'
+import { secretProblem } from '../../../platform/host/index.ts'
 import { AUTH_METHOD, type FrameFields, rpcError } from '../../core/index.ts'
 import {
   makeNonce,

@@ -1,5 +1,5 @@
-import { runDetached } from '../../../async-context/index.ts'
-import { backoffMs, type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
+import { runDetached } from '../../../platform/async-context/index.ts'
+import { backoffMs, type FenbuError, isFenbuError, type Timer } from '../../../platform/base/index.ts'
 import { type RpcErrorCode, rpcError } from '../../core/index.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import type { Reached, Route } from './route.ts'

@@ -1,5 +1,5 @@
-import { runDetached } from '../../../async-context/index.ts'
-import { type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
+import { runDetached } from '../../../platform/async-context/index.ts'
+import { type FenbuError, isFenbuError, type Timer } from '../../../platform/base/index.ts'
 import { decodeMetadata, rpcError } from '../../core/index.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
 import type { ChannelCall, ChannelConnection, DefinedMethod } from './channel-call.ts'

@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../../base/index.ts'
-import type { Address } from '../../../host/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
+import type { Address } from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ServiceOptions } from '../options.ts'

@@ -1,4 +1,4 @@
-import { type Address, type Connection, dial, formatAddress } from '../../../host/index.ts'
+import { type Address, type Connection, dial, formatAddress } from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import type { ConnectInProcess } from '../../in-process.ts'
 import { rpcProtocol } from '../../transport/protocol.ts'

@@ -1,4 +1,3 @@
-import type { Clock } from '../../../base/index.ts'
 import type { BreakerStats } from '../../../governance/index.ts'
 import {
   Breaker,
@@ -8,6 +7,7 @@ import {
   type ResolvedBreakerOptions,
   ShortTimeouts,
 } from '../../../governance/internal.ts'
+import type { Clock } from '../../../platform/base/index.ts'
 import type { Instance as ListedInstance } from '../../../registry/index.ts'
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA } from '../../core/index.ts'
 import type { Channel } from '../connection/channel.ts'

@@ -1,6 +1,6 @@
-import type { FenbuError } from '../../../base/index.ts'
 import { GovernanceRefusal, type LimitStore, type RuleBook } from '../../../governance/index.ts'
 import { causedByCaller, type RoutedCall } from '../../../governance/internal.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import type {
   InstanceList,
   Instance as ListedInstance,

@@ -1,6 +1,6 @@
-import { runDetached } from '../../../async-context/index.ts'
-import type { FenbuError } from '../../../base/index.ts'
 import type { LimitStore, RuleBook } from '../../../governance/index.ts'
+import { runDetached } from '../../../platform/async-context/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import type { Registry } from '../../../registry/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'

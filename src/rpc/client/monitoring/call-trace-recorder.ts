@@ -1,6 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
-import type { AsyncContext } from '../../../async-context/index.ts'
-import type { Clock, Outcome } from '../../../base/index.ts'
+import type { AsyncContext } from '../../../platform/async-context/index.ts'
+import type { Clock, Outcome } from '../../../platform/base/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ConsumerSpan } from '../../telemetry/index.ts'
 import type { Request } from '../call/request.ts'

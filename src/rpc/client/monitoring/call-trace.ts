@@ -1,6 +1,6 @@
-import type { Outcome } from '../../../base/index.ts'
 import type { UnhealthyReason } from '../../../governance/index.ts'
-import { ObserverFailures } from '../../../telemetry/index.ts'
+import type { Outcome } from '../../../platform/base/index.ts'
+import { ObserverFailures } from '../../../platform/telemetry/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ServiceMode } from '../policy-options.ts'
 

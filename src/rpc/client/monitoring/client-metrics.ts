@@ -1,4 +1,4 @@
-import type { MetricFamily, MetricSample } from '../../../telemetry/index.ts'
+import type { MetricFamily, MetricSample } from '../../../platform/telemetry/index.ts'
 import { OK_CODE } from '../../core/index.ts'
 import { durationSamples } from '../../telemetry/index.ts'
 import type { ChannelStatus } from '../connection/channels.ts'

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../../base/index.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
 import { MethodStatistics } from '../../core/index.ts'
 import type { CallTrace } from './call-trace.ts'
 

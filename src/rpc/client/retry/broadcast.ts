@@ -1,5 +1,5 @@
-import { boundedWait, isFenbuError } from '../../../base/index.ts'
 import { Broadcast } from '../../../governance/internal.ts'
+import { boundedWait, isFenbuError } from '../../../platform/base/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { Call } from '../call/call.ts'

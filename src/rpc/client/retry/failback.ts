@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../../base/index.ts'
+import type { Timer, Timers } from '../../../platform/base/index.ts'
 
 /** Schedules the background retries of the `failback` mode. They live in memory and are lost when the process ends. */
 export class Failback {

@@ -1,6 +1,6 @@
-import { copyUnlessFrozen } from '../../../base/index.ts'
 import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
 import { LastGoodAnswers } from '../../../governance/internal.ts'
+import { copyUnlessFrozen } from '../../../platform/base/index.ts'
 import { HOLDERS_KEY } from '../../connection-holders.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
 import type { SentMetadata } from '../call/sent-metadata.ts'

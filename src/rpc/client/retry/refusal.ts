@@ -1,6 +1,6 @@
-import { type FenbuError, isFenbuError } from '../../../base/index.ts'
 import { GovernanceRefusal, type GovernanceRefusalCode } from '../../../governance/index.ts'
 import { pushBackMs } from '../../../governance/internal.ts'
+import { type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import { RemoteError } from '../../core/index.ts'
 
 const CODES: readonly string[] = [

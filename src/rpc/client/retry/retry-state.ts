@@ -1,10 +1,10 @@
-import type { FenbuError } from '../../../base/index.ts'
 import {
   type FailedAttempt,
   mayRetry,
   type NextStep,
   type RetrySituation,
 } from '../../../governance/internal.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import type { Attempt } from '../call/attempt.ts'
 import type { Attempts } from '../call/attempts.ts'
 import { isIdempotentAt, type Request } from '../call/request.ts'

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../../bytes/index.ts'
+import { ByteWriter } from '../../../platform/bytes/index.ts'
 import type { Codec } from '../codec/codec.ts'
 import { rpcError } from '../errors/errors.ts'
 import {

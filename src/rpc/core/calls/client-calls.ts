@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import { CALL_ID_MAX } from '../wire/frame-codec.ts'
 import { CallTable } from './call-table.ts'
 

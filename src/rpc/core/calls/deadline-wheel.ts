@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 
 /**
  * An entry of at most one wheel. The list links are intrusive and belong to the wheel; initialize `slot` to -1 and the

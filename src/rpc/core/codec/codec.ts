@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../bytes/index.ts'
+import type { ByteWriter } from '../../../platform/bytes/index.ts'
 import type { CodecName } from '../wire/handshake.ts'
 
 /** Maximum nesting depth, for encoding and decoding. */

@@ -7,8 +7,8 @@ import {
   opaqueTypeOf,
   parseExactJson,
   stringifyExactJson,
-} from '../../../base/index.ts'
-import type { ByteWriter } from '../../../bytes/index.ts'
+} from '../../../platform/base/index.ts'
+import type { ByteWriter } from '../../../platform/bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import { type Codec, DEPTH_MAX, objectsMax, tooManyObjects } from './codec.ts'
 import { functionInside } from './plain-value.ts'

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects } from './codec.ts'
 import { keysCollide } from './colliding-keys.ts'

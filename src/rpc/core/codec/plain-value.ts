@@ -1,4 +1,4 @@
-import { builtInTypeOf, type FenbuError, isFenbuError, opaqueTypeOf } from '../../../base/index.ts'
+import { builtInTypeOf, type FenbuError, isFenbuError, opaqueTypeOf } from '../../../platform/base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
 /** Types that the codec carries. One that reaches `plainRecord` was made in another realm, such as a `vm` context. */

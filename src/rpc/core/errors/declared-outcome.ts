@@ -1,4 +1,4 @@
-import { type FenbuError, invalidOption, isFenbuError, type Outcome } from '../../../base/index.ts'
+import { type FenbuError, invalidOption, isFenbuError, type Outcome } from '../../../platform/base/index.ts'
 
 /** Shared by all copies of the package, because the error and the server may come from different ones. */
 const declared = sharedByCopies<Outcome>(Symbol.for('fenbu.declaredOutcomes'))

@@ -1,4 +1,9 @@
-import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../../../base/index.ts'
+import {
+  type ErrorDetails,
+  type ErrorTable,
+  errorFactory,
+  type FenbuError,
+} from '../../../platform/base/index.ts'
 
 export type RpcErrorCode =
   | 'RPC_PREFACE_INVALID'

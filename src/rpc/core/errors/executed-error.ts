@@ -1,4 +1,4 @@
-import { FenbuError } from '../../../base/index.ts'
+import { FenbuError } from '../../../platform/base/index.ts'
 import { rpcError } from './errors.ts'
 
 /** Gives a decoding error the outcome `executed`: the method ran, but its result is unreadable. */

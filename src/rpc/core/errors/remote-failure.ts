@@ -1,5 +1,10 @@
-import { FenbuError, isFenbuError, type Outcome, recogniseAcrossCopies } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../bytes/index.ts'
+import {
+  FenbuError,
+  isFenbuError,
+  type Outcome,
+  recogniseAcrossCopies,
+} from '../../../platform/base/index.ts'
+import type { ByteWriter } from '../../../platform/bytes/index.ts'
 import type { Codec } from '../codec/codec.ts'
 import { beginFrame, endFrame } from '../wire/frame-codec.ts'
 import { FRAMES, type FrameFields } from '../wire/frames.ts'

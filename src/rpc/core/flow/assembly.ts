@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../../bytes/index.ts'
+import { ByteWriter } from '../../../platform/bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
 /** Reassembles a fragmented message. Memory grows with the bytes received, whatever the size of the fragments. */

@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import { messageCost, STREAM_WINDOW_BYTES, streamCost } from './flow.ts'
 import { SendWindow } from './send-window.ts'
 

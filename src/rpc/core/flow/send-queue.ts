@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../bytes/index.ts'
+import type { ByteWriter } from '../../../platform/bytes/index.ts'
 import { beginFrame, endFrame } from '../wire/frame-codec.ts'
 import { FRAMES } from '../wire/frames.ts'
 import { FRAGMENT_BYTES, FRAME_COST_BYTES, messageCost } from './flow.ts'

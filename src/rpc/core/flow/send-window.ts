@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
 /** The sender's side of a flow-control window. Its credit stays between 0 and the window size. */

@@ -6,7 +6,7 @@ import {
   recogniseAcrossCopies,
   type SchemaResult,
   type StandardSchema,
-} from '../../../base/index.ts'
+} from '../../../platform/base/index.ts'
 import type { ImplementationOf, ServiceOf } from './method-definition.ts'
 
 /** The schemas of a function that callers pass to a method. */

@@ -9,7 +9,7 @@ import {
   recogniseAcrossCopies,
   type StandardSchema,
   shown,
-} from '../../../base/index.ts'
+} from '../../../platform/base/index.ts'
 import { withDefinedOutcome } from '../errors/declared-outcome.ts'
 import { ERROR_CODE, OUTCOMES } from '../errors/remote-failure.ts'
 

@@ -1,4 +1,4 @@
-import type { SchemaIssue, SchemaResult, StandardSchema } from '../../../base/index.ts'
+import type { SchemaIssue, SchemaResult, StandardSchema } from '../../../platform/base/index.ts'
 import { defineError, type ErrorDefinition } from './error-definition.ts'
 
 /** Maximum number of issues in one error. */

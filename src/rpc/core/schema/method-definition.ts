@@ -1,4 +1,4 @@
-import type { InputOf, OutputOf, StandardSchema } from '../../../base/index.ts'
+import type { InputOf, OutputOf, StandardSchema } from '../../../platform/base/index.ts'
 import type { AnyErrorDefinition, ErrorOf } from './error-definition.ts'
 
 /** One method of a service that is defined by schemas. */

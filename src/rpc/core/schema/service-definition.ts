@@ -6,7 +6,7 @@ import {
   isStandardSchema,
   shown,
   stringOption,
-} from '../../../base/index.ts'
+} from '../../../platform/base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import { isLocalName } from '../services/remote-names.ts'
 import { checkVersion } from '../services/version-range.ts'

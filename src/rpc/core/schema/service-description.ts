@@ -1,4 +1,4 @@
-import type { StandardSchema } from '../../../base/index.ts'
+import type { StandardSchema } from '../../../platform/base/index.ts'
 import type { ProvidedMethod, ProvidedService } from '../services/service-table.ts'
 import { CallbackSchema } from './callback-schema.ts'
 

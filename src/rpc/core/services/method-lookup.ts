@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import type { ProvidedMethod, ServiceTable } from './service-table.ts'
 import { VersionRange } from './version-range.ts'

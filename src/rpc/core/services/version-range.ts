@@ -1,4 +1,4 @@
-import { type FenbuError, invalidOption } from '../../../base/index.ts'
+import { type FenbuError, invalidOption } from '../../../platform/base/index.ts'
 
 const VERSION = /^(\d{1,9})\.(\d{1,9})\.(\d{1,9})([-+][0-9A-Za-z.+-]{1,64})?$/
 const RANGE = /^(\^?)(\d{1,9})(?:\.(\d{1,9}|x))?(?:\.(\d{1,9}|x))?$/

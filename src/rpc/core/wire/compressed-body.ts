@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../../base/index.ts'
-import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
+import { ByteReader, ByteWriter } from '../../../platform/bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
 /**

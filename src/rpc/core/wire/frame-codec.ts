@@ -1,6 +1,6 @@
 // Encodes and decodes any frame from its description in `FRAMES`.
-import { FenbuError } from '../../../base/index.ts'
-import { ByteReader, type ByteWriter } from '../../../bytes/index.ts'
+import { FenbuError } from '../../../platform/base/index.ts'
+import { ByteReader, type ByteWriter } from '../../../platform/bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import {
   type AnyFrame,

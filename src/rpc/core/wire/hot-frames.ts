@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../bytes/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
+import type { ByteWriter } from '../../../platform/bytes/index.ts'
 import type { Codec } from '../codec/codec.ts'
 import { rpcError } from '../errors/errors.ts'
 import { beginFrame, encodeFrame, endFrame, HEADER_BYTES } from './frame-codec.ts'

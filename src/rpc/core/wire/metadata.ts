@@ -1,5 +1,5 @@
-import { FenbuError } from '../../../base/index.ts'
-import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
+import { FenbuError } from '../../../platform/base/index.ts'
+import { ByteReader, ByteWriter } from '../../../platform/bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
 /** Short strings sent with a call, such as trace context, tenant or locale. */

@@ -1,7 +1,7 @@
-import { runDetached } from '../../../async-context/index.ts'
-import { checkRecord, optionError, shown, shownError } from '../../../base/index.ts'
-import { type Connection, type PeerCertificate, secretProblem } from '../../../host/index.ts'
-import { warn as warnOf } from '../../../telemetry/index.ts'
+import { runDetached } from '../../../platform/async-context/index.ts'
+import { checkRecord, optionError, shown, shownError } from '../../../platform/base/index.ts'
+import { type Connection, type PeerCertificate, secretProblem } from '../../../platform/host/index.ts'
+import { warn as warnOf } from '../../../platform/telemetry/index.ts'
 import { AUTH_METHOD, encodeFrame, type Frame, rpcError } from '../../core/index.ts'
 import {
   type Exchange,

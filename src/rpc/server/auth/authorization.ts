@@ -1,5 +1,5 @@
-import { type FenbuError, isFenbuError, shownError } from '../../../base/index.ts'
-import { warn } from '../../../telemetry/index.ts'
+import { type FenbuError, isFenbuError, shownError } from '../../../platform/base/index.ts'
+import { warn } from '../../../platform/telemetry/index.ts'
 import { type Metadata, rpcError } from '../../core/index.ts'
 import { isThenable } from '../call/thenable.ts'
 

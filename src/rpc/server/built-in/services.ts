@@ -1,4 +1,4 @@
-import { type FenbuError, invalidOption } from '../../../base/index.ts'
+import { type FenbuError, invalidOption } from '../../../platform/base/index.ts'
 import { currentCall } from '../../call-context.ts'
 import {
   BUILT_IN_PREFIX,

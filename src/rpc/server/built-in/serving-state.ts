@@ -1,4 +1,4 @@
-import { onAbort } from '../../../base/index.ts'
+import { onAbort } from '../../../platform/base/index.ts'
 import type { ServiceTable } from '../../core/index.ts'
 
 /** Health status of a server or one of its services. `unknown` means that the service is not provided. */

@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../../base/index.ts'
-import type { Connection } from '../../../host/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
+import type { Connection } from '../../../platform/host/index.ts'
 import type { DependentCall } from '../../call-context.ts'
 import {
   argumentsWith,

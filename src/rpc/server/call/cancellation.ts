@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../base/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
 import { CANCEL_REASON, rpcError } from '../../core/index.ts'
 import type { ServerCall } from './server-call.ts'
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import type { FenbuError } from '../../../base/index.ts'
-import { inspected, isLogging, log } from '../../../telemetry/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
+import { inspected, isLogging, log } from '../../../platform/telemetry/index.ts'
 import { ERROR_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { withCallerCause } from '../../policy/caller-cause.ts'
 import { pushBackDetails } from '../../policy/push-back.ts'

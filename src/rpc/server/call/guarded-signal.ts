@@ -1,4 +1,4 @@
-import { AsyncContext } from '../../../async-context/index.ts'
+import { AsyncContext } from '../../../platform/async-context/index.ts'
 
 type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown }
 

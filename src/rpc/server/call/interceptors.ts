@@ -1,5 +1,5 @@
-import { AsyncContext } from '../../../async-context/index.ts'
-import { checkKnownOptions, invalidOption, isFenbuError } from '../../../base/index.ts'
+import { AsyncContext } from '../../../platform/async-context/index.ts'
+import { checkKnownOptions, invalidOption, isFenbuError } from '../../../platform/base/index.ts'
 import type { CurrentCall } from '../../call-context.ts'
 import type { OutcomeRules } from '../../chain-outcome.ts'
 import { declarationOf, RemoteError } from '../../core/index.ts'

@@ -1,4 +1,4 @@
-import { type Clock, isFenbuError } from '../../../base/index.ts'
+import { type Clock, isFenbuError } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
 import { OK_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'

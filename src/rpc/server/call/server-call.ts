@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events'
-import { AsyncContext } from '../../../async-context/index.ts'
-import type { Clock, FenbuError } from '../../../base/index.ts'
 import { type AdaptiveConcurrency, causedByCaller, type LoadShedder } from '../../../governance/internal.ts'
-import { inspected, warn } from '../../../telemetry/index.ts'
+import { AsyncContext } from '../../../platform/async-context/index.ts'
+import type { Clock, FenbuError } from '../../../platform/base/index.ts'
+import { inspected, warn } from '../../../platform/telemetry/index.ts'
 import type { AmbientCall, DependentCall } from '../../call-context.ts'
 import {
   type Deadline,

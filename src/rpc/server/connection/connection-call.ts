@@ -1,4 +1,4 @@
-import type { Clock } from '../../../base/index.ts'
+import type { Clock } from '../../../platform/base/index.ts'
 import type { Metadata, ProvidedMethod } from '../../core/index.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'
 import type { StreamWriter } from '../../transport/stream-writer.ts'

@@ -1,5 +1,5 @@
-import { type Clock, FenbuError } from '../../../base/index.ts'
-import type { Connection } from '../../../host/index.ts'
+import { type Clock, FenbuError } from '../../../platform/base/index.ts'
+import type { Connection } from '../../../platform/host/index.ts'
 import {
   type AnyFrame,
   agreedFlags,

@@ -1,5 +1,5 @@
-import { TIMER_MS_MAX, wholeNumberOption } from '../../../base/index.ts'
-import type { ListenerOptions } from '../../../host/index.ts'
+import { TIMER_MS_MAX, wholeNumberOption } from '../../../platform/base/index.ts'
+import type { ListenerOptions } from '../../../platform/host/index.ts'
 
 /** Limits on the connections of a server. */
 export interface ConnectionLimits {

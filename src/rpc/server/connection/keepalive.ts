@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import type { Timer } from '../../../base/index.ts'
-import type { Connection } from '../../../host/index.ts'
+import type { Timer } from '../../../platform/base/index.ts'
+import type { Connection } from '../../../platform/host/index.ts'
 import { encodeFrame, rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { ResolvedKeepaliveOptions } from './connection-limits.ts'

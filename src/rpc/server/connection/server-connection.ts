@@ -1,5 +1,5 @@
-import type { FenbuError } from '../../../base/index.ts'
-import type { Connection, ConnectionHandler } from '../../../host/index.ts'
+import type { FenbuError } from '../../../platform/base/index.ts'
+import type { Connection, ConnectionHandler } from '../../../platform/host/index.ts'
 import {
   type Agreement,
   type AnyFrame,

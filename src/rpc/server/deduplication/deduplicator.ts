@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { invalidOption } from '../../../base/index.ts'
+import { invalidOption } from '../../../platform/base/index.ts'
 import {
   type DedupeStatus,
   type Deduplication,

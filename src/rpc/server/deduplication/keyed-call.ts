@@ -1,4 +1,4 @@
-import { FenbuError, isFenbuError } from '../../../base/index.ts'
+import { FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
 import { declareOutcome, type KeyEntry, type RemoteFailure, rpcError } from '../../core/index.ts'
 import type { CallResult } from '../../interceptor-chain.ts'

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
+import { ByteReader, ByteWriter } from '../../../platform/bytes/index.ts'
 
 const VERSION = 1
 const TYPES = { begun: 1, answered: 2, forgotten: 3 } as const

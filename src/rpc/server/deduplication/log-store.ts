@@ -6,11 +6,11 @@ import {
   checkKnownOptions,
   FenbuError,
   wholeNumberOption,
-} from '../../../base/index.ts'
-import { nodeTaskWorld } from '../../../host/index.ts'
-import { type DiskLog, type LogStream, openDiskLog } from '../../../storage/index.ts'
-import { storageError } from '../../../storage/internal.ts'
-import { TaskLog } from '../../../telemetry/index.ts'
+} from '../../../platform/base/index.ts'
+import { nodeTaskWorld } from '../../../platform/host/index.ts'
+import { TaskLog } from '../../../platform/telemetry/index.ts'
+import { type DiskLog, type LogStream, openDiskLog } from '../../../server/storage/index.ts'
+import { storageError } from '../../../server/storage/internal.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import { nodeRpcWorld, type RpcWorld } from '../../world.ts'
 import type { DedupeStore } from './dedupe-store.ts'

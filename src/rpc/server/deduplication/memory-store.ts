@@ -1,4 +1,4 @@
-import type { Clock } from '../../../base/index.ts'
+import type { Clock } from '../../../platform/base/index.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import type { DedupeStore } from './dedupe-store.ts'
 

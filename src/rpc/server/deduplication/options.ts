@@ -4,7 +4,7 @@ import {
   checkKnownOptions,
   invalidOption,
   wholeNumberOption,
-} from '../../../base/index.ts'
+} from '../../../platform/base/index.ts'
 import type { IncomingCall } from '../call/interceptors.ts'
 import type { DedupeStore } from './dedupe-store.ts'
 import { MemoryDedupeStore } from './memory-store.ts'

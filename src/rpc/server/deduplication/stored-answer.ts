@@ -11,7 +11,7 @@
 // reads `length` and the first four indexes, so form 2 gives it the answer that its interceptors expect.
 
 import { createHash } from 'node:crypto'
-import { ByteWriter } from '../../../bytes/index.ts'
+import { ByteWriter } from '../../../platform/bytes/index.ts'
 import { type Codec, declareOutcome, RemoteError, type RemoteFailure } from '../../core/index.ts'
 import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../transport/codecs.ts'
 

@@ -1,4 +1,4 @@
-import type { Outcome } from '../../../base/index.ts'
+import type { Outcome } from '../../../platform/base/index.ts'
 import { type CallbackSchema, issueText, rpcError } from '../../core/index.ts'
 import { andThen, type Validation, validate, validateArguments } from '../../validation.ts'
 

@@ -1,4 +1,4 @@
-import { checkKnownOptions, shown } from '../../../base/index.ts'
+import { checkKnownOptions, shown } from '../../../platform/base/index.ts'
 import {
   type AnyServiceDefinition,
   CallbackSchema,

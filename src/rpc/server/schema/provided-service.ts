@@ -5,8 +5,8 @@ import {
   shown,
   stringOption,
   textsOption,
-} from '../../../base/index.ts'
-import { warningOfObservables } from '../../../telemetry/index.ts'
+} from '../../../platform/base/index.ts'
+import { warningOfObservables } from '../../../platform/telemetry/index.ts'
 import {
   checkVersion,
   isLocalName,

@@ -1,4 +1,4 @@
-import { openPostgres, type PostgresClient } from '../../../engines/index.ts'
+import { openPostgres, type PostgresClient } from '../../../platform/engines/index.ts'
 import { inSchema, type LogEngine } from './log-schema.ts'
 import { withPoolerAdvice } from './pooler-advice.ts'
 

@@ -1,7 +1,7 @@
 // The schema of the log's tables, which the option `schema` or the `search_path` chooses.
-import { optionError } from '../../../base/index.ts'
-import { classifySqlError, type PostgresEngine } from '../../../engines/index.ts'
-import { warn } from '../../../telemetry/index.ts'
+import { optionError } from '../../../platform/base/index.ts'
+import { classifySqlError, type PostgresEngine } from '../../../platform/engines/index.ts'
+import { warn } from '../../../platform/telemetry/index.ts'
 import { selectJson } from '../../resource/postgres/queries.ts'
 import { IS_DEDICATED, IS_READABLE } from '../../resource/postgres/schemas.ts'
 

@@ -1,5 +1,5 @@
-import { isFenbuError } from '../../../base/index.ts'
-import { engineError, TimeLimitError } from '../../../engines/index.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
+import { engineError, TimeLimitError } from '../../../platform/engines/index.ts'
 import type { LogEngine } from './log-schema.ts'
 
 /**

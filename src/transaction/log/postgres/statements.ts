@@ -1,4 +1,4 @@
-import { POSTGRES_ON_DISK, type TableDefinition } from '../../../engines/index.ts'
+import { POSTGRES_ON_DISK, type TableDefinition } from '../../../platform/engines/index.ts'
 import { isReusableSql, nextEpochSql } from '../epochs.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
 

@@ -1,11 +1,11 @@
+import { isFenbuError, unlessCode } from '../../../platform/base/index.ts'
 import {
   type CoordinatorRecord,
   parseTransactionId,
   type TransactionId,
   transactionId,
-} from '../../../atomic-commit/index.ts'
-import { isFenbuError, unlessCode } from '../../../base/index.ts'
-import type { NodeId } from '../../../consensus/index.ts'
+} from '../../../protocols/atomic-commit/index.ts'
+import type { NodeId } from '../../../protocols/consensus/index.ts'
 import type { CoordinatorLease } from '../decision-log.ts'
 import type { CommitRecord } from '../last-agent.ts'
 import { CAS_FAILED, DECISIONS, encoded, HOLDERS, inBatches, type LogTree } from './log-tree.ts'

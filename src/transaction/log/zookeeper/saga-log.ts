@@ -1,4 +1,4 @@
-import { unlessCode } from '../../../base/index.ts'
+import { unlessCode } from '../../../platform/base/index.ts'
 import type { Decision, Saga, SagaStep } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'

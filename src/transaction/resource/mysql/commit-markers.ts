@@ -1,4 +1,4 @@
-import type { TableDefinition } from '../../../engines/index.ts'
+import type { TableDefinition } from '../../../platform/engines/index.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { checkPrimary } from './primary.ts'
 import { inOwnTransaction, removeBatch } from './tables.ts'

@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../../base/index.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
 import {
   classifySqlError,
   isSqlRefusal,
@@ -6,7 +6,7 @@ import {
   mysqlFindings,
   type TableDefinition,
   whyUnfit,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'

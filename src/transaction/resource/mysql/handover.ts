@@ -1,7 +1,7 @@
 // A prepared branch belongs to its connection until that closes. A named lock shows when another connection may
 // complete it.
 import { createHash } from 'node:crypto'
-import { nodeClock } from '../../../engines/index.ts'
+import { nodeClock } from '../../../platform/engines/index.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { Session } from '../session.ts'
 import { xidOf } from './xid.ts'

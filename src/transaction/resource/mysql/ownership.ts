@@ -1,5 +1,5 @@
-import type { TransactionId } from '../../../atomic-commit/index.ts'
-import { classifySqlError } from '../../../engines/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
+import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import { callerOf } from '../../remote/protocol.ts'
 import type { BranchId } from '../branch-id.ts'
 import { commitMarkerOf } from '../commit-markers.ts'

@@ -1,5 +1,5 @@
-import { classifySqlError, mysqlRows, mysqlStatement } from '../../../engines/index.ts'
-import { mysqlConnectionProxy } from '../../../orm/internal.ts'
+import { classifySqlError, mysqlRows, mysqlStatement } from '../../../platform/engines/index.ts'
+import { mysqlConnectionProxy } from '../../../platform/orm/internal.ts'
 import type { MysqlPool } from '../handle.ts'
 import { BranchGuard } from '../proxy/branch-guard.ts'
 import { RELEASED, type Session } from '../session.ts'

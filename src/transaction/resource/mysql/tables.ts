@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { classifySqlError } from '../../../engines/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
 import { dueSql } from '../../log/work-lease.ts'
 import type { Session } from '../session.ts'
 import {

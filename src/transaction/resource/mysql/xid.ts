@@ -1,5 +1,5 @@
-import { parseTransactionId, type TransactionId } from '../../../atomic-commit/index.ts'
-import { assert } from '../../../base/index.ts'
+import { assert } from '../../../platform/base/index.ts'
+import { parseTransactionId, type TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { PreparedBranch } from '../resource-manager.ts'
 

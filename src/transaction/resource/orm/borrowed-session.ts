@@ -1,11 +1,11 @@
-import type { SqlDialect } from '../../../engines/index.ts'
+import type { SqlDialect } from '../../../platform/engines/index.ts'
 import {
   type BorrowedConnection,
   hasMethods,
   mysqlConnectionOf,
   releasePgClient,
   unsupported,
-} from '../../../orm/internal.ts'
+} from '../../../platform/orm/internal.ts'
 import { inContext, NO_CONTEXT } from '../../run/context.ts'
 import { mysqlSession } from '../mysql/session.ts'
 import { type PoolClient, postgresSession } from '../postgres/session.ts'

@@ -1,13 +1,13 @@
 // Sessions on a connection that Kysely or Prisma keeps to itself, so that fenbu can only send statements on it.
 
-import { splitStatements } from '../../../base/index.ts'
+import { splitStatements } from '../../../platform/base/index.ts'
 import {
   classifySqlError,
   isMysqlNowait,
   mysqlStatement,
   type SqlDialect,
   type SqlErrorKind,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import {
   compiledQuery,
   driverErrorOf,
@@ -16,7 +16,7 @@ import {
   type Query,
   unsupported,
   untilAnswered,
-} from '../../../orm/internal.ts'
+} from '../../../platform/orm/internal.ts'
 import type { KyselyInstance } from '../handle.ts'
 import { mysqlGuard } from '../mysql/session.ts'
 import { COMMIT } from '../mysql/tables.ts'

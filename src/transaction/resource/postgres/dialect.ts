@@ -1,11 +1,11 @@
-import { isFenbuError } from '../../../base/index.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
 import {
   classifySqlError,
   isSqlRefusal,
   POSTGRES_ON_DISK,
   postgresFindings,
   whyUnfit,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'

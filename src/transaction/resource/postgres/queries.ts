@@ -1,4 +1,4 @@
-import { postgresStatement } from '../../../engines/index.ts'
+import { postgresStatement } from '../../../platform/engines/index.ts'
 import type { Session } from '../session.ts'
 import type { Statement } from '../tables.ts'
 

@@ -1,7 +1,7 @@
 // The option `schema`: the schema of fenbu's tables in a PostgreSQL database.
-import { invalidOption } from '../../../base/index.ts'
-import { classifySqlError } from '../../../engines/index.ts'
-import { warn } from '../../../telemetry/index.ts'
+import { invalidOption } from '../../../platform/base/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
+import { warn } from '../../../platform/telemetry/index.ts'
 import { withSession } from '../operations.ts'
 import type { TableDatabase } from '../resource-manager.ts'
 import { TABLES } from '../table-names.ts'

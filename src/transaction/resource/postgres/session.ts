@@ -1,5 +1,5 @@
-import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../engines/index.ts'
-import { AS_TEXT, pgClientProxy } from '../../../orm/internal.ts'
+import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../platform/engines/index.ts'
+import { AS_TEXT, pgClientProxy } from '../../../platform/orm/internal.ts'
 import { BranchGuard } from '../proxy/branch-guard.ts'
 import type { Revocation } from '../proxy/statement-guard.ts'
 import { type OnRows, RELEASED, type Session } from '../session.ts'

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { type Guard, ignoreRelease } from '../../../orm/internal.ts'
+import { type Guard, ignoreRelease } from '../../../platform/orm/internal.ts'
 
 export interface CompiledQuery {
   readonly sql: string

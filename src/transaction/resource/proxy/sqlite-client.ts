@@ -1,4 +1,4 @@
-import { ignoreRelease } from '../../../orm/internal.ts'
+import { ignoreRelease } from '../../../platform/orm/internal.ts'
 import type { Session } from '../session.ts'
 import type { SqliteClient } from '../sqlite/sqlite-file.ts'
 import { BranchGuard } from './branch-guard.ts'

@@ -1,5 +1,5 @@
-import { shownError } from '../../../base/index.ts'
-import { classifySqlError } from '../../../engines/index.ts'
+import { shownError } from '../../../platform/base/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
 import { txError } from '../../errors.ts'
 
 /** Translates the drivers' errors for a full or failing disk, which differ and do not name the file. */

@@ -1,5 +1,5 @@
-import { shownError } from '../../../base/index.ts'
-import { classifySqlError, isSqlRefusal, type SqliteConnection } from '../../../engines/index.ts'
+import { shownError } from '../../../platform/base/index.ts'
+import { classifySqlError, isSqlRefusal, type SqliteConnection } from '../../../platform/engines/index.ts'
 import { txError } from '../../errors.ts'
 import { decodeRedo, type Entry, redoOf } from './redo-record.ts'
 import { remapRedo } from './remap.ts'

@@ -1,4 +1,4 @@
-import { type AsyncClosable, shownError } from '../../../base/index.ts'
+import { type AsyncClosable, shownError } from '../../../platform/base/index.ts'
 import {
   classifySqlError,
   type SqliteConnection,
@@ -6,7 +6,7 @@ import {
   type SqliteResult,
   sqliteObstacles,
   sqliteOf,
-} from '../../../engines/index.ts'
+} from '../../../platform/engines/index.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'

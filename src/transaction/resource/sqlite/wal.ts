@@ -1,6 +1,6 @@
 import { realpathSync, statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
-import { shownError } from '../../../base/index.ts'
+import { shownError } from '../../../platform/base/index.ts'
 import { GroupSync } from '../../core/index.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'
 import { fileFailed } from './disk.ts'

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { Group, Member } from '../../../../src/console/api.ts'
+import type { Group, Member } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, type Column, Facts, Table, View } from '../parts/layout.tsx'
 import { ago, aside, badge, count, detail, NONE, names } from '../parts/text.tsx'

@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact'
-import type { LockEntry, LockRow, Znode } from '../../../../src/console/api.ts'
+import type { LockEntry, LockRow, Znode } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, Facts, List, Pager, Search, View } from '../parts/layout.tsx'
 import { ago, aside, badge, NONE, names, ValueText } from '../parts/text.tsx'

@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact'
-import type { Problem, Source } from '../../../../src/console/api.ts'
+import type { Problem, Source } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
 import { badge, Notice, names, prose } from '../parts/text.tsx'

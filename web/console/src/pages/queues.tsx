@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact'
-import type { QueueOrder, QueueRow } from '../../../../src/console/api.ts'
+import type { QueueOrder, QueueRow } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Facts, List, View } from '../parts/layout.tsx'
 import { Plot } from '../parts/plot.tsx'

@@ -1,5 +1,10 @@
 import type { VNode } from 'preact'
-import type { OutboxEvent, Resolution, RetryRequest, TransactionRow } from '../../../../src/console/api.ts'
+import type {
+  OutboxEvent,
+  Resolution,
+  RetryRequest,
+  TransactionRow,
+} from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Action, dialogButton } from '../parts/action.tsx'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'

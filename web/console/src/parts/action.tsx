@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { ActionEvent, ActionName, Actions, Failure } from '../../../../src/console/api.ts'
+import type { ActionEvent, ActionName, Actions, Failure } from '../../../../src/tools/console/api.ts'
 import { commandOf, runAction } from '../client.ts'
 import { state, update } from '../state.ts'
 import { number } from '../words/format.ts'

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
-import type { Page } from '../../../../src/console/api.ts'
+import type { Page } from '../../../../src/tools/console/api.ts'
 import type { EventOf } from '../client.ts'
 import { currentPlace, type ListPrefix, listQuery, navigate, urlOf, urlWith } from '../route.ts'
 import { clock, number } from '../words/format.ts'

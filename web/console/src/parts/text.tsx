@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact'
-import type { Failure, Value, ViewName } from '../../../../src/console/api.ts'
+import type { Failure, Value, ViewName } from '../../../../src/tools/console/api.ts'
 import { UNREACHABLE } from '../client.ts'
 import { urlOf } from '../route.ts'
 import { state } from '../state.ts'

@@ -1,0 +1,73 @@
+import { connect, type MqClient, type MqClientOptions } from '../../mq/client/index.ts'
+import { reasonOf } from '../host/index.ts'
+import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
+import { engineError } from './errors.ts'
+
+/** Default timeout of a request, in ms. */
+const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
+
+/** An AMQP 0-9-1 broker: RabbitMQ or fenbu. Each engine has its own connections. */
+export interface BrokerEngine extends Engine {
+  /** Closing it closes the engine. */
+  readonly client: MqClient
+}
+
+/** Throws `OPTION_…` and `HOST_…`. */
+export function openBroker(url: string, options: MqClientOptions = {}): BrokerEngine {
+  return new AmqpBroker(connect(url, options))
+}
+
+class AmqpBroker implements BrokerEngine {
+  readonly name = 'amqp'
+  readonly client: MqClient
+
+  constructor(client: MqClient) {
+    this.client = client
+  }
+
+  get url(): string {
+    return this.client.status.url
+  }
+
+  async ready({ timeoutMs = ENGINE_TIMEOUT_MS_DEFAULT, signal }: EngineCallOptions = {}): Promise<void> {
+    try {
+      await this.client.ready({ timeoutMs, ...(signal && { signal }) })
+    } catch (cause) {
+      signal?.throwIfAborted()
+      throw engineError(
+        'ENGINE_UNREACHABLE',
+        `${this.url} is unreachable or refused the connection: ${reasonOf(cause)}`,
+        {
+          cause,
+        },
+      )
+    }
+  }
+
+  async version(options?: EngineCallOptions): Promise<string> {
+    await this.ready(options)
+    return this.client.status.broker ?? ''
+  }
+
+  async health(options: EngineCallOptions = {}): Promise<EngineHealth> {
+    const { state, problem } = this.client.status
+    if (state === 'blocked') return { state: 'degraded', roundTripMs: undefined, problem }
+    const { timeoutMs = ENGINE_TIMEOUT_MS_DEFAULT, signal } = options
+    try {
+      const channel = await this.client.channel({}, { timeoutMs, ...(signal && { signal }) })
+      const startMs = performance.now()
+      await channel.close()
+      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
+    } catch (error) {
+      return { state: 'down', roundTripMs: undefined, problem: String(error) }
+    }
+  }
+
+  close(): Promise<void> {
+    return this.client.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

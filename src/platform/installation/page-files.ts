@@ -1,0 +1,28 @@
+import { existsSync } from 'node:fs'
+
+const PAGE = /^\/web\/lab\/page\/[\w-]+\.(?:html|js|css|svg)$/
+/** The compiled simulator, with the protocol cores that it runs. Only a clone of the repository has these files. */
+const SIMULATOR = /^\/build(?:\/[\w-]+)+\.js$/
+/** The only module that the page imports. */
+const ENTRY = '/build/sim/models/lab/index.js'
+
+/**
+ * Locates the file for a URL path of the lab; undefined for any path outside the page and the simulator. URL paths
+ * mirror the repository's, so that imports resolve alike in the browser and in tools. The published package has the
+ * modules as one bundle.
+ */
+export function labFile(path: string): URL | undefined {
+  if (path === '/') return inPackage('/web/lab/page/index.html')
+  if (path === ENTRY && !existsSync(inPackage(ENTRY))) return inPackage('/dist/bundles/lab.js')
+  return PAGE.test(path) || SIMULATOR.test(path) ? inPackage(path) : undefined
+}
+
+/** Locates the file for a URL path of the console; undefined for any path that is no view and no file of its page. */
+export function consoleFile(path: string): URL | undefined {
+  const name = /^\/[a-z]*$/.test(path) ? 'index.html' : /^\/([\w-]+\.(?:js|css|svg))$/.exec(path)?.[1]
+  return name === undefined ? undefined : inPackage(`/web/console/dist/${name}`)
+}
+
+function inPackage(path: string): URL {
+  return new URL(`../../..${path}`, import.meta.url)
+}

@@ -1,0 +1,362 @@
+// Export and import of RabbitMQ's definitions.json.
+import { isFenbuError } from '../../platform/base/index.ts'
+import { type FieldTable, isSameValue } from '../../protocols/amqp/index.ts'
+import {
+  type AccountChange,
+  type Changed,
+  type ExchangeDeclaration,
+  exchangeTypeOf,
+  Queue,
+  type QueueDeclaration,
+  type StoredUser,
+  settingOf,
+  VirtualHost,
+} from '../broker/core/index.ts'
+import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
+import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
+import {
+  checkNewQueue,
+  importedExchange,
+  importedPermissions,
+  importedQueue,
+  withHashingAlgorithm,
+} from './definition-entries.ts'
+import { readUser } from './entries.ts'
+import {
+  choice,
+  type Fields,
+  invalid,
+  isUnsupported,
+  nameIn,
+  shortText,
+  table,
+  toExactJson,
+  toJson,
+  unsupported,
+} from './json.ts'
+import {
+  bindingDefinition,
+  bindingsOf,
+  exchangeDefinition,
+  exchangesOf,
+  queueDefinition,
+  queuesOf,
+} from './records.ts'
+import { RABBITMQ_VERSION } from './status-routes.ts'
+
+/** Sections that have no effect in this broker. */
+const UNSUPPORTED = ['policies', 'operator_policies', 'parameters', 'topic_permissions']
+/** Number of warnings of one import that also go to the server's log. */
+const LOGGED_WARNINGS_MAX = 20
+
+export const DEFINITION_ROUTES: readonly Route[] = ['definitions', 'definitions/:vhost'].flatMap(
+  (path): Route[] => [
+    [`GET ${path}`, exportDefinitions, 'administrator'],
+    [`POST ${path}`, importDefinitions, 'administrator'],
+  ],
+)
+
+/** Leaves out password hashes, and exclusive and server-named queues. The export of one virtual host does not name it. */
+function exportDefinitions(call: Call): ManagementResponse {
+  const hosts = call.hosts()
+  const isWhole = call.path.vhost === undefined
+  const isExported = (one: object): boolean =>
+    !(one instanceof Queue && (one.isExclusive || one.name.startsWith('amq.')))
+  const scoped = (entry: Fields): Fields => (isWhole ? entry : { ...entry, vhost: undefined })
+  const body = toExactJson({
+    rabbit_version: RABBITMQ_VERSION,
+    rabbitmq_version: RABBITMQ_VERSION,
+    product_name: 'fenbu',
+    product_version: call.broker.version,
+    ...(isWhole && {
+      users: call.broker.users.names().map((name) => ({ name, tags: call.broker.users.tags(name) })),
+      vhosts: hosts.map(({ name }) => ({ name })),
+      permissions: permissionRecords(call),
+      topic_permissions: [],
+      global_parameters: [],
+    }),
+    parameters: [],
+    policies: [],
+    queues: queuesOf(hosts).filter(isExported).map(queueDefinition).map(scoped),
+    exchanges: exchangesOf(hosts)
+      .filter(({ exchange }) => !VirtualHost.isPredeclared(exchange.name))
+      .map(exchangeDefinition)
+      .map(scoped),
+    bindings: bindingsOf(hosts)
+      .filter(({ source, destination }) => source !== '' && isExported(destination))
+      .map(bindingDefinition)
+      .map(scoped),
+  })
+  return { status: 200, body }
+}
+
+/** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
+export async function importDefinitions(call: Call): Promise<ManagementResponse> {
+  const plan = await call.change((track) => {
+    const checked = new ImportPlan(call)
+    for (const change of checked.accounts) call.broker.changes.changeAccount(change, track())
+    return checked
+  })
+  await call.change((track) => plan.declare(track))
+  await call.change((track) => plan.bind(track))
+  const { warnings } = plan
+  // A server that imports at its start logs the warnings itself, and it need not be the leader.
+  const logged = call instanceof ServerCall ? [] : warnings.slice(0, LOGGED_WARNINGS_MAX)
+  for (const warning of logged) call.server.warn(`Import of definitions: ${warning}`)
+  return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
+}
+
+interface PlannedBinding {
+  readonly source: string
+  readonly destination: string
+  readonly isToQueue: boolean
+  readonly routingKey: string
+  readonly args: FieldTable
+}
+
+/** The new objects of one virtual host. */
+interface HostPlan {
+  /** The present state, or that of a new virtual host. */
+  readonly host: VirtualHost
+  readonly exchanges: Map<string, ExchangeDeclaration>
+  readonly queues: Map<string, QueueDeclaration>
+  readonly bindings: PlannedBinding[]
+}
+
+/**
+ * The checked entries of one import. The constructor throws for the first invalid one, with its section, index and name. It
+ * skips, with a warning, an entry that RabbitMQ accepts and this broker cannot hold, and the entries that depend on it.
+ */
+class ImportPlan {
+  readonly accounts: AccountChange[] = []
+  readonly warnings: string[] = []
+  readonly #call: Call
+  readonly #hosts = new Map<string, HostPlan>()
+  readonly #users = new Set<string>()
+  /** The `keyOf` each skipped entry. */
+  readonly #skipped = new Set<string>()
+
+  constructor(call: Call) {
+    this.#call = call
+    const document = call.fields()
+    const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
+      this.#each(section, document[section] ?? [], read)
+    for (const host of call.hosts()) this.#addHost(host)
+    if (call.path.vhost === undefined) {
+      each('vhosts', (entry, label) => this.#host(entry, label))
+      each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
+      each('permissions', (entry, label) => this.#permissions(entry, label))
+    }
+    each('exchanges', (entry, label) => this.#exchange(entry, label))
+    each('queues', (entry, label) => this.#queue(entry, label))
+    each('bindings', (entry) => this.#binding(entry))
+    for (const section of UNSUPPORTED) {
+      const labels: string[] = []
+      each(section, (_entry, label) => labels.push(label))
+      const effect = section === 'topic_permissions' ? ', so their users can use every routing key' : ''
+      if (labels.length > 0)
+        this.warnings.push(`${section} are not supported, and were ignored${effect}: ${labels.join(', ')}`)
+    }
+  }
+
+  /** Clients may have changed the topology since the check, so this and `bind` look each name up again. */
+  declare(track: () => Changed): void {
+    const { changes } = this.#call.broker
+    for (const [name, { exchanges, queues }] of this.#hosts) {
+      if (exchanges.size + queues.size === 0) continue
+      const host = stillThere(this.#call.broker.state.hosts, name)
+      for (const one of exchanges.values())
+        if (!host.exchanges.has(one.name)) changes.declareExchange(host, one, track())
+      for (const one of queues.values())
+        if (!host.queues.has(one.name)) changes.declareQueue(host, one, undefined, track())
+    }
+  }
+
+  bind(track: () => Changed): void {
+    const { changes, state } = this.#call.broker
+    for (const [name, { bindings }] of this.#hosts)
+      for (const { source, destination, isToQueue, routingKey, args } of bindings) {
+        const host = stillThere(state.hosts, name)
+        const from = stillThere(host.exchanges, source)
+        const to = isToQueue ? stillThere(host.queues, destination) : stillThere(host.exchanges, destination)
+        from.kind.checkBinding?.(args, routingKey)
+        if (!host.findBinding(from, to, routingKey, args))
+          changes.bind(host, from, to, routingKey, args, track())
+      }
+  }
+
+  #each(section: string, entries: unknown, read: (entry: Fields, label: string) => unknown): void {
+    if (!Array.isArray(entries)) throw invalid(`'${section}' must be a list`)
+    for (const [index, entry] of entries.entries()) {
+      const name: unknown = entry?.name ?? entry?.user ?? entry?.destination
+      const label = `${section}[${index}]${typeof name === 'string' ? ` ${toJson(name.slice(0, 255))}` : ''}`
+      try {
+        if (typeof entry !== 'object' || entry === null || Array.isArray(entry))
+          throw unsupported('it is not a JSON object')
+        read({ ...entry, ...this.#call.path }, label)
+      } catch (error) {
+        if (!isFenbuError(error)) throw error
+        if (!isUnsupported(error)) throw invalid(`${label}: ${error.message}. Nothing was imported`)
+        this.warnings.push(`${label} was ignored: ${error.message}`)
+        this.#skipped.add(keyOf(section, this.#call.path.vhost ?? entry?.vhost, name))
+      }
+    }
+  }
+
+  /** Returns the error for an entry that refers to an object which neither exists nor will be created. */
+  #missing(kind: string, host: string | undefined, name: string): Error {
+    if (this.#skipped.has(keyOf(`${kind}s`, host, name)))
+      return unsupported(`its ${kind} '${name}' was ignored`)
+    // RabbitMQ has objects that it does not export, such as the exchange `amq.rabbitmq.trace`.
+    if (host !== undefined && name.startsWith('amq.'))
+      return unsupported(`this broker has no ${kind} '${name}'`)
+    return invalid(`${kind} '${name}' does not exist and is not in '${kind}s'`)
+  }
+
+  #addHost(host: VirtualHost): void {
+    this.#hosts.set(host.name, { host, exchanges: new Map(), queues: new Map(), bindings: [] })
+  }
+
+  #hostOf(entry: Fields): HostPlan {
+    const name = nameIn(entry, 'vhost')
+    const plan = this.#hosts.get(name)
+    if (plan === undefined) throw this.#missing('vhost', undefined, name)
+    return plan
+  }
+
+  #checkObjectLimit({ host, exchanges, queues, bindings }: HostPlan): void {
+    const { maxObjects } = this.#call.broker.options
+    if (host.size + exchanges.size + queues.size + bindings.length > maxObjects)
+      throw invalid(
+        `vhost '${host.name}' would exceed ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,
+      )
+  }
+
+  #host(entry: Fields, label: string): void {
+    const host = nameIn(entry, 'name')
+    const queueType =
+      entry['default_queue_type'] ?? (entry['metadata'] as Fields | null)?.['default_queue_type']
+    if (queueType === 'quorum' || queueType === 'stream')
+      this.warnings.push(
+        `${label}: the default queue type ${queueType} was ignored; declare queues with x-queue-type`,
+      )
+    if (this.#hosts.has(host)) this.accounts.push({ type: 'put-host', host })
+    else {
+      this.accounts.push(...hostChanges(this.#call, host))
+      this.#addHost(new VirtualHost(host))
+    }
+  }
+
+  #user(entry: Fields, label: string): void {
+    const { broker } = this.#call
+    // RabbitMQ exports an empty hash for a user without a password. An import must not lock an existing user out.
+    const hasPassword = [entry['password'], entry['password_hash']].some((value) => (value ?? '') !== '')
+    const user = this.#readUser(hasPassword ? entry : { name: entry['name'], tags: entry['tags'] }, label)
+    this.#users.add(user.name)
+    if (broker.users.isConfigured(user.name)) {
+      this.warnings.push(`${label} was ignored: the server's configuration sets this user`)
+      return
+    }
+    this.accounts.push(...userChanges(this.#call, user))
+    if (hasPassword) return
+    const result = broker.users.has(user.name) ? 'keeps its present one' : 'cannot log in until it gets one'
+    this.warnings.push(`${label} has no password or password_hash, and ${result}`)
+  }
+
+  /** A hash that cannot be used still replaces the present password, which the definitions no longer allow. */
+  #readUser(entry: Fields, label: string): StoredUser {
+    const { server } = this.#call
+    try {
+      return readUser(server, entry)
+    } catch (error) {
+      if (!isUnsupported(error)) throw error
+      const user = readUser(server, { name: entry['name'], tags: entry['tags'], password_hash: '' })
+      this.warnings.push(
+        `${label} cannot log in until it gets a new password, because ${(error as Error).message}`,
+      )
+      return user
+    }
+  }
+
+  #permissions(entry: Fields, label: string): void {
+    const { users } = this.#call.broker
+    const user = nameIn(entry, 'user')
+    const host = this.#hostOf(entry).host.name
+    const permissions = importedPermissions(entry, (problem) => this.warnings.push(`${label} ${problem}`))
+    if (!users.has(user) && !this.#users.has(user)) throw this.#missing('user', undefined, user)
+    if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
+      this.warnings.push(`${label} was ignored: the server's configuration sets these permissions`)
+    else this.accounts.push({ type: 'put-permissions', user, host, permissions })
+  }
+
+  #exchange(entry: Fields, label: string): void {
+    const plan = this.#hostOf(entry)
+    const name = shortText(entry, 'name')
+    if (VirtualHost.isPredeclared(name)) return
+    if (name.startsWith('amq.')) throw unsupported("the prefix 'amq.' is reserved")
+    const exchange = importedExchange(entry)
+    const present = plan.host.exchanges.get(exchange.name) ?? plan.exchanges.get(exchange.name)
+    if (present === undefined) plan.exchanges.set(exchange.name, exchange)
+    else if (present.type !== exchange.type || differs(present, exchange)) this.#kept(label)
+    this.#checkObjectLimit(plan)
+  }
+
+  #queue(entry: Fields, label: string): void {
+    const plan = this.#hostOf(entry)
+    const queue = importedQueue(entry)
+    const present = plan.host.queues.get(queue.name) ?? plan.queues.get(queue.name)
+    if (present === undefined) {
+      checkNewQueue(queue)
+      plan.queues.set(queue.name, queue)
+    } else if (differs(present, queue)) this.#kept(label)
+    this.#checkObjectLimit(plan)
+  }
+
+  #binding(entry: Fields): void {
+    const plan = this.#hostOf(entry)
+    const { host } = plan
+    if (entry['source'] === '') throw unsupported('the default exchange takes no bindings')
+    const source = nameIn(entry, 'source')
+    const destination = nameIn(entry, 'destination')
+    const isToQueue = choice(entry, 'destination_type', ['queue', 'exchange']) === 'queue'
+    const [routingKey, args] = [shortText(entry, 'routing_key', ''), table(entry, 'arguments')]
+    const from = host.exchanges.get(source) ?? plan.exchanges.get(source)
+    if (from === undefined) throw this.#missing('exchange', host.name, source)
+    const [kind, places] = isToQueue
+      ? ['queue', [host.queues, plan.queues]]
+      : ['exchange', [host.exchanges, plan.exchanges]]
+    if (!places.some((objects) => objects.has(destination))) throw this.#missing(kind, host.name, destination)
+    exchangeTypeOf(from.type, from.args).checkBinding?.(args, routingKey)
+
+    // An existing binding must not count twice towards the limit, or the same definitions would fail at the next start.
+    const presentFrom = host.exchanges.get(source)
+    const presentTo = isToQueue ? host.queues.get(destination) : host.exchanges.get(destination)
+    if (presentFrom && presentTo && host.findBinding(presentFrom, presentTo, routingKey, args)) return
+    plan.bindings.push({ source, destination, isToQueue, routingKey, args })
+    this.#checkObjectLimit(plan)
+  }
+
+  #kept(label: string): void {
+    this.warnings.push(`${label} exists with other properties, which were kept`)
+  }
+}
+
+function keyOf(section: string, host: unknown, name: unknown): string {
+  const isInHost = section === 'queues' || section === 'exchanges'
+  return toJson([section, isInHost ? host : null, name])
+}
+
+function differs(
+  a: QueueDeclaration | ExchangeDeclaration,
+  b: QueueDeclaration | ExchangeDeclaration,
+): boolean {
+  const [first, second] = [a, b].map(({ args }) => new Map([['x-queue-type', 'classic'], ...args]))
+  return a.isDurable !== b.isDurable || a.isAutoDelete !== b.isAutoDelete || !isSameValue(first, second)
+}
+
+function stillThere<Value>(objects: ReadonlyMap<string, Value>, name: string): Value {
+  const value = objects.get(name)
+  if (value === undefined)
+    throw invalid(`'${name}' was deleted during the import, which is incomplete; import again`)
+  return value
+}

@@ -1,0 +1,575 @@
+import { assert, type FenbuError } from '../../../../platform/base/index.ts'
+import { ByteReader } from '../../../../platform/bytes/index.ts'
+import {
+  coordinationError,
+  ERROR_CODE,
+  syncReply,
+  ZXID_ZERO,
+  type Zxid,
+} from '../../../../protocols/zookeeper/index.ts'
+import type { Identities, Session } from '../../../../protocols/zookeeper/internal.ts'
+import { operationByCode } from '../../../../protocols/zookeeper/internal.ts'
+import * as operations from '../../../../protocols/zookeeper/operations/index.ts'
+import { Authentication, identifyBytes } from './authentication.ts'
+import type { ClientLink } from './client-link.ts'
+import { ConnectionWatches } from './connection-watches.ts'
+import type { Coordinator } from './coordinator.ts'
+import { Handshake } from './handshake.ts'
+import { type PendingReply, type PendingRequest, PendingRequests } from './pending-requests.ts'
+import type { Proposing } from './proposer.ts'
+import { setsQuota } from './quota-requests.ts'
+import { Replies } from './replies.ts'
+import type { Refusal } from './server-statistics.ts'
+import type { SessionOwner } from './session-owner.ts'
+
+const NOTHING = new Uint8Array(0)
+/** The writes that are still accepted when the tree is full, because they cannot grow it. */
+const SHRINKING: ReadonlySet<number> = new Set([operations.deleteNode.code, operations.check.code])
+const TREE_FULL: PendingReply = { zxid: undefined, error: ERROR_CODE.QUOTA_EXCEEDED, body: NOTHING }
+const NO_QUOTAS: PendingReply = { zxid: undefined, error: ERROR_CODE.UNIMPLEMENTED, body: NOTHING }
+const SASL_CODE = 102
+/** The body of a SASL reply with a null token. */
+const NO_SASL_TOKEN = new Uint8Array(4).fill(0xff)
+const FRAME_LENGTH_BYTES = 4
+const HEADER_BYTES = 8
+/** Memory of a pending request in addition to its bytes. */
+const PENDING_OVERHEAD_BYTES = 128
+/** Unsent bytes above which the connection is flushed before the next reply, to detect backpressure. */
+const FLUSH_BYTES = 64 * 1024
+/** Time slice for answering queued requests before yielding to other connections. */
+const ANSWERING_MS_MAX = 10
+/**
+ * A read must not reflect a later write of its own connection. So reads that precede a proposed write are answered
+ * regardless of the time slice and of backpressure, and a write behind more than this many reads is not proposed yet.
+ */
+const READS_AHEAD_MAX = 32
+/** The zxid in the reply to an unknown operation. */
+const ZXID_NONE: Zxid = { epoch: -1, counter: -1 }
+
+/**
+ * The server side of one client connection. After the `Handshake` it answers requests strictly in order. A read is
+ * answered at once unless an earlier request of this connection is pending.
+ */
+export class ClientConnection implements Proposing, SessionOwner {
+  readonly #connection: ClientLink
+  readonly #coordinator: Coordinator
+  readonly #replies: Replies
+  readonly #handshake: Handshake
+  readonly #authentication: Authentication
+  readonly #pending = new PendingRequests()
+  readonly #reader = new ByteReader(NOTHING)
+  /** Set once the connection has a session. */
+  #watches: ConnectionWatches | undefined
+  /** `joining`: the session was proposed. `ending`: no request is accepted, but pending ones are still answered. */
+  #state: 'new' | 'joining' | 'open' | 'ending' | 'closed' = 'new'
+  #session: Session | undefined
+  #generation = 0
+  #lastNumber = 0
+  /** True once the current identities have been proposed to the log. */
+  #isIdentified = false
+  #paused = false
+  #isHeldBack = false
+  /** True while a password is being hashed. The next request is not read, because it may need that identity. */
+  #isVerifying = false
+  /** True if the watches may have missed events, so no further reply may be sent. */
+  #isDismissed = false
+  /** Numbers of unanswered syncs, of unanswered reads, and of those reads that precede a proposed write. */
+  #syncs = 0
+  #reads = 0
+  #urgentReads = 0
+  /** A write that is held back until the earlier requests, which must not reflect it, are answered. */
+  #heldChange: (() => void) | undefined
+  /** True while the connection has yielded to others. */
+  #isAnsweringLater = false
+  /** True once its own close was applied. The connection ends with the session, so no reply can be deferred. */
+  #isCloseApplied = false
+
+  constructor(connection: ClientLink, coordinator: Coordinator) {
+    this.#connection = connection
+    this.#coordinator = coordinator
+    this.#replies = new Replies(connection, coordinator.statistics)
+    coordinator.connectionOpened()
+    this.#handshake = new Handshake(this, connection, coordinator, this.#replies)
+    this.#authentication = new Authentication(connection.remoteHost, coordinator)
+  }
+
+  get session(): Session | undefined {
+    return this.#session
+  }
+
+  get generation(): number {
+    return this.#generation
+  }
+
+  get identities(): Identities {
+    return this.#authentication.identities
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed'
+  }
+
+  describe(): string {
+    const { remoteAddress, statistics } = this.#connection
+    return ` /${remoteAddress}[1](queued=${this.#pending.count},recved=${statistics.framesReceived})\n`
+  }
+
+  // Input.
+
+  frame(bytes: Uint8Array, start: number, end: number): void {
+    this.#coordinator.statistics.received++
+    assert(this.#state !== 'joining', 'a connection is not read while its session is proposed')
+    if (this.#state === 'open') {
+      if (
+        this.#handshake.isReadOnly ||
+        this.#connection.statistics.lastReceivedMs <= this.#coordinator.servesUntilMs
+      )
+        this.#request(bytes, start, end)
+      else this.#end()
+    } else if (this.#state === 'new') this.#hello(bytes, start, end)
+  }
+
+  batchEnd(): void {
+    if (this.#session && this.#state === 'open' && !this.#handshake.isReadOnly)
+      this.#coordinator.touch(this.#session)
+  }
+
+  drain(): void {
+    this.#endWhenAnswered()
+  }
+
+  closed({ code, message }: FenbuError): void {
+    this.#state = 'closed'
+    // The transport reports its own reasons with other codes.
+    if (code.startsWith('COORDINATION_'))
+      this.#coordinator.connectionRefused(this.#connection.remoteAddress, message)
+    const { ended } = this.#coordinator.statistics
+    ended.set(code, (ended.get(code) ?? 0) + 1)
+    const { count, bytes } = this.#pending
+    this.#pending.clear()
+    this.#coordinator.connectionClosed(this)
+    this.#coordinator.outstanding.remove(count, bytes)
+  }
+
+  /** Resumes answering when the backpressure has ended. */
+  writable(): void {
+    this.#answerWaiting()
+  }
+
+  holdBack(isHeld: boolean): void {
+    this.#isHeldBack = isHeld
+    if (isHeld) this.#pause()
+    else this.resumeReading()
+  }
+
+  resumeReading(): void {
+    if (!this.#paused || this.#isHeldBack || this.#isVerifying || this.#heldChange !== undefined) return
+    this.#paused = false
+    this.#connection.resume()
+  }
+
+  get nextNumber(): number {
+    return this.#lastNumber + 1
+  }
+
+  awaits(number: number): boolean {
+    const waiting = this.#pending.find(number)
+    return waiting !== undefined && waiting.reply === undefined
+  }
+
+  /** Fails the writes from number `from` on, which had no effect. Their numbers are reused. */
+  proposalRefused(from: number): void {
+    if (this.#state === 'closed') return
+    this.#lastNumber = from - 1
+    this.#isIdentified = false
+    this.#pending.refuse(from, { zxid: undefined, error: ERROR_CODE.SYSTEM_ERROR, body: NOTHING })
+    this.#answerWaiting()
+  }
+
+  proposalFailed(reason: string): void {
+    this.#connection.destroy(
+      coordinationError('COORDINATION_SYSTEM_ERROR', `the log did not accept a request: ${reason}`),
+    )
+  }
+
+  // The session.
+
+  get isJoining(): boolean {
+    return this.#state === 'joining'
+  }
+
+  #hello(bytes: Uint8Array, start: number, end: number): void {
+    this.#state = 'joining'
+    if (this.#authentication.isAdmitted) this.#connection.authenticated?.()
+    this.#handshake.begin(bytes, start, end)
+    if (this.isJoining) this.#pause()
+  }
+
+  /** Attaches the session to this connection and completes the handshake. */
+  attach(session: Session): void {
+    if (this.#state !== 'joining') return
+    this.#session = session
+    this.#watches = new ConnectionWatches(session, this, this.#coordinator, this.#replies)
+    this.#generation = session.generation
+    this.#state = 'open'
+    this.#handshake.grant(session)
+    this.resumeReading()
+  }
+
+  denySession(): void {
+    if (this.isJoining) this.#handshake.deny()
+  }
+
+  // Requests.
+
+  #request(bytes: Uint8Array, start: number, end: number): void {
+    this.#coordinator.events.deliverTo(this)
+    const reader = this.#reader
+    reader.reset(bytes, start + FRAME_LENGTH_BYTES, end)
+    const xid = reader.int32()
+    const code = reader.int32()
+    const kind = operationByCode(code)?.kind ?? 'unknown'
+    const bodyAt = start + FRAME_LENGTH_BYTES + HEADER_BYTES
+    if (kind === 'auth') this.#authenticate(xid, reader)
+    else if (code === SASL_CODE) this.#declineSasl(xid)
+    else if (!this.#authentication.isAdmitted && kind !== 'close')
+      this.#refuse(xid, ZXID_ZERO, ERROR_CODE.SASL_REQUIRED, 'unauthenticated')
+    else if (this.#handshake.isReadOnly && isAwaited(kind)) this.#refuseToChange(xid, kind)
+    else if ((kind === 'write' || kind === 'close') && !this.#mayChange)
+      this.#changeLater(xid, code, kind, copyOf(bytes, bodyAt, end))
+    else if (kind === 'write') this.#write(xid, code, bytes.subarray(bodyAt, end))
+    else if (kind === 'close') this.#close(xid, code)
+    else if (kind === 'sync') this.#sync(xid, code, copyOf(bytes, bodyAt, end))
+    else if (this.#pending.count > 0) this.#wait(xid, code, kind, 0, copyOf(bytes, bodyAt, end))
+    else this.#answerNow(xid, code, kind, reader)
+  }
+
+  /** Answered ahead of pending requests, as in ZooKeeper, because the identity must apply to the next request. */
+  #authenticate(xid: number, request: ByteReader): void {
+    const { scheme, credentials } = operations.auth.request.read(request)
+    const result = this.#authentication.prove(scheme, credentials, this.#connection.remoteAddress)
+    if (typeof result === 'boolean') {
+      this.#authenticated(xid, result)
+      return
+    }
+    this.#isVerifying = true
+    this.#pause()
+    void result.then((isAccepted) => {
+      this.#isVerifying = false
+      if (this.#state !== 'open') return
+      this.#authenticated(xid, isAccepted)
+      if (isAccepted) this.#settle()
+    })
+  }
+
+  #authenticated(xid: number, isAccepted: boolean): void {
+    if (!isAccepted) {
+      this.#refuse(xid, ZXID_ZERO, ERROR_CODE.AUTH_FAILED, 'credentials')
+      return
+    }
+    this.#connection.authenticated?.()
+    this.#isIdentified = false
+    this.#replies.reply(xid, ZXID_ZERO, ERROR_CODE.OK)
+  }
+
+  /**
+   * Replies as a ZooKeeper without SASL does. The Java client reads a token whatever the header says, and reports
+   * `AuthFailed` for a null one.
+   */
+  #declineSasl(xid: number): void {
+    this.#coordinator.statistics.refuse('sasl')
+    this.#coordinator.loginRefused(this.#connection.remoteAddress, 'SASL is not supported')
+    this.#replies.reply(xid, ZXID_ZERO, ERROR_CODE.OK, NO_SASL_TOKEN)
+    if (!this.#authentication.isAdmitted) this.#end()
+  }
+
+  #write(xid: number, code: number, request: Uint8Array): void {
+    const { proposer } = this.#coordinator
+    const bytes = request.length + (this.#isIdentified ? 0 : identifyBytes(this.identities))
+    if (!proposer.takes(bytes)) {
+      this.#tooLarge(request.length)
+      return
+    }
+    if (this.#coordinator.isTreeFull && !SHRINKING.has(code)) {
+      this.#wait(xid, code, 'write', 0, NOTHING).reply = TREE_FULL
+      this.#answerWaiting()
+      return
+    }
+    if (setsQuota(code, request)) {
+      this.#coordinator.statistics.refuse('quota')
+      this.#wait(xid, code, 'write', 0, NOTHING).reply = NO_QUOTAS
+      this.#answerWaiting()
+      return
+    }
+    const batch = proposer.batch(this, bytes)
+    // Flushing a full batch may have closed this connection or reset its numbers.
+    if (this.isClosed) return
+    if (!this.#isIdentified) batch.identify(this.#session!, this.#generation, this.identities)
+    this.#isIdentified = true
+    const number = ++this.#lastNumber
+    batch.operation(this.#session!, this.#generation, number, code, request)
+    this.#wait(xid, code, 'write', number, NOTHING, request.length)
+    this.#expediteReads()
+  }
+
+  /** Rejects a write on a read-only connection. A session that is closed here lives on until it expires. */
+  #refuseToChange(xid: number, kind: PendingRequest['kind']): void {
+    const { zxid } = this.#coordinator.machine
+    this.#replies.reply(xid, zxid, kind === 'close' ? ERROR_CODE.OK : ERROR_CODE.NOT_READ_ONLY)
+    if (kind === 'close') this.#end()
+  }
+
+  #tooLarge(bytes: number): void {
+    const what = `${this.#connection.remoteAddress} sent a write of ${bytes} bytes, which exceeds the size of a log entry`
+    this.#connection.destroy(coordinationError('COORDINATION_PACKET_TOO_LARGE', what))
+  }
+
+  #close(xid: number, code: number): void {
+    const waiting = this.#wait(xid, code, 'close', 0, NOTHING)
+    this.#state = 'ending'
+    this.#expediteReads()
+    this.#coordinator.closeQueue.enqueue(this.#session!, () => {
+      if (this.isClosed) return
+      const batch = this.#coordinator.proposer.batch(this)
+      if (this.isClosed) return
+      waiting.number = ++this.#lastNumber
+      batch.close(this.#session!, this.#generation, waiting.number)
+    })
+  }
+
+  #sync(xid: number, code: number, request: Uint8Array): void {
+    const waiting = this.#wait(xid, code, 'sync', 0, request)
+    this.#syncs++
+    this.#coordinator.proposer.barrier((failure) => {
+      this.#syncs--
+      if (failure !== undefined) this.proposalFailed(failure)
+      else {
+        waiting.reply = { zxid: undefined, error: ERROR_CODE.OK, body: syncReply(request) }
+        this.#answerWaiting()
+        this.#changeNow()
+      }
+    })
+  }
+
+  #expediteReads(): void {
+    this.#urgentReads = this.#reads
+    if (this.#reads > 0) this.#answerWaiting()
+  }
+
+  #changeLater(xid: number, code: number, kind: 'write' | 'close', request: Uint8Array): void {
+    this.#heldChange = () => (kind === 'write' ? this.#write(xid, code, request) : this.#close(xid, code))
+    this.#pause()
+  }
+
+  get #mayChange(): boolean {
+    return this.#syncs === 0 && this.#reads <= READS_AHEAD_MAX
+  }
+
+  readonly #changeNow = (): void => {
+    if (!this.#mayChange) return
+    const change = this.#heldChange
+    this.#heldChange = undefined
+    if (change === undefined || this.#state !== 'open') return
+    change()
+    this.#settle()
+  }
+
+  #wait(
+    xid: number,
+    code: number,
+    kind: PendingRequest['kind'],
+    number: number,
+    request: Uint8Array,
+    length: number = request.length,
+  ): PendingRequest {
+    const { outstanding, options } = this.#coordinator
+    const receivedMs = this.#connection.statistics.lastReceivedMs
+    const bytes = length + PENDING_OVERHEAD_BYTES
+    const waiting: PendingRequest = { xid, code, kind, number, request, receivedMs, bytes, reply: undefined }
+    this.#pending.push(waiting)
+    if (!isAwaited(kind)) this.#reads++
+    outstanding.add(bytes)
+    const full =
+      this.#pending.count >= options.maxConnectionOutstanding ||
+      this.#pending.bytes >= options.maxConnectionOutstandingBytes
+    if (outstanding.stalls(this, this.#pending) || full) this.#pause()
+    return waiting
+  }
+
+  // Replies.
+
+  /** A write or close was applied, or failed. */
+  replied(number: number, zxid: Zxid, error: number, body: Uint8Array): void {
+    this.#coordinator.events.deliverTo(this)
+    const first = this.#pending.first
+    if (first?.number === number && this.#mayAnswer()) {
+      this.#pending.shift()
+      this.#answer(first, zxid, error, body)
+      this.#answerWaiting()
+      return
+    }
+    const waiting = this.#pending.find(number)
+    if (waiting) waiting.reply = { zxid, error, body: new Uint8Array(body) }
+    if (waiting?.kind !== 'close') return
+    this.#isCloseApplied = true
+    this.#answerWaiting()
+  }
+
+  /** Answers pending requests in order, as far as possible. */
+  #answerWaiting(): void {
+    this.#coordinator.events.deliverTo(this)
+    let endMs: number | undefined
+    for (let next = this.#pending.first; next !== undefined; next = this.#pending.first) {
+      const reply = next.reply
+      if (reply === undefined && isAwaited(next.kind)) break
+      if (!this.#mayAnswer()) break
+      this.#pending.shift()
+      if (reply !== undefined)
+        this.#answer(next, reply.zxid ?? this.#coordinator.machine.zxid, reply.error, reply.body)
+      else {
+        endMs ??= this.#coordinator.nowMs() + ANSWERING_MS_MAX
+        this.#answerWaited(next)
+        if (!this.#isAnsweringLater && this.#pending.count > 0 && this.#coordinator.nowMs() >= endMs) {
+          this.#isAnsweringLater = true
+          this.#coordinator.soon(this.#answerLater)
+        }
+      }
+    }
+    this.#settle()
+  }
+
+  readonly #answerLater = (): void => {
+    this.#isAnsweringLater = false
+    if (!this.isClosed) this.#answerWaiting()
+  }
+
+  /** False during backpressure, until `writable`, and while the connection has yielded to others. */
+  #mayAnswer(): boolean {
+    if (this.#connection.unsentBytes > FLUSH_BYTES) this.#connection.flush()
+    if (this.#state === 'closed' || this.#isDismissed) return false
+    if (this.#isCloseApplied) return true
+    return this.#urgentReads > 0 || !(this.#connection.choked || this.#isAnsweringLater)
+  }
+
+  #settle(): void {
+    const { maxConnectionOutstanding, maxConnectionOutstandingBytes } = this.#coordinator.options
+    const { count, bytes } = this.#pending
+    if (count === 0 && this.#state === 'ending') this.#end()
+    else if (
+      this.#paused &&
+      count * 2 <= maxConnectionOutstanding &&
+      bytes * 2 <= maxConnectionOutstandingBytes
+    )
+      if (this.#state === 'open' && !this.#coordinator.outstanding.stalls(this, this.#pending))
+        this.resumeReading()
+  }
+
+  #answerWaited(next: PendingRequest): void {
+    this.#coordinator.outstanding.remove(1, next.bytes)
+    if (this.#urgentReads > 0) this.#urgentReads--
+    if (--this.#reads === READS_AHEAD_MAX && this.#heldChange) this.#coordinator.soon(this.#changeNow)
+    this.#reader.reset(next.request)
+    this.#answerNow(next.xid, next.code, next.kind, this.#reader)
+  }
+
+  #answer(request: PendingRequest, zxid: Zxid, error: number, body: Uint8Array): void {
+    const { outstanding, statistics } = this.#coordinator
+    outstanding.remove(1, request.bytes)
+    statistics.answered(this.#coordinator.nowMs() - request.receivedMs)
+    this.#replies.reply(request.xid, zxid, error, body)
+    if (request.kind === 'close') this.#end()
+  }
+
+  /** Answers a request that does not need the log. `request` is positioned after the header. */
+  #answerNow(xid: number, code: number, kind: PendingRequest['kind'], request: ByteReader): void {
+    const { machine, statistics } = this.#coordinator
+    statistics.answered(0)
+    if (kind === 'read') {
+      const watched = this.#coordinator.watches.count
+      statistics.replied(machine.answer(xid, code, request, this.#watches!, this.#connection.writer))
+      if (this.#coordinator.watches.count > watched) this.#countWatches()
+    } else if (kind === 'watch') this.#setWatches(xid, code, request)
+    else if (kind === 'ping') this.#replies.reply(xid, machine.zxid, ERROR_CODE.OK)
+    else this.#refuse(xid, ZXID_NONE, ERROR_CODE.UNIMPLEMENTED, 'unknown_operation')
+  }
+
+  /** Missed events precede the reply. */
+  #setWatches(xid: number, code: number, request: ByteReader): void {
+    const { machine, scratch } = this.#coordinator
+    scratch.reset()
+    const error = machine.read(code, request, this.#watches!, scratch)
+    this.#replies.reply(xid, machine.zxid, error)
+    this.#countWatches()
+  }
+
+  /** Replies with an error and closes the connection. */
+  #refuse(xid: number, zxid: Zxid, error: number, why: Refusal): void {
+    this.#coordinator.statistics.refuse(why)
+    if (why === 'credentials' || why === 'unauthenticated')
+      this.#coordinator.loginRefused(
+        this.#connection.remoteAddress,
+        why === 'credentials' ? 'invalid credentials' : 'no credentials',
+      )
+    this.#replies.reply(xid, zxid, error)
+    this.#end()
+  }
+
+  // Events.
+
+  /** Sends an encoded event that all its watchers share. */
+  event(frame: Uint8Array): void {
+    this.#replies.event(frame)
+  }
+
+  #countWatches(): void {
+    const { maxWatchBytes } = this.#coordinator.options
+    if (this.#watches!.bytes > maxWatchBytes)
+      this.exceededWatchLimit(`maxWatchBytes is ${maxWatchBytes} (--max-watch-bytes)`)
+    this.#coordinator.boundWatches()
+  }
+
+  /** Closes the connection for exceeding the watch limit that `bound` describes. */
+  exceededWatchLimit(bound: string): void {
+    const what = `${this.#connection.remoteAddress} has watches of ${this.#watches!.bytes} bytes; ${bound}`
+    this.#connection.destroy(coordinationError('COORDINATION_TOO_MANY_WATCHES', what))
+  }
+
+  // Closing.
+
+  /**
+   * Closes the connection because its session ended or moved. Written replies are flushed, and pending requests are
+   * dropped.
+   */
+  dismiss(): void {
+    this.#isDismissed = true
+    this.#end()
+  }
+
+  #endWhenAnswered(): void {
+    if (this.#state === 'closed') return
+    const open = this.#state === 'open'
+    this.#state = 'ending'
+    if (!open || this.#pending.count === 0) this.#end()
+  }
+
+  #end(): void {
+    if (this.#state === 'closed') return
+    this.#state = 'ending'
+    this.#connection.end()
+  }
+
+  #pause(): void {
+    if (this.#paused) return
+    this.#paused = true
+    this.#connection.pause()
+  }
+}
+
+/** True if the reply to this kind of request depends on the log. */
+function isAwaited(kind: PendingRequest['kind']): boolean {
+  return kind === 'write' || kind === 'close' || kind === 'sync'
+}
+
+function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  return new Uint8Array(bytes.subarray(start, end))
+}

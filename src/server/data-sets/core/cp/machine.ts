@@ -1,0 +1,217 @@
+import type {
+  Entry,
+  ReplicatedStateMachine,
+  SnapshotCursor,
+  SnapshotLoader,
+} from '../../../../protocols/consensus/index.ts'
+import {
+  type CpCommand,
+  compareKeys,
+  cpCommandCodec,
+  DATA_KINDS,
+  type DataKind,
+  decodeOperations,
+  type KeyRange,
+  type Page,
+  pageOf,
+  TTL_MS_MAX,
+  type WriteOperation,
+  type WriteResult,
+} from '../../../../protocols/data-sets/index.ts'
+import { readCommands } from '../command-entry.ts'
+import { ChangeHistory } from './history.ts'
+import { cpLoader, cpSnapshot } from './snapshot.ts'
+import { type CpRecord, type CpSet, CpState, recordBytes } from './state.ts'
+
+export interface CpOutput {
+  /** Reports an applied command. `result` is undefined unless it is a write to a CP data set. */
+  applied(ticket: number, result: WriteResult | undefined): void
+  /** Reports that a data set has a new change for its watches. */
+  changed(set: string): void
+  /** Reports a command that this version cannot decode. */
+  ignored(reason: string): void
+}
+
+/** Most keys that one entry removes, so that a mass expiry does not block the event loop. */
+const EXPIRED_PER_ENTRY_MAX = 2_000
+/** The bits of a safe integer that remain beside a 31-bit epoch. */
+const VERSIONS_PER_EPOCH = 2 ** 22
+/** The name of a data set without keys whose version is that of the last restore. No client can use an empty name. */
+const LAST_RESTORE = ''
+
+/**
+ * The state machine of all CP data sets of a server. TTLs run on the replicated time of the log's entries, so every
+ * node expires a key at the same index, whatever its own clock shows.
+ */
+export class CpMachine implements ReplicatedStateMachine<CpOutput> {
+  readonly level = 1
+  #state = new CpState()
+  #history = new ChangeHistory()
+
+  /** The latest version of all data sets. */
+  get version(): number {
+    return this.#state.version
+  }
+
+  /** Approximate memory used by all records. */
+  get bytes(): number {
+    return this.#state.bytes
+  }
+
+  /** Replicated time from the last applied entry to the next expiry. Undefined if no key has a TTL. */
+  get nextExpiryInMs(): number | undefined {
+    const next = this.#state.nextToExpire
+    return next && next.expiresAtMs - this.#state.nowMs
+  }
+
+  kindOf(name: string): DataKind | undefined {
+    return this.#state.sets.get(name)?.kind
+  }
+
+  get(name: string, key: string): Page {
+    const record = this.#state.sets.get(name)?.records.get(key)
+    const records = record === undefined || this.#state.isExpired(record) ? [] : [record]
+    return { records, hasMore: false, version: this.version }
+  }
+
+  list(name: string, range: KeyRange): Page {
+    return pageOf(this.#inRange(name, range), range.limit, this.version)
+  }
+
+  /** The changes after a version. Undefined if some of them are no longer in the history, or were lost in a restore. */
+  changes(name: string, prefix: string, afterVersion: number): Page | undefined {
+    // A data set that the backup lacks may have had keys at any version before the restore, except at version 0.
+    const restoredVersion = this.#state.sets.get(LAST_RESTORE)?.version ?? 0
+    if (afterVersion > 0 && afterVersion < restoredVersion) return undefined
+
+    const set = this.#state.sets.get(name)
+    const version = Math.max(afterVersion, this.version)
+    if (set === undefined || set.version <= afterVersion) return { records: [], hasMore: false, version }
+    if (afterVersion < set.trimmedVersion) return undefined
+    return this.#history.after(set, prefix, afterVersion, version)
+  }
+
+  /** The change of `bytes` that these operations would cause now. */
+  growthOf(name: string, operations: readonly WriteOperation[]): number {
+    let bytes = 0
+    for (const operation of operations) {
+      const [former] = this.get(name, operation.key).records
+      if (operation.type === 'put') bytes += recordBytes(operation)
+      if (operation.type !== 'check' && former) bytes -= recordBytes(former)
+    }
+    return bytes
+  }
+
+  apply(entry: Entry, out: CpOutput): void {
+    const state = this.#state
+    state.nowMs = Math.max(state.nowMs, Math.floor(entry.leaseMs))
+    for (let count = 0; count < EXPIRED_PER_ENTRY_MAX; count++) {
+      const next = state.nextToExpire
+      if (next === undefined || !state.isExpired(next)) break
+      this.#delete(next, ++state.version, out)
+    }
+    readCommands(
+      cpCommandCodec,
+      entry.data,
+      (command) => out.applied(command.ticket, this.#execute(command, out)),
+      (reason) => out.ignored(reason),
+    )
+  }
+
+  /** Starts from a backup. Versions jump past all that the lost servers issued, and every open watch fails. */
+  beginAfterRestore({ epoch }: Entry): void {
+    const state = this.#state
+    state.version = Math.max(state.version, epoch * VERSIONS_PER_EPOCH)
+    if (!state.sets.has(LAST_RESTORE)) state.addSet(LAST_RESTORE, 'cp')
+    for (const set of state.sets.values()) set.version = state.version
+  }
+
+  snapshot(): SnapshotCursor {
+    return cpSnapshot(this.#state)
+  }
+
+  restore(): SnapshotLoader {
+    return cpLoader((state) => {
+      this.#state = state
+      this.#history = new ChangeHistory()
+    })
+  }
+
+  digest(): number {
+    return this.#state.digest
+  }
+
+  *#inRange(name: string, { prefix, after }: KeyRange): Generator<CpRecord> {
+    const from = compareKeys(after, prefix) > 0 ? after : prefix
+    for (const record of this.#state.sets.get(name)?.records.from(from) ?? []) {
+      if (!record.key.startsWith(prefix)) return
+      if (record.key !== after && !this.#state.isExpired(record)) yield record
+    }
+  }
+
+  #execute(command: CpCommand, out: CpOutput): WriteResult | undefined {
+    if (command.type === 'clock') return undefined
+    const state = this.#state
+    const known = state.sets.get(command.set)
+    if (command.type === 'declare') {
+      const kind = DATA_KINDS[command.kind]
+      if (kind === undefined) out.ignored(`there is no kind ${command.kind}`)
+      else if (known === undefined) state.addSet(command.set, kind)
+      return undefined
+    }
+    const operations = operationsOf(command.operations, out)
+    if (operations === undefined || (known !== undefined && known.kind !== 'cp')) return undefined
+    return this.#write(known ?? state.addSet(command.set, 'cp'), operations, out)
+  }
+
+  #write(set: CpSet, operations: readonly WriteOperation[], out: CpOutput): WriteResult {
+    const state = this.#state
+    for (const [at, { key, ifVersion }] of operations.entries()) {
+      const version = this.#unexpired(set, key, out)?.version ?? 0
+      if (ifVersion !== undefined && ifVersion !== version) return { failed: at, version, changed: 0 }
+    }
+    const version = state.version + 1
+    let changed = 0
+    for (const { type, key, value, ttlMs } of operations) {
+      const deleted = type === 'delete' ? set.records.get(key) : undefined
+      if (deleted) this.#delete(deleted, version, out)
+      else if (type === 'put') {
+        const expiresAtMs = ttlMs === 0 ? 0 : state.nowMs + Math.min(ttlMs, TTL_MS_MAX)
+        const record = { set, key, value, version, expiresAtMs }
+        state.put(record)
+        this.#record(record, out)
+      } else continue
+      changed++
+    }
+    if (changed > 0) state.version = version
+    return { failed: undefined, version: state.version, changed }
+  }
+
+  /** Removes the key first if it has expired and its turn has not come yet. */
+  #unexpired(set: CpSet, key: string, out: CpOutput): CpRecord | undefined {
+    const record = set.records.get(key)
+    if (record === undefined || !this.#state.isExpired(record)) return record
+    this.#delete(record, ++this.#state.version, out)
+    return undefined
+  }
+
+  #delete(record: CpRecord, version: number, out: CpOutput): void {
+    this.#state.delete(record)
+    this.#record({ set: record.set, key: record.key, value: '', version, expiresAtMs: 0 }, out)
+  }
+
+  #record(change: CpRecord, out: CpOutput): void {
+    change.set.version = change.version
+    this.#history.add(change)
+    out.changed(change.set.name)
+  }
+}
+
+function operationsOf(bytes: Uint8Array, out: CpOutput): WriteOperation[] | undefined {
+  try {
+    return decodeOperations(bytes)
+  } catch (error) {
+    out.ignored(error instanceof Error ? error.message : String(error))
+    return undefined
+  }
+}

@@ -1,0 +1,135 @@
+import { Command } from 'commander'
+import { normalizeUrl } from '../../../platform/base/index.ts'
+import type { Diagnosis, Finding } from '../../../platform/engines/index.ts'
+import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../database-tls.ts'
+import { cliError } from '../errors.ts'
+import { readJsonFile } from '../json-file.ts'
+import { print, printJson } from '../output.ts'
+import { duration } from '../quantities.ts'
+import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+import { POLICIES_UNCHECKED, policyFindings } from './doctor-policies.ts'
+
+interface Flags extends TlsFlags {
+  readonly url?: readonly string[]
+  readonly config?: string
+  readonly management?: string
+  readonly json?: true
+  readonly timeoutMs: number
+}
+
+const HEADS: Readonly<Record<Finding['severity'], string>> = {
+  unfit: 'UNFIT',
+  unsafe: 'UNSAFE',
+  advice: 'advice',
+}
+
+const AMQP = /^\s*amqps?:/i
+
+const EXAMPLES = `
+Examples:
+  fenbu doctor postgres://localhost/orders postgres://localhost/stock
+  fenbu doctor zookeeper://zk1:2181,zk2:2181 amqp://rabbit redis://cache
+  fenbu doctor amqp://rabbit --management http://user:password@rabbit:15672
+  fenbu doctor --config shop.json    check every engine URL in the file, such as {"mq": "amqp://rabbit"}
+
+The exit code is 1 if an engine is unreachable, UNFIT (fenbu cannot work with it) or UNSAFE (it can lose data).`
+
+export function doctorCommand(): Command {
+  const verb = new Command('doctor')
+    .description('Check the configuration of engines, and print each problem with its fix.')
+    .argument(
+      '[urls...]',
+      'engine URLs: PostgreSQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
+    )
+    .option(
+      '--url <url>',
+      'one more engine URL; may be repeated',
+      (url: string, before: readonly string[] = []) => [...before, url],
+    )
+    .option('--config <file>', 'JSON file that contains engine URLs')
+    .option(
+      '--management <url>',
+      "URL of RabbitMQ's management API, to check the policies and queues of the amqp: URLs",
+    )
+    .option('--json', 'print JSON')
+    .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
+  return withTlsFlags(
+    verb,
+    'verifies databases, and zookeeper:, fenbu:, etcd:, consul:, amqps: and rediss: servers',
+  )
+    .addHelpText('after', EXAMPLES)
+    .action(examineAll)
+}
+
+async function examineAll(urls: readonly string[], flags: Flags): Promise<void> {
+  const { isExaminable } = await import('../../../platform/engines/index.ts')
+  const named =
+    flags.config === undefined
+      ? []
+      : textsIn(await readJsonFile('--config', flags.config)).filter(isExaminable)
+  const all = [...new Set([...urls, ...(flags.url ?? []), ...named])]
+  if (all.length === 0)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      'no engine was given; pass a URL such as postgres://localhost/orders',
+    )
+  if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
+    throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
+  const examined = await Promise.all(
+    all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
+  )
+  if (flags.json) printJson(examined)
+  else print(...examined.flatMap(described))
+  const failing = examined.filter(({ findings }) => findings.some(({ severity }) => severity !== 'advice'))
+  if (failing.length > 0)
+    throw cliError(
+      'CLI_ENGINES_UNFIT',
+      `${failing.length} of ${all.length} engines failed the check: ${failing.map(({ url }) => url).join(', ')}`,
+    )
+}
+
+/**
+ * The `--tls-*` flags may be meant for another engine of the same command. A database that fails with them is therefore
+ * examined as its URL says, and the diagnosis reports that.
+ */
+async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
+  const { examine } = await import('../../../platform/engines/index.ts')
+  const tls = readTls(flags)
+  const options = { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }
+  if (tls === undefined || !isDatabaseServer(url) || hasTlsParameters(url)) return examine(url, options)
+  const secure = await examine(withDatabaseTls(url, flags), options)
+  if (secure.version !== undefined) return secure
+  const plain = await examine(url, options)
+  if (plain.version === undefined) return secure
+  const unverified: Finding = {
+    severity: 'advice',
+    what: `it was checked without the --tls-… flags, because it fails with them: ${secure.findings[0]!.what}`,
+    todo: 'if it should use TLS, correct the flags or the server; TLS parameters in its URL are never dropped',
+  }
+  return { ...plain, findings: [...plain.findings, unverified] }
+}
+
+/** AMQP does not reveal policies, and a fenbu broker has none. */
+async function withPolicies(url: string, diagnosis: Diagnosis, flags: Flags): Promise<Diagnosis> {
+  if (!AMQP.test(url) || !diagnosis.version?.startsWith('RabbitMQ')) return diagnosis
+  const { parseMqUrl } = await import('../../../mq/client/internal.ts')
+  const more =
+    flags.management === undefined
+      ? [POLICIES_UNCHECKED]
+      : await policyFindings(flags.management, parseMqUrl(normalizeUrl(url)).virtualHost, flags)
+  return { ...diagnosis, findings: [...diagnosis.findings, ...more] }
+}
+
+function described({ url, accessProblem, version = 'no answer', findings }: Diagnosis): readonly string[] {
+  const lines = findings.flatMap(({ severity, what, todo }) => [
+    `  ${HEADS[severity].padEnd(7)} ${what}`,
+    `  ${'fix'.padEnd(7)} ${todo}`,
+  ])
+  return [`${url}  ${accessProblem ?? version}${findings.length === 0 ? ': ok' : ''}`, ...lines]
+}
+
+/** Collects all strings of a JSON value, at any depth. */
+function textsIn(value: unknown): readonly string[] {
+  if (typeof value === 'string') return [value]
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : []
+}

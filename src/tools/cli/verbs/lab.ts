@@ -1,0 +1,60 @@
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { extname } from 'node:path'
+import { Command } from 'commander'
+import { labFile } from '../../../platform/installation/index.ts'
+import { wholeNumber } from '../numbers.ts'
+import { print } from '../output.ts'
+
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html',
+  '.js': 'text/javascript',
+  '.css': 'text/css',
+  '.svg': 'image/svg+xml',
+}
+const HEADERS = {
+  'cache-control': 'no-cache',
+  'content-security-policy': "default-src 'self'; frame-ancestors 'none'",
+  'x-content-type-options': 'nosniff',
+}
+
+const EXAMPLES = `
+Examples:
+  fenbu lab             serve the lab on http://127.0.0.1:4100 until Ctrl-C
+  fenbu lab --port 0    pick a free port and print it
+
+The protocols run in the browser. The command only serves files, and only to this machine.`
+
+export function labCommand(): Command {
+  return new Command('lab')
+    .description('Serve the lab: step through Raft, ZAB, Paxos, 2PC and 3PC in a browser, and inject faults.')
+    .option('--port <port>', 'port on 127.0.0.1; 0 picks a free port', wholeNumber(0, 65_535), 4100)
+    .addHelpText('after', EXAMPLES)
+    .action(serveLab)
+}
+
+async function serveLab({ port }: { readonly port: number }): Promise<void> {
+  const { HttpListener, formatAddress } = await import('../../../platform/host/index.ts')
+  const listener = await HttpListener.open({ host: '127.0.0.1', port }, (request, response) => {
+    void respond(request, response)
+  })
+  const stopped = Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')])
+  const url = `http://${formatAddress(listener.address)}`
+  print(`The lab is open: ${url}`, `Guided scenarios: ${url}/#gallery`)
+  await stopped
+  await listener.close({ drainTimeoutMs: 0 })
+}
+
+async function respond({ method, url = '' }: IncomingMessage, response: ServerResponse): Promise<void> {
+  if (method !== 'GET' && method !== 'HEAD') {
+    response.writeHead(405, { ...HEADERS, allow: 'GET, HEAD' }).end()
+    return
+  }
+  const file = labFile(url.split('?')[0]!)
+  const content = file && (await readFile(file).catch(() => undefined))
+  if (file && content) {
+    const type = `${TYPES[extname(file.pathname)]}; charset=utf-8`
+    response.writeHead(200, { ...HEADERS, 'content-type': type }).end(content)
+  } else response.writeHead(404, HEADERS).end()
+}

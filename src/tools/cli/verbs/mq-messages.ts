@@ -1,0 +1,134 @@
+import { Command } from 'commander'
+import { connect, type MqClient } from '../../../mq/index.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
+import { mqError } from '../../../protocols/amqp/index.ts'
+import { getMessages, partitionsOf } from '../../inspect/queues/index.ts'
+import { cliError } from '../errors.ts'
+import { wholeNumber } from '../numbers.ts'
+import { print, printData, printMessage } from '../output.ts'
+import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+
+const PERSISTENT = 2
+
+export interface MessageFlags extends TlsFlags {
+  readonly url: string
+  readonly timeoutMs: number
+}
+
+/** `fenbu mq publish`, `get` and `purge`. */
+export function mqMessageCommands(): readonly Command[] {
+  return [
+    messageCommand('publish')
+      .description('Publish a persistent text message and wait for the publisher confirm.')
+      .argument('<key>', 'queue name, or routing key if --exchange is given')
+      .argument('<body>', 'message body')
+      .option('--exchange <name>', 'exchange to publish to', '')
+      .action(publish),
+    messageCommand('get')
+      .description(
+        'Print the next messages of a queue, one per line, and put them back. Near the delivery limit of a quorum queue they move to its tail.',
+      )
+      .argument('<queue>')
+      .option('--count <n>', 'maximum number of messages', wholeNumber(1, 10_000), 1)
+      .option('--remove', 'remove the messages from the queue')
+      .action(get),
+    messageCommand('purge')
+      .description('Remove all ready messages from a queue, and print their number.')
+      .argument('<queue>')
+      .action(purge),
+  ]
+}
+
+export function messageCommand(name: string, timeoutMs: number = 5_000): Command {
+  const verb = new Command(name)
+    .option('--url <url>', 'broker URL: amqp://user:password@host/vhost or fenbu://host', 'fenbu://localhost')
+    .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), timeoutMs)
+  return withTlsFlags(verb, 'verifies the broker and enables TLS')
+}
+
+async function publish(
+  routingKey: string,
+  body: string,
+  { exchange, ...flags }: MessageFlags & { readonly exchange: string },
+): Promise<void> {
+  await withClient(flags, async (client) => {
+    await new Promise<void>((resolve, reject) => {
+      let isReturned = false
+      const confirmed = (_tag: number, _multiple: boolean, isAck: boolean): void => {
+        const to = `${exchange === '' ? 'queue' : `exchange ${exchange}, key`} ${routingKey}`
+        if (isReturned) reject(mqError('MQ_NO_ROUTE', `${to}: the message was not routed to any queue`))
+        else if (isAck) resolve()
+        else reject(mqError('MQ_RESOURCE_ERROR', `${to}: the broker nacked the message`))
+      }
+      const returned = (): void => {
+        isReturned = true
+      }
+      client.channel({ returned, confirmed, closed: reject }).then(async (channel) => {
+        await channel.call('confirm.select')
+        const bytes = new TextEncoder().encode(body)
+        const properties = { contentType: 'text/plain', deliveryMode: PERSISTENT }
+        channel.publish({ exchange, routingKey, mandatory: true }, bytes, properties)
+      }, reject)
+    })
+  })
+}
+
+async function get(
+  queue: string,
+  { count, remove, ...flags }: MessageFlags & { readonly count: number; readonly remove?: true },
+): Promise<void> {
+  await withClient(flags, async (client) => {
+    let shown = 0
+    const show = (body: Uint8Array): void => {
+      shown++
+      printData(`${Buffer.from(body).toString()}\n`)
+    }
+    const { moved, mayBeReordered } = await getMessages(
+      client,
+      queue,
+      { count, remove: remove === true },
+      show,
+    )
+    if (moved > 0)
+      printMessage(`Moved ${moved} message(s) to the tail of the queue to reset their delivery count.`)
+    if (mayBeReordered)
+      printMessage('The messages of a key may be out of order now, also for a later replay.')
+    const partitions = shown > 0 ? [] : await permittedPartitions(client, queue)
+    if (partitions.length > 0)
+      throw cliError(
+        'CLI_ARGUMENT_INVALID',
+        `queue ${JSON.stringify(queue)} is ordered; name one of its partitions, ${JSON.stringify(partitions[0])} to ${JSON.stringify(partitions.at(-1))}`,
+      )
+  })
+}
+
+async function purge(queue: string, flags: MessageFlags): Promise<void> {
+  await withClient(flags, async (client) => {
+    const channel = await client.channel()
+    let { messageCount } = await channel.call('queue.purge', { queue })
+    for (const partition of await permittedPartitions(client, queue))
+      messageCount += (await channel.call('queue.purge', { queue: partition })).messageCount
+    print(`${messageCount}`)
+  })
+}
+
+/** A user of a plain queue may have permissions for that one name only. */
+function permittedPartitions(client: MqClient, queue: string): Promise<readonly string[]> {
+  return partitionsOf(client, queue).catch((error: unknown) => {
+    if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) return []
+    throw error
+  })
+}
+
+export async function withClient(
+  flags: MessageFlags,
+  run: (client: MqClient) => Promise<void>,
+): Promise<void> {
+  const tls = readTls(flags)
+  const client = connect(flags.url, { sendTimeoutMs: flags.timeoutMs, ...(tls && { tls }) })
+  try {
+    await run(client)
+  } finally {
+    await client.close()
+  }
+}

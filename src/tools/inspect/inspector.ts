@@ -1,0 +1,376 @@
+import { openRuleStore, type Rule, type RuleStore, ruleStore } from '../../governance/index.ts'
+import { selects } from '../../governance/internal.ts'
+import { parseMqUrl } from '../../mq/client/internal.ts'
+import type { MqClient } from '../../mq/index.ts'
+import { unlessCode } from '../../platform/base/index.ts'
+import type { CoordinationClient } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import { openRegistry, type Registry } from '../../registry/index.ts'
+import { databasesLeftOut, listInDoubt } from '../../transaction/index.ts'
+import { cliError } from './cli-errors.ts'
+import { ClusterMonitor } from './cluster/index.ts'
+import {
+  checkChroot,
+  KeptClients,
+  openBroker,
+  openTargets,
+  openTree,
+  withinTime,
+  withOwn,
+} from './connections.ts'
+import { inspectError } from './errors.ts'
+import { listLocks, openLocks } from './locks.ts'
+import {
+  type BrokerAlarm,
+  listAlarms,
+  listQueues,
+  type ManagementOptions,
+  QueueMonitor,
+  readDeadLetters,
+  replayDeadLetters,
+  type TransferPlan,
+  type WatchedQueue,
+} from './queues/index.ts'
+import { callMethod, createCaller, describeInstances, instancesOf, ServiceList } from './services/index.ts'
+import { failureOf, type InspectSettings, notConfigured, timeoutFor, tlsFor, urlsOf } from './settings.ts'
+import {
+  describeTransaction,
+  type OutboxState,
+  type OutboxTarget,
+  openOutboxDatabase,
+  parseOutbox,
+  readOutbox,
+  resolveTransaction,
+  retryEvents,
+  transactionRow,
+} from './transactions/index.ts'
+import type * as Types from './types.ts'
+import { shownValue } from './values.ts'
+import { readZnode } from './znodes.ts'
+
+type Signal = AbortSignal | undefined
+
+export interface InDoubtList {
+  /** Oldest first. `ageMs` is at least the time since this inspector first listed the transaction. */
+  readonly rows: readonly (Types.TransactionRow & { readonly ageMs: number })[]
+  readonly databasesLeftOut: readonly string[]
+}
+
+/** Time limit of one outbox in a poll, and of its statements on MySQL, in ms. It is below that of the whole poll. */
+const STATEMENT_MS_MAX = 25_000
+/** Time limit of an action of many requests, as a multiple of the limit of one. A replay has limits of its own. */
+const ACTION_TIMEOUTS = 12
+
+/**
+ * The questions and actions of an operator, on one deployment. A question changes nothing; it resolves with undefined for a
+ * thing that does not exist. Each method rejects with `INSPECT_NOT_CONFIGURED` if its engine has no URL.
+ */
+export class Inspector {
+  readonly settings: InspectSettings
+  readonly queueMonitor: QueueMonitor = new QueueMonitor()
+  readonly #clients = new KeptClients()
+  readonly #services = new ServiceList()
+  readonly #cluster = new ClusterMonitor()
+  /** The time at which each in-doubt transaction was first listed. */
+  #listedMs: ReadonlyMap<string, number> = new Map()
+  /** The host that has answered last. Each server computes rates of its own, so the polls stay with one. */
+
+  constructor(settings: InspectSettings) {
+    this.settings = settings
+  }
+
+  /** Includes the services that a rule names, and those that had a provider within the last hour. */
+  async services(signal?: AbortSignal): Promise<readonly Types.ServiceRow[]> {
+    // The page of a service reports it if the rules cannot be read.
+    const rules = this.#rules(signal).catch(() => undefined)
+    return await this.#withRegistry(signal, async (registry) => {
+      const named = (await rules)?.rules.flatMap(({ service = '*' }) =>
+        service.endsWith('*') ? [] : service,
+      )
+      return await this.#services.read(registry, named ?? [], this.#registryMs)
+    })
+  }
+
+  async service(name: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.ServiceDetail> {
+    const { timeoutMs, isDubbo } = this.settings
+    const instances = await this.#withRegistry(signal, (registry) =>
+      instancesOf(registry, [name], this.#registryMs),
+    )
+    const applies = ({ service = '*' }: Rule): boolean =>
+      selects({ service }, { side: 'consumer', service: name, method: '', group: '' })
+    const [described, rules] = await Promise.all([
+      describeInstances(instances, query, isDubbo ? undefined : { timeoutMs, tls: this.#providerTls }),
+      this.#rules(signal).then(
+        ({ version, rules }) => ({
+          version,
+          items: rules.filter(applies).map((rule) => shownValue(JSON.stringify(rule, null, 2))),
+        }),
+        (error: unknown) => ({ failure: failureOf(error, 'coordination') }),
+      ),
+    ])
+    return { name, ...described, rules }
+  }
+
+  /** The queues of the virtual host of `mq`, or else of `/`. */
+  async queues(signal?: AbortSignal): Promise<readonly WatchedQueue[]> {
+    const [mq] = this.settings.urls.mq ?? []
+    const virtualHost = mq === undefined ? '/' : parseMqUrl(mq).virtualHost
+    // A long list takes longer than other requests, so only the signal limits a poll.
+    const timeoutMs = signal ? Number.POSITIVE_INFINITY : this.settings.timeoutMs
+    const groups = await this.#withManagement(signal, (url, options) =>
+      listQueues(url, virtualHost, { ...options, timeoutMs }),
+    )
+    return this.queueMonitor.record(groups, Date.now())
+  }
+
+  brokerAlarms(signal?: AbortSignal): Promise<readonly BrokerAlarm[]> {
+    return this.#withManagement(signal, listAlarms)
+  }
+
+  transactions(signal?: AbortSignal): Promise<InDoubtList> {
+    return this.#clients.use(
+      'log',
+      () => openTargets(this.settings),
+      async (targets) => {
+        const found = await listInDoubt(targets)
+        const nowMs = Date.now()
+        const listedMs = new Map(found.map(({ gid }) => [gid, this.#listedMs.get(gid) ?? nowMs]))
+        this.#listedMs = listedMs
+        const rows = found.map((each) => ({
+          ...transactionRow(each),
+          ageMs: nowMs - Math.min(each.sinceMs ?? nowMs, listedMs.get(each.gid)!),
+        }))
+        return { rows, databasesLeftOut: await databasesLeftOut(targets) }
+      },
+      signal,
+    )
+  }
+
+  transaction(id: string, signal?: AbortSignal): Promise<Types.TransactionDetail | undefined> {
+    return this.#clients.use(
+      'log',
+      () => openTargets(this.settings),
+      (targets) => describeTransaction(targets, id),
+      signal,
+    )
+  }
+
+  /** The events that have failed or are overdue. Rejects only if no database answers. */
+  async outbox(signal?: AbortSignal): Promise<OutboxState> {
+    const { outboxes, schema } = this.settings
+    const read = (target: OutboxTarget, signal: AbortSignal): Promise<readonly OutboxState[]> =>
+      this.#clients.use(
+        `outbox ${target.name}`,
+        () => openOutboxDatabase(target, schema, STATEMENT_MS_MAX),
+        async (database) => {
+          // A database of transactions need not have an outbox.
+          const events = await unlessCode(
+            database.events(),
+            ...(outboxes.includes(target) ? [] : ['ENGINE_TABLE_MISSING']),
+          )
+          return events ? [await readOutbox(target.name, events)] : []
+        },
+        signal,
+      )
+    const targets = this.#outboxes
+    const answers = await Promise.allSettled(
+      targets.map((target) =>
+        withinTime(nodeTimers, { timeoutMs: STATEMENT_MS_MAX, signal }, (limit) => read(target, limit)),
+      ),
+    )
+    const errors = answers.flatMap((answer, at) =>
+      answer.status === 'rejected' ? { name: targets[at]!.name, error: answer.reason } : [],
+    )
+    if (errors.length === targets.length) throw errors[0]!.error
+    const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+    const message = errors
+      .map(({ name, error }) => {
+        const { message: text } = failureOf(error)
+        return text.startsWith(`${name} `) ? text : `${name}: ${text}`
+      })
+      .join('\n')
+    return {
+      ...(errors[0] && { failure: { ...failureOf(errors[0].error, 'outbox'), message } }),
+      events: found.flatMap(({ events }) => events).sort((a, b) => b.ageMs - a.ageMs),
+      topics: found.flatMap(({ topics }) => topics),
+      waiting: found.reduce((sum, { waiting }) => sum + waiting, 0),
+      withoutFailures: found.flatMap(({ withoutFailures }) => withoutFailures),
+    }
+  }
+
+  /** Rejects unless the broker opens a channel. Its management API may answer although it does not. */
+  probeBroker(signal?: AbortSignal): Promise<void> {
+    const open = async (): Promise<MqClient> => openBroker(this.settings)
+    return this.#clients.use('mq', open, async (client) => (await client.channel()).close(), signal)
+  }
+
+  /** Rejects unless the servers of the znodes answer. */
+  async probeTree(signal?: AbortSignal): Promise<void> {
+    await this.#withTree(signal, (client) => unlessCode(client.exists('/'), 'COORDINATION_NO_AUTH'))
+  }
+
+  locks(signal?: AbortSignal): Promise<readonly Types.LockRow[]> {
+    return this.#clients.use('lock', () => openLocks(this.settings), listLocks, signal)
+  }
+
+  znode(path: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.Znode | undefined> {
+    return this.#withTree(signal, (client) => readZnode(client, path, query))
+  }
+
+  async cluster(): Promise<Types.Cluster> {
+    const { clusterCredentials: credentials = {}, timeoutMs } = this.settings
+    return await this.#cluster.read(urlsOf(this.settings, 'cluster'), { credentials, timeoutMs })
+  }
+
+  call(request: Types.CallRequest, signal: AbortSignal): Promise<Types.CallResult> {
+    const { timeoutMs, isDubbo } = this.settings
+    const options = { timeoutMs, tls: this.#providerTls, dubbo: isDubbo ? {} : undefined }
+    return withOwn(this.#openRegistry(), async (registry) => {
+      // The search for a server of the registry must not use up the call's time.
+      await instancesOf(registry, [request.service], this.#registryMs)
+      return await withOwn(createCaller(registry, options), (caller) =>
+        callMethod(caller, request, timeoutMs, signal),
+      )
+    })
+  }
+
+  async readDeadLetters(queue: string, count: number): Promise<Types.DeadLetters> {
+    const { timeoutMs } = this.settings
+    return await withOwn(
+      openBroker(this.settings),
+      (client) => readDeadLetters(client, queue, count, timeoutMs),
+      this.#actionMs,
+    )
+  }
+
+  async replay(
+    request: Types.ReplayRequest,
+    onProgress: TransferPlan['onProgress'],
+    signal: AbortSignal,
+  ): Promise<Types.ReplayResult> {
+    return await withOwn(openBroker(this.settings), (source) =>
+      withOwn(openBroker(this.settings), (target) =>
+        replayDeadLetters([source, target], request, onProgress, signal),
+      ),
+    )
+  }
+
+  resolve(request: Types.ResolveRequest): Promise<Types.ResolveResult> {
+    return withOwn(
+      openTargets(this.settings),
+      ({ log, databases, schema }) => resolveTransaction({ log, databases, schema }, request),
+      this.#actionMs,
+    )
+  }
+
+  /** Resolves with the number of events that are due now. An unknown id changes nothing, also for the other ids. */
+  async retry({ database, messageIds }: Types.RetryRequest): Promise<number> {
+    return await withOwn(
+      openOutboxDatabase(this.outboxNamed(database), this.settings.schema, this.#actionMs),
+      async (opened) => {
+        const events = await opened.events()
+        const found = await events.list(messageIds ? { messageIds } : { hasFailed: true })
+        const missing = messageIds?.find((id) => !found.some(({ messageId }) => messageId === id))
+        if (missing !== undefined)
+          throw inspectError(
+            'INSPECT_NOT_FOUND',
+            `${database} has no event ${missing}; it may have been published`,
+          )
+        return await retryEvents(events, found)
+      },
+      this.#actionMs,
+    )
+  }
+
+  /** Throws `INSPECT_NOT_FOUND`. */
+  outboxNamed(name: string): OutboxTarget {
+    const target = this.#outboxes.find((each) => each.name === name)
+    if (target === undefined) throw inspectError('INSPECT_NOT_FOUND', `no database has the name ${name}`)
+    return target
+  }
+
+  close(): Promise<void> {
+    return this.#clients.close()
+  }
+
+  get #outboxes(): readonly OutboxTarget[] {
+    const { databases, outboxes } = this.settings
+    const all = [
+      ...Object.entries(databases).map(([name, url]) => parseOutbox('--database', `${name}=${url}`)),
+      ...outboxes,
+    ]
+    if (all.length === 0) throw notConfigured('outbox')
+    return all.filter(({ url }, at) => all.findLastIndex((other) => other.url === url) === at)
+  }
+
+  get #registryMs(): number {
+    return timeoutFor(this.settings, urlsOf(this.settings, 'registry')[0])
+  }
+
+  get #actionMs(): number {
+    return ACTION_TIMEOUTS * this.settings.timeoutMs
+  }
+
+  get #providerTls(): InspectSettings['tls'] {
+    return this.settings.hasTlsProviders ? (this.settings.tls ?? {}) : undefined
+  }
+
+  async #withManagement<Result>(
+    signal: Signal,
+    read: (url: string, options: ManagementOptions) => Promise<Result>,
+  ): Promise<Result> {
+    const [url] = urlsOf(this.settings, 'management')
+    const options = { timeoutMs: this.settings.timeoutMs, signal, ...tlsFor(this.settings, url) }
+    try {
+      return await read(url, options)
+    } catch (error) {
+      const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
+      if (!url.startsWith('fenbu:') || cause?.code !== 'ECONNRESET') throw error
+      const advice =
+        'If the server runs, its main port does not serve the management API, as in earlier releases: start it with --management PORT, and the console with --management http://USER:PASSWORD@HOST:PORT'
+      throw cliError('CLI_MANAGEMENT_FAILED', `${failureOf(error).message}. ${advice}`, { cause })
+    }
+  }
+
+  async #withTree<Result>(
+    signal: Signal,
+    read: (client: CoordinationClient) => Promise<Result>,
+  ): Promise<Result> {
+    const [url] = urlsOf(this.settings, 'coordination')
+    return await this.#clients.use(
+      'tree',
+      () => openTree(this.settings, url),
+      ({ client }) => read(client),
+      signal,
+    )
+  }
+
+  #withRegistry<Result>(signal: Signal, read: (registry: Registry) => Promise<Result>): Promise<Result> {
+    return this.#clients.use('registry', () => this.#openRegistry(), read, signal)
+  }
+
+  /** The cache is off, so that no list is stale. */
+  async #openRegistry(): Promise<Registry> {
+    const urls = urlsOf(this.settings, 'registry')
+    // One of several registries may be down.
+    const tolerated = urls.length > 1 ? ['COORDINATION_REQUEST_TIMEOUT'] : []
+    await Promise.all(urls.map((url) => unlessCode(checkChroot(this.settings, url), ...tolerated)))
+    const open = this.settings.isDubbo
+      ? (await import('../../dubbo/index.ts')).openDubboRegistry
+      : openRegistry
+    return await open(urls.join(), { cacheFolder: false, ...tlsFor(this.settings, urls[0]) })
+  }
+
+  async #rules(signal: Signal): Promise<{ readonly version: number; readonly rules: readonly Rule[] }> {
+    const { rules: url, timeoutMs } = this.settings
+    if (url === undefined) throw notConfigured('coordination')
+    const open = async (): Promise<Pick<RuleStore, 'get'> & { close(): unknown }> => {
+      if (!/^(?:zookeeper|fenbu):/.test(url))
+        return await openRuleStore(url, { timeoutMs, ...tlsFor(this.settings, url) })
+      const engine = await openTree(this.settings, url)
+      return { get: () => ruleStore(engine.client).get(), close: () => engine.close() }
+    }
+    const active = await this.#clients.use('rules', open, (store) => store.get(), signal)
+    return { version: active?.version ?? 0, rules: active?.book.document.rules ?? [] }
+  }
+}

@@ -1,0 +1,102 @@
+import { isFenbuError, shownError, withoutCredentials } from '../../platform/base/index.ts'
+import { accessProblemOf } from '../../platform/engines/index.ts'
+import type { PeerCredentials } from '../../server/cluster/peers/index.ts'
+import { inspectError } from './errors.ts'
+import type { OutboxTarget } from './transactions/index.ts'
+import type { Failure, Source } from './types.ts'
+import { shortText } from './values.ts'
+
+export type Certificates = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>
+
+/** The engines of one deployment, and how to reach them. */
+export interface InspectSettings {
+  /** Only `registry` and `cluster` can have several URLs. Those of `cluster` are `host:port`. */
+  readonly urls: Readonly<Partial<Record<Exclude<Source, 'outbox'>, readonly string[]>>>
+  /** The store of the governance rules. */
+  readonly rules?: string | undefined
+  /** The URLs of the databases of transactions, by name. Their outboxes are listed too. */
+  readonly databases: Readonly<Record<string, string>>
+  /** Further databases with an outbox. */
+  readonly outboxes: readonly OutboxTarget[]
+  readonly schema?: string | undefined
+  /** True to list and call the Dubbo providers of the registry. */
+  readonly isDubbo?: boolean | undefined
+  /** Applies to the schemes that can have TLS, as in `connect()`. A database has its own in its URL. */
+  readonly tls?: Certificates | undefined
+  readonly hasTlsProviders?: boolean | undefined
+  /** `user:password` for ZooKeeper and fenbu servers. */
+  readonly digest?: string | undefined
+  readonly clusterCredentials?: PeerCredentials
+  /** Time limit of each request to an engine or a provider, in ms. */
+  readonly timeoutMs: number
+}
+
+export const SOURCES: readonly Source[] = [
+  'registry',
+  'coordination',
+  'lock',
+  'mq',
+  'management',
+  'log',
+  'outbox',
+  'cluster',
+]
+
+export function flagOf(source: Source): string {
+  return `--${source}`
+}
+
+/** The address of a source without credentials; undefined if it has none. */
+export function addressOf(
+  { urls, databases, outboxes }: InspectSettings,
+  source: Source,
+): string | undefined {
+  const all =
+    source === 'outbox'
+      ? [...Object.values(databases), ...outboxes.map(({ url }) => url)]
+      : (urls[source] ?? [])
+  return all.map(withoutCredentials).join(source === 'outbox' ? '\n' : ',') || undefined
+}
+
+/** The URLs of a source, with `digest` as the login of those that have none. Throws `INSPECT_NOT_CONFIGURED`. */
+export function urlsOf(
+  { urls, digest }: InspectSettings,
+  source: Exclude<Source, 'outbox'>,
+): readonly [string, ...string[]] {
+  const login = digest && `${encodeURIComponent(digest).replace('%3A', ':')}@`
+  const [first, ...others] = (urls[source] ?? []).map((url) =>
+    login && !url.includes('@') ? url.replace(/^(?:zookeeper|fenbu):\/\//, `$&${login}`) : url,
+  )
+  if (first === undefined) throw notConfigured(source)
+  return [first, ...others]
+}
+
+export function notConfigured(source: Source): Error {
+  return inspectError('INSPECT_NOT_CONFIGURED', `this needs the flag ${flagOf(source)}`)
+}
+
+/** The time limit of a request to a registry. On etcd or Consul, a new client may first wait 5 s for each server of a silent minority. */
+export function timeoutFor({ timeoutMs }: InspectSettings, url: string): number {
+  const hosts = /:\/\/(?:[^/?#]*@)?([^/?#]*)/.exec(url)?.[1]?.split(',').length ?? 1
+  return timeoutMs * (1 + Math.floor(hosts / 2))
+}
+
+export function tlsFor({ tls }: InspectSettings, url: string): { readonly tls?: Certificates } {
+  return tls && /^(?:zookeeper|fenbu|etcd|consul|rediss|valkeys|amqps|https):/i.test(url) ? { tls } : {}
+}
+
+/** Describes any thrown value, with the causes that its message does not repeat. */
+export function failureOf(error: unknown, source?: Source): Failure {
+  const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
+  const message = isFenbuError(error) ? error.message : shownError(error)
+  const because = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : ''
+  const problem = accessProblemOf(error)
+  const lead = problem === undefined ? '' : `${problem.what}; ${problem.todo}. `
+  // Transactions and outboxes are also read from each `--database`, so it may be one of those that has failed.
+  const mayBeDatabase = (source === 'log' || source === 'outbox') && code !== 'INSPECT_NOT_CONFIGURED'
+  return {
+    code: typeof code === 'string' ? shortText(code) : 'UNKNOWN',
+    message: shortText(lead + message + because),
+    ...(source && { source, flag: flagOf(source) + (mayBeDatabase ? ' / --database' : '') }),
+  }
+}

@@ -1,0 +1,117 @@
+import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
+import type { SqlDialect } from '../../../platform/engines/index.ts'
+import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
+import { cliError } from '../cli-errors.ts'
+import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
+import { shortText } from '../values.ts'
+import { BUSY_MS, hasTable, openDatabase } from './targets.ts'
+
+export interface OutboxTarget {
+  /** The given name, or else the URL without credentials. */
+  readonly name: string
+  readonly dialect: SqlDialect
+  readonly url: string
+}
+
+export interface OutboxDatabase {
+  /** Looks for the tables. Rejects with `ENGINE_TABLE_MISSING` if the database has no outbox. */
+  events(): Promise<WaitingEvents>
+  close(): unknown
+}
+
+export interface OutboxState extends Pick<OutboxList, 'waiting' | 'withoutFailures' | 'failure'> {
+  /** Oldest first. Of a large backlog, only a part. */
+  readonly events: readonly OutboxEvent[]
+  /** The topics with events that have failed or are overdue. */
+  readonly topics: readonly Omit<Extract<ProblemCause, { code: 'outbox-stuck' }>, 'code'>[]
+}
+
+interface Opened {
+  readonly database: TableDatabase
+  close(): unknown
+}
+
+const DATABASE = /^(?:([\w-]+)=\s*)?((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i
+/** Age from which an event without a recorded failure counts as stuck, in ms: no relay may be running. */
+const OVERDUE_MS = 60_000
+
+/** Parses `URL` or `NAME=URL`, the value of `flag`. Throws `CLI_ARGUMENT_INVALID`. */
+export function parseOutbox(flag: string, target: string): OutboxTarget {
+  const [, name, given] = DATABASE.exec(target.trim()) ?? []
+  // The text is not quoted, because it may hold a password.
+  if (given === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${flag}: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, optionally after NAME=`,
+    )
+  const url = normalizeUrl(given)
+  const dialect = url.startsWith('postgres') ? 'postgres' : url.startsWith('sqlite') ? 'sqlite' : 'mysql'
+  return { name: name ?? withoutCredentials(url), dialect, url }
+}
+
+export async function openOutboxDatabase(
+  { name, dialect, url }: OutboxTarget,
+  schema: string | undefined,
+  statementMs?: number,
+): Promise<OutboxDatabase> {
+  const { WaitingEvents } = await import('../../../transaction/internal.ts')
+  const { database, close } = await (dialect === 'sqlite'
+    ? openFile(name, url)
+    : openPool(name, url, statementMs))
+  return {
+    events: () => WaitingEvents.open(database, dialect, dialect === 'postgres' ? schema : undefined),
+    close,
+  }
+}
+
+/** The events that have failed or are overdue. Its cost on the client does not grow with the backlog. */
+export async function readOutbox(database: string, events: WaitingEvents): Promise<OutboxState> {
+  const topics = await events.count(OVERDUE_MS)
+  const stuck = topics.filter(({ stuck }) => stuck > 0)
+  const listed = (stuck.length === 0 ? [] : await events.listStuck(OVERDUE_MS)).map(
+    ({ messageId, topic, key, ageMs, attempts, dueInMs, isBehind, lastError }): OutboxEvent => ({
+      ...{ database, messageId, topic, ageMs, attempts, dueInMs, isBehind },
+      ...(key !== undefined && { key: shortText(key) }),
+      ...(lastError !== undefined && { error: shortText(lastError) }),
+    }),
+  )
+  return {
+    events: listed,
+    topics: stuck.map(({ topic, stuck: count, ageMs }) => {
+      const error = listed.find((event) => event.topic === topic && event.error !== undefined)?.error
+      return { database, topic, count, ageMs, ...(error !== undefined && { error }) }
+    }),
+    waiting: topics.reduce((sum, { events }) => sum + events, 0),
+    withoutFailures: events.hasFailures ? [] : [database],
+  }
+}
+
+/** Ends the backoff of the events. Returns the number of those that wait for no earlier event of their key. */
+export async function retryEvents(events: WaitingEvents, selected: readonly WaitingEvent[]): Promise<number> {
+  await events.retry(selected.filter(({ dueInMs }) => dueInMs > 0))
+  return selected.filter(({ isBehind }) => !isBehind).length
+}
+
+async function openPool(name: string, url: string, statementMs: number | undefined): Promise<Opened> {
+  const { databaseOf } = await import('../../../transaction/internal.ts')
+  const { handle, close } = await openDatabase(url, statementMs)
+  return { database: databaseOf(name, handle), close }
+}
+
+/** A file of the transaction manager needs `openSqlite`, which respects a prepared branch. That would add a table to an ORM's file. */
+async function openFile(name: string, url: string): Promise<Opened> {
+  if (await hasTable(url, 'fenbu_prepared')) return await openPool(name, url, undefined)
+  const { sqliteOf } = await import('../../../platform/engines/index.ts')
+  const { TABLE_SQL } = await import('../../../transaction/internal.ts')
+  const connection = (await sqliteOf(url)).connect()
+  connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
+  const session = {
+    handle: connection,
+    query: async <Row>(text: string, values: readonly unknown[] = []) =>
+      connection.query<Row>(text, values).rows,
+    lend: () => connection,
+    release() {},
+  }
+  const dialect = { tables: TABLE_SQL.sqlite, isRefusal: () => false }
+  return { database: { name, dialect, open: async () => session }, close: () => connection.close() }
+}

@@ -1,0 +1,128 @@
+// The decision log and the databases that an operator names.
+import { existsSync } from 'node:fs'
+import { normalizeUrl } from '../../../platform/base/index.ts'
+import type { CoordinationClient } from '../../../platform/engines/index.ts'
+import type { DatabaseHandle } from '../../../transaction/index.ts'
+import { cliError } from '../cli-errors.ts'
+
+export interface Targets {
+  readonly log: string | CoordinationClient
+  readonly databases: Readonly<Record<string, DatabaseHandle>>
+  readonly schema: string | undefined
+}
+
+/** The part of `--database` that is safe to quote. In an invalid URL, the password could be anywhere after it. */
+const BEFORE_CREDENTIALS = /^[\w-]*(=\w+:)?/
+
+/** Longest wait for the lock of an SQLite file, in ms. */
+export const BUSY_MS = 10_000
+
+/** The URLs of `NAME=URL` texts, by name. Throws `CLI_ARGUMENT_INVALID`. */
+export function parseDatabases(texts: readonly string[]): Readonly<Record<string, string>> {
+  const urls: Record<string, string> = {}
+  for (const each of texts) {
+    const [, name, url] =
+      /^([\w-]+)=\s*((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i.exec(each.trim()) ?? []
+    if (name === undefined || url === undefined || Object.hasOwn(urls, name))
+      throw cliError(
+        'CLI_ARGUMENT_INVALID',
+        `--database ${BEFORE_CREDENTIALS.exec(each)![0]}…: expected NAME=postgres://HOST/DATABASE, NAME=mysql://HOST/DATABASE or NAME=sqlite:FILE, with each name used once`,
+      )
+    urls[name] = normalizeUrl(url)
+  }
+  return urls
+}
+
+export async function openDatabases(
+  urls: Readonly<Record<string, string>>,
+): Promise<Pick<Targets, 'databases'> & { close(): Promise<void> }> {
+  const databases: Record<string, DatabaseHandle> = {}
+  const closing: (() => Promise<void>)[] = []
+  const close = async (): Promise<void> => void (await Promise.all(closing.map((each) => each())))
+  try {
+    for (const [name, url] of Object.entries(urls)) {
+      const opened = await openDatabase(url)
+      databases[name] = opened.handle
+      closing.push(opened.close)
+    }
+  } catch (error) {
+    await close()
+    throw error
+  }
+  return { databases, close }
+}
+
+export function isReplicatedLog(url: string): boolean {
+  return /^(fenbu|zookeeper):/.test(url)
+}
+
+/** The PostgreSQL driver accepts any string and would connect to its default host. */
+export function checkLogUrl(url: string): void {
+  if (!isReplicatedLog(url) && !/^(postgres|postgresql|sqlite):/.test(url))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      'the decision log: expected postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
+    )
+}
+
+/** No statement outlasts `close` on PostgreSQL. MySQL ends each at `statementMs`, if that is given. */
+export async function openDatabase(
+  url: string,
+  statementMs?: number,
+): Promise<{ readonly handle: DatabaseHandle; close(): Promise<void> }> {
+  const { mysqlSetup, openInterruptiblePostgresPool, openMysqlPool } = await import(
+    '../../../platform/engines/index.ts'
+  )
+  if (url.startsWith('sqlite:')) {
+    await checkFile(url)
+    const { openSqlite } = await import('../../../transaction/index.ts')
+    const file = await openSqlite(url)
+    return { handle: file, close: () => file.close() }
+  }
+  if (url.startsWith('postgres')) {
+    const { pool, close } = await openInterruptiblePostgresPool(url)
+    return { handle: pool, close }
+  }
+  const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
+  return { handle: pool, close: () => pool.end() }
+}
+
+/** Whether an SQLite file has a table. Unlike `openSqlite`, this adds no table and keeps the journal mode. */
+export async function hasTable(url: string, table: string): Promise<boolean> {
+  await checkFile(url)
+  const { sqliteOf } = await import('../../../platform/engines/index.ts')
+  const connection = (await sqliteOf(url)).connect()
+  try {
+    connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
+    return connection.query('select 1 from sqlite_schema where name = $1', [table]).rows.length > 0
+  } finally {
+    connection.close()
+  }
+}
+
+/** Opening a misspelled path would create an empty database, in which nothing seems to be in doubt. */
+async function checkFile(url: string): Promise<void> {
+  const { sqlitePathOf } = await import('../../../platform/engines/index.ts')
+  const path = sqlitePathOf(url)
+  if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)
+}
+
+/**
+ * Rejects an application database that was given as the log, since it would show no decisions. An empty file is
+ * accepted: it replaces a lost log.
+ */
+export async function checkLogFile(url: string): Promise<void> {
+  if (!url.startsWith('sqlite:')) return
+  await checkFile(url)
+  const { openSqlite } = await import('../../../transaction/index.ts')
+  const file = await openSqlite(url)
+  const { rows } = await file
+    .query<{ name: string }>(`select name from sqlite_master where type = 'table'`)
+    .finally(() => file.close())
+  const other = rows.find(({ name }) => !/^(fenbu|sqlite)_/.test(name))
+  if (other && !rows.some(({ name }) => name === 'fenbu_coordinator'))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${file.path} is not a decision log (it has the table ${other.name} and no decisions); use the file that is passed to connect() as log`,
+    )
+}

@@ -1,4 +1,0 @@
-import { startEmbedded } from './embedded-engine.ts'
-import { describeTraps } from './traps.ts'
-
-describeTraps('fenbu', () => startEmbedded({ server: { fourLetterWords: ['*'] } }))

@@ -1,0 +1,51 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { ERROR_CODE, operations } from '../../../src/protocols/zookeeper/index.ts'
+import { UNPROVED_LOGINS_MAX } from '../../../src/server/coordination/core/serving/authentication.ts'
+import { startEmbedded } from '../../coordination/embedded-engine.ts'
+import { ManualTime } from '../../coordination/manual-time.ts'
+import { RawClient } from './raw-client.ts'
+
+it('an address gets only so many sessions without a password, until those have expired', async () => {
+  const time = new ManualTime()
+  const engine = await startEmbedded({
+    time,
+    server: { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] },
+  })
+  onTestFinished(() => engine.stop())
+  const visit = async (): Promise<void> => (await RawClient.join(engine.port)).client.end()
+  // An authenticated session does not count.
+  const { client } = await RawClient.join(engine.port)
+  const proof = { type: 0, scheme: 'digest', credentials: new TextEncoder().encode('alice:secret') }
+  expect(await client.request(-4, operations.auth, proof)).toMatchObject({ error: ERROR_CODE.OK })
+  client.end()
+  for (let i = 0; i < UNPROVED_LOGINS_MAX; i += 100) await Promise.all(Array.from({ length: 100 }, visit))
+  await expect(visit()).rejects.toThrow('closed')
+  await time.advance(40_000)
+  await visit()
+})
+
+it('an authenticated client can try only a limited number of other passwords, over any number of connections', async () => {
+  const time = new ManualTime()
+  const engine = await startEmbedded({
+    time,
+    server: { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] },
+  })
+  onTestFinished(() => engine.stop())
+  const admitted = async () => {
+    const { client } = await RawClient.join(engine.port)
+    onTestFinished(() => client.end())
+    const show = async (secret: string): Promise<number> => {
+      const proof = { type: 0, scheme: 'digest', credentials: new TextEncoder().encode(secret) }
+      return (await client.request(-4, operations.auth, proof)).error
+    }
+    await show('alice:secret')
+    return show
+  }
+  const [wrong, right] = [await admitted(), await admitted()]
+  for (let tried = 0; tried < UNPROVED_LOGINS_MAX; ) {
+    const show = await admitted()
+    for (let i = 0; i < 25; i++) expect(await show(`bob:${tried++}`)).toBe(ERROR_CODE.OK)
+  }
+  expect(await wrong('bob:more')).toBe(ERROR_CODE.AUTH_FAILED)
+  expect(await right('alice:secret')).toBe(ERROR_CODE.AUTH_FAILED)
+})

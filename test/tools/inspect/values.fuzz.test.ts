@@ -1,0 +1,62 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { hideSecrets, shortText, shownValue } from '../../../src/tools/inspect/values.ts'
+import { firstSeed } from '../../effort.ts'
+
+const SECRET = 'hunter2'
+const RUNS = { seed: firstSeed, numRuns: 300 }
+const FORMS = [
+  (secret) => JSON.stringify({ Authorization: [secret, secret] }),
+  (secret) => `{ token: '${JSON.stringify(secret).slice(1, -1)}' }`,
+  (secret) => `<db><password>${secret}</password><apiKey><![CDATA[<${secret}]]></apiKey></db>`,
+  (secret) => `\nauth:\n  - api-key:   ${secret.replaceAll('\n', ' ')}\n`,
+  (secret) => `\ndb.password   = ${secret.replaceAll('\n', ' ')}\n`,
+  (secret) => JSON.stringify({ dbPassword: secret }),
+  (secret) => JSON.stringify({ config: JSON.stringify({ api_key: secret }) }),
+  (secret) => `spring.datasource.password=${encodeURIComponent(secret)}`,
+  (secret) => `amqp://me:${encodeURIComponent(secret)}@rabbit/shop`,
+  (secret) =>
+    encodeURIComponent(`dubbo://10.0.0.1/a?${new URLSearchParams({ token: secret })}&side=provider`),
+]
+
+it('no part of a secret is shown, wherever the cut falls', () => {
+  const secrets = fc.string({
+    unit: fc.constantFrom('"', '\\', ' ', '&', '/', '@', '\n', '键', '你', 'a'),
+    maxLength: 8,
+  })
+  const check = (form, noise, length) => {
+    const text = `${'.'.repeat(length)} ${form(`${SECRET}${noise}${SECRET}`)} ${'.'.repeat(length % 2 ? 0 : 2_000)}`
+    for (const shown of [shortText(text), shownValue(text, 1_000).text, hideSecrets(text)])
+      expect(shown).not.toMatch(/hu|r2/)
+  }
+  fc.assert(
+    fc.property(fc.constantFrom(...FORMS), secrets, fc.integer({ min: 850, max: 1_600 }), check),
+    RUNS,
+  )
+})
+
+it('any bytes are shown within the limit, and whole unless the value says otherwise', () => {
+  const values = fc.oneof(
+    fc.uint8Array({ maxLength: 60 }),
+    fc.string({ unit: 'grapheme' }).map((text) => Buffer.from(text)),
+  )
+  const check = (data) => {
+    const { text, encoding, bytes, isCut, hasHidden } = shownValue(data, 20)
+    expect([bytes, isCut]).toEqual([data.length, data.length > 20])
+    const shown = Buffer.from(text, encoding)
+    if (!hasHidden)
+      expect(shown).toEqual(Buffer.from(isCut ? data.subarray(0, Math.min(20, shown.length)) : data))
+  }
+  fc.assert(fc.property(values, check), RUNS)
+})
+
+it('leaves ordinary text alone, hides secrets in binary data, and says that a text is cut', () => {
+  for (const text of ['Unexpected token: <', 'http://host:8080/a@b', '{"tokens":3,"password":""}'])
+    expect(hideSecrets(text)).toBe(text)
+  expect(shownValue(Buffer.from('\xffpwd=a', 'latin1'))).toMatchObject({
+    text: 'ff7077643d2a2a2a',
+    hasHidden: true,
+  })
+  expect(shownValue('a secret=你 好').text).toBe('a secret=*** 好')
+  expect(shortText('a'.repeat(5_000))).toBe(`${'a'.repeat(1_000)}… (5000 characters)`)
+})
