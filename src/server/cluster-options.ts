@@ -24,6 +24,9 @@ export interface ClusterOptions {
   /**
    * The consensus protocol, the same on all members and at every start. Default `raft`, the only one that can change
    * its members.
+   *
+   * Support for clusters on `zab` and `paxos` is frozen: it keeps working and wrong results are corrected,
+   * but it gets no new cases or options. Prefer `raft`.
    */
   readonly consensus?: ConsensusName
   /** Address at which the other members reach this server. Default: the `host:port` that it listens on. */

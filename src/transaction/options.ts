@@ -34,6 +34,9 @@ export interface TransactionsOptions {
    * Name of the PostgreSQL database that holds the log, to enable the last agent optimisation: its branch is not
    * prepared but commits with the decision, which saves two forced writes. Its role must be able to write to the log.
    * This option is experimental. Default: none.
+   *
+   * This option is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
+   * options.
    */
   readonly lastAgent?: string | undefined
   /** Topics of `fenbu/mq` that `tx.publish` accepts. This process also publishes their events for dead processes. */

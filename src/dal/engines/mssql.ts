@@ -131,6 +131,10 @@ function resultOf({ rows, ...counts }: QueryResult<object>): RawResult {
   return { ...counts, columns, rows: rows.map((row) => Object.values(row) as RawRow) }
 }
 
+/**
+ * Support for SQL Server is frozen: it keeps working and wrong results are corrected, but it gets no new
+ * cases or options.
+ */
 export const mssql: Engine = {
   name: 'mssql',
   compile: compileMssql,

@@ -38,7 +38,13 @@ import {
   wholeNumberOption,
 } from '../../platform/base/index.ts'
 
-/** The fault-tolerance mode, which decides what follows a failed attempt. `broadcast()` is a separate method. */
+/**
+ * The fault-tolerance mode, which decides what follows a failed attempt. `broadcast()` is a separate method.
+ *
+ * Each of the modes `failback`, `failsafe` and `forking` is frozen: it keeps working and wrong results are
+ * corrected, but it gets no new cases or options. Prefer a queue to `failback`, the option `fallback` to
+ * `failsafe`, and `hedge` to `forking`.
+ */
 export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>
 
 const SERVICE_MODES: readonly ServiceMode[] = CALL_MODES.filter((mode) => mode !== 'broadcast')
@@ -56,7 +62,13 @@ export type FallbackAnswer =
 
 /** Governance options for a service or one of its methods. A rule overrides the fields that it sets. */
 export interface PolicyChoices {
-  /** Fault-tolerance mode. Default `failover`. */
+  /**
+   * Fault-tolerance mode. Default `failover`.
+   *
+   * Each of the modes `failback`, `failsafe` and `forking` is frozen: it keeps working and wrong results are
+   * corrected, but it gets no new cases or options. Prefer a queue to `failback`, the option `fallback` to
+   * `failsafe`, and `hedge` to `forking`.
+   */
   readonly mode?: ServiceMode
   /** Number of parallel attempts in the `forking` mode. Default 2; 2 to 10. */
   readonly forks?: number

@@ -9,6 +9,8 @@ export const FAILBACK_WAITING_MAX = 1_000
 /**
  * Failback, for notifications: the caller gets an empty result, and the call is retried in the background if it
  * certainly did not run or is idempotent. Pending retries are lost when the process exits.
+ *
+ * This mode is frozen: it keeps working and wrong results are corrected, but it gets no new cases or options.
  */
 export function failbackStep(failed: FailedAttempt, idempotent: boolean, waiting: number): NextStep {
   const again = failed.attempt <= FAILBACK_RETRIES && (failed.surelyNotRun || idempotent)

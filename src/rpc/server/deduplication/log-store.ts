@@ -55,6 +55,10 @@ const BACKOFF_MS_MAX = 60_000
  * Opens a durable store of idempotency keys in `folder` on a local disk. Only one process can have it open. Rejects
  * with `STORAGE_…` or `FILE_…`, such as `FILE_LOCKED`. Close it after the server that uses it. The last argument is for
  * simulations.
+ *
+ * This store is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
+ * options. Prefer to store the key with the data, in a transaction of `fenbu/transaction`, which also
+ * deduplicates across instances.
  */
 export async function openDedupeLog(
   folder: string,
@@ -96,6 +100,10 @@ async function storeId(stream: LogStream): Promise<string> {
   return id
 }
 
+/**
+ * The store of `openDedupeLog` is frozen: it keeps working and wrong results are corrected, but it gets no
+ * new cases or options.
+ */
 class LogDedupeStore implements DedupeLog {
   readonly id: string
   readonly ttlMs: number

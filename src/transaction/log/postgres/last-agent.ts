@@ -36,7 +36,12 @@ const OUTCOME = `select case
   when exists (select from fenbu_coordinator where name = $2 and epoch = $3::bigint) then 'rolled-back'
   else 'superseded' end as outcome`
 
-/** The last agent of one coordinator lease. */
+/**
+ * The last agent of one coordinator lease.
+ *
+ * The option `lastAgent` is frozen: it keeps working and wrong results are corrected, but it gets no new
+ * cases or options.
+ */
 export class PostgresLastAgent implements LastAgent {
   readonly database: string
   readonly writesToLog = true
