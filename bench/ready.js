@@ -1,6 +1,6 @@
 // How soon a server is there: from the call of startServer, as tests make it, or of the command, until the port is
 // open; against an empty thread and an empty process, which nothing that starts one can beat. What starts is the package
-// as it is published, with the server bundled.
+// as it is published.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -2,6 +2,7 @@
 // that no entry point, command or thread reaches. `postpack` removes them again.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
+import { SAVED_SUFFIX } from './replaced-modules.js'
 
 const root = resolve(process.argv[2] ?? '.')
 const dist = join(root, 'dist')
@@ -28,7 +29,7 @@ for (const path of used)
   }
 
 // One file for each directory, because npm matches every rule of a file against every path below it.
-const rules = new Map([[dist, ['*.tsbuildinfo', '*.map']]])
+const rules = new Map([[dist, ['*.tsbuildinfo', '*.map', `*${SAVED_SUFFIX}`]]])
 for (const path of compiled)
   if (!used.has(path)) rules.set(dirname(path), [...(rules.get(dirname(path)) ?? []), `/${basename(path)}`])
 for (const [directory, lines] of rules) writeFileSync(join(directory, '.npmignore'), `${lines.join('\n')}\n`)

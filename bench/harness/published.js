@@ -7,7 +7,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Below the root, so that what the package needs is found. */
 const PACKAGE = join(ROOT, '.fenbu', 'published')
 
-/** The folder `dist` of the package as it is published, with the server bundled, built afresh. */
+/** The folder `dist` of the package as it is published, bundled afresh. */
 export function publish() {
   rmSync(PACKAGE, { recursive: true, force: true })
   for (const part of ['package.json', 'dist', 'build', 'web/console/dist'])

@@ -97,10 +97,30 @@ describe('the package, installed into an empty project', () => {
     expect(linked.filter((target) => !existsSync(target))).toEqual([])
   })
 
-  it('starts the threads of a server from bundles', () => {
-    const dist = join(project, 'node_modules/fenbu/dist')
-    for (const main of ['platform/host/disk/disk-thread-main.js', 'server/embedded-server-main.js'])
-      rmSync(join(dist, main))
+  // The bundler marks the start of each module with a comment that names it.
+  it('has the code of each module once, so that a process has each class once', () => {
+    const modules = installedFiles(project)
+      .filter((path) => /^dist\/.*\.js$/.test(path) && path !== 'dist/bundles/lab.js')
+      .map((path) => readFileSync(join(project, 'node_modules/fenbu', path), 'utf8'))
+      .flatMap((code) => code.match(/^\/\/ \S+\.js$/gm) ?? [])
+    expect(modules.length).toBeGreaterThan(1_000)
+    expect(modules.length).toBe(new Set(modules).size)
+  })
+
+  it('keeps the names of its exported classes, and of the functions and modules in a stack trace', () => {
+    const program = `
+      const entries = await Promise.all(${JSON.stringify(entryPoints)}.map((name) => import(name)))
+      const renamed = entries.flatMap(Object.values).filter((value) => /^[A-Z].*\\$\\d/.test(value?.name))
+      const { createRpcServer } = await import('fenbu/rpc')
+      const { stack } = await (async () => createRpcServer({ port: -1 }))().catch((error) => error)
+      console.log(JSON.stringify({ renamed: renamed.map(({ name }) => name), stack }))`
+    expect(JSON.parse(run('node', ['--input-type=module', '--eval', program], project))).toEqual({
+      renamed: [],
+      stack: expect.stringMatching(/at createRpcServer \(.*fenbu\/dist\/.*rpc[\w/-]*\.js:\d+/),
+    })
+  })
+
+  it('starts the threads of a server', () => {
     const program = `
       import { startServer } from 'fenbu/testing'
       const server = await startServer()

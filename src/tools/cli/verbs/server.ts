@@ -2,7 +2,6 @@ import { once } from 'node:events'
 import { Command } from 'commander'
 import type { TlsOptions } from '../../../platform/host/index.ts'
 import { nodeUnrefTimers } from '../../../platform/host/internal.ts'
-import { mainModule } from '../../../platform/installation/index.ts'
 import { log } from '../../../platform/telemetry/index.ts'
 import type { CoordinationServerOptions } from '../../../server/coordination/index.ts'
 import type { ClusterOptions, ServerOptions } from '../../../server/index.ts'
@@ -49,9 +48,7 @@ async function serve(
   const startedMs = performance.now()
   const exitSoon = (): void => void nodeUnrefTimers.after(ABORT_START_MS, () => process.exit(EXIT.OK))
   stopping.addEventListener('abort', exitSoon)
-  const { startServer } = (await import(
-    mainModule('server/index').href
-  )) as typeof import('../../../server/index.ts')
+  const { startServer } = await import('../../../server/index.ts')
   const { port, host, data, insecure = false, zookeeper, amqp, management } = flags
   const { maxConnections, maxConnectionsPerAddress: maxConnectionsPerPeer } = flags
   const tls = serverTls(flags)
