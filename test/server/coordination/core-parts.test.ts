@@ -130,7 +130,7 @@ describe('operations', () => {
 
   test('are those of the table in the README, with code, kind and what they may be part of', () => {
     const readme = readFileSync(
-      new URL('../../../src/server/coordination/core/README.md', import.meta.url),
+      new URL('../../../src/protocols/zookeeper/README.md', import.meta.url),
       'utf8',
     )
     const rows = [...readme.matchAll(/^\| (\w+) \| (-?\d+) \| (\w+) \| (\w*)/gm)].map((match) =>
