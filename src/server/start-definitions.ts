@@ -29,7 +29,6 @@ export function definitionsRequest(definitions: object): ManagementRequest {
     if (Array.isArray(value) && !SECTIONS.test(key))
       warnAtStart(`definitions: the unknown list ${JSON.stringify(key)} is ignored`)
 
-  // A leader that does not know `isStartImport` refuses the missing credentials.
   return {
     isStartImport: true,
     method: 'POST',
@@ -46,9 +45,7 @@ export function checkImported({ status, body }: ManagementResponse): void {
   if (status === 200) logWarnings((JSON.parse(body) as { readonly warnings: string[] }).warnings)
   if (status < 300) return
   if (status !== 401) throw invalid((JSON.parse(body) as { readonly reason: string }).reason)
-  throw invalid(
-    "the broker's leader refused them: it runs an older version, or has --require-auth and no users of the broker",
-  )
+  throw invalid("the broker's leader refused them: it has --require-auth and no users of the broker")
 }
 
 function logWarnings(warnings: readonly string[]): void {

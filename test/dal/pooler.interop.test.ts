@@ -101,7 +101,7 @@ describe('behind PgBouncer', () => {
     expect(await waiter).toEqual({ results: [] })
   })
 
-  it('the migration lock and the session lock of release cb9c403 exclude each other', async () => {
+  it('the migration lock and the session lock of release 0.2.0 exclude each other', async () => {
     const { url, admin } = await database()
     await admin.connection().execute(async (released) => {
       await sql`select pg_advisory_lock(${RELEASED_KEY})`.execute(released)

@@ -357,7 +357,7 @@ function nextSeq(entries: readonly Entry[]): number {
   return Math.max(Date.now(), (entries.at(-1)?.seq ?? 0) + 1)
 }
 
-/** Release cb9c403 reads both versions: it ignores the fields that it does not know. */
+/** An entry without the fields of version 2 has version 1, which is stored without a marker. */
 function entryOf(change: Change): string {
   const version = (change.fills ?? change.after) === undefined ? undefined : ENTRY_VERSION
   return JSON.stringify({ version, ...change })

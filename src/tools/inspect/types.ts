@@ -473,7 +473,7 @@ export interface Member {
       }
     >
   >
-  /** Absent if the member did not answer, or runs an earlier release. */
+  /** Absent if the member did not answer, or cannot measure its disk. */
   readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number }
   /** Exhausted resources: `disk`, `tree`, `data_sets`, `hung_disk`. */
   readonly alarms: readonly string[]

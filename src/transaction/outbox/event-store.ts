@@ -37,7 +37,7 @@ export function failureColumns({ types }: TableSql): string {
  * Statements on the outbox of one database, outside of any transaction. Lists of ids have 1 to `IDS_MAX` entries.
  *
  * Attempts and errors are in a table of their own, because adding a column would wait for prepared branches and block all
- * writers meanwhile. A row there may outlive its event, since released relays do not know the table.
+ * writers meanwhile. A row there outlives its event until `removeResolvedFailures` deletes it.
  */
 export class EventStore {
   readonly sql: TableSql

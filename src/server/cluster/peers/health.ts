@@ -1,4 +1,4 @@
-// The health of a whole cluster, computed from the reports of its members. It needs nothing that the first release lacks.
+// The health of a whole cluster, computed from the reports of its members.
 import { isFenbuError } from '../../../platform/base/index.ts'
 import { type GroupReport, membersOf, type NodeName, type NodeReport } from './admin.ts'
 

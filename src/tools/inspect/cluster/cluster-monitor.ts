@@ -24,28 +24,17 @@ export class ClusterMonitor {
     const survey = async (): Promise<MemberReports> =>
       (await surveyCluster(addresses, { ask: 'report' }, options))[1]
     if (this.#members.length === 0) {
-      // A server of an earlier release has no status. If it is a member, it still has a report.
-      const [first] = await Promise.allSettled([
-        new ServerSelector(given, nodeUnrefTimers).select({
-          attempt: async (address, attempt) => ({
-            ...(await askStatus(address, { ...options, attempt })),
-            address,
-          }),
-          close: () => undefined,
+      // Only members have reports, so the status must first show whether the server is one.
+      const { address, status } = await new ServerSelector(given, nodeUnrefTimers).select({
+        attempt: async (address, attempt) => ({
+          address,
+          status: await askStatus(address, { ...options, attempt }),
         }),
-      ])
-      if (first.status === 'fulfilled' && !first.value.isMember)
-        return standalone(first.value.address, first.value)
-      if (first.status === 'rejected')
-        try {
-          await survey()
-        } catch (error) {
-          // A standalone server closes the connection of a request for a report.
-          if (lacksStatus(first.reason) && isFenbuError(error, 'HOST_CONNECTION_LOST'))
-            return standalone(given[0]!)
-          throw first.reason
-        }
+        close: () => undefined,
+      })
+      if (!status.isMember) return standalone(address, status)
     }
+
     const earlier = await survey()
     let reports = earlier
     for (const waitMs of [LAG_MS_MIN, LAG_MS_MAX - LAG_MS_MIN]) {
@@ -94,22 +83,17 @@ function isAnyBehind(reports: MemberReports, earlier: MemberReports): boolean {
   )
 }
 
-function lacksStatus(error: unknown): boolean {
-  return isFenbuError(error, 'SERVER_BACKUP_FAILED') && /the request \d+ is unknown/.test(error.message)
-}
-
-/** A server of an earlier release has no `status`. */
-function standalone(address: string, status?: ServerStatus): Cluster {
+function standalone(address: string, status: ServerStatus): Cluster {
   const member: Member = {
-    id: status?.nodeId ?? '',
+    id: status.nodeId,
     address,
     isReachable: true,
     isConnected: false,
     groups: {},
-    alarms: status?.alarms ?? [],
+    alarms: status.alarms,
     canStop: false,
     atRisk: [],
-    ...(status && resourcesOf(status)),
+    ...resourcesOf(status),
   }
   const { lastBackupMs } = member
   return { kind: 'standalone', members: [member], groups: [], ...(lastBackupMs && { lastBackupMs }) }

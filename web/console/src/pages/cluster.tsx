@@ -20,7 +20,7 @@ export function ClusterView(): VNode {
                 words.reachable,
                 `${members.filter(({ isReachable }) => isReachable).length} / ${members.length}`,
               ],
-              // A server of an earlier release reports neither its disk nor its backups.
+              // Without any disk, no member may have sent its status, so it is unknown whether a backup exists.
               [
                 words.lastBackup,
                 lastBackupMs || !members.some(({ disk }) => disk) ? ago(lastBackupMs) : words.noBackup,
