@@ -26,7 +26,6 @@ const EXCEPTIONS = [
   'server/data-sets > kv',
   // `fenbu/testing` starts a server in a thread, and loads only the handle of that thread.
   'testing > server',
-  'rpc > server/storage',
 ]
 
 /** The files that other modules may import although they are no entry files. */
@@ -75,7 +74,8 @@ describe('imports', () => {
     const entering = OWN_IMPORTS.filter(
       ({ file, path, from, to }) => from !== to || (coreOf(path) && coreOf(path) !== coreOf(file)),
     )
-    const isEntry = (path) => /\/(?:index|internal)\.ts$/.test(path) || SHARED_FILES.includes(path)
+    // `shared.ts` exports the few parts that another module needs without loading all of this one.
+    const isEntry = (path) => /\/(?:index|internal|shared)\.ts$/.test(path) || SHARED_FILES.includes(path)
     expect(shown(entering.filter(({ path }) => !isEntry(path) || !existsSync(path)))).toEqual([])
   })
 

@@ -1,18 +1,7 @@
-import {
-  connect as connectLocks,
-  type FencedLease,
-  type Lease,
-  type Locks,
-  type LocksTarget,
-} from '../lock/index.ts'
+import type { FencedLease, Lease, Locks, LocksTarget } from '../lock/index.ts'
 import type { MqClientOptions } from '../mq/client/index.ts'
 import { isFenbuError, withoutCredentials } from '../platform/base/index.ts'
-import {
-  openCoordinationEngine,
-  openMqEngine,
-  sharedRedisTls,
-  type TlsOptions,
-} from '../platform/engines/index.ts'
+import { openCoordinationEngine, openMqEngine, type TlsOptions } from '../platform/engines/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
 import { cacheTimeoutName } from '../registry/internal.ts'
@@ -96,7 +85,9 @@ async function open(
   if (limitStore) opened.push(() => limitStore.close())
 
   const lockTls = await tlsOfLocks(targets, options)
-  const locks = targets.lock && (await openLocks(targets.lock, embedded, options, lockTls))
+  const { locks, createIdSources } = targets.lock
+    ? await openLocks(targets.lock, embedded, options, lockTls)
+    : {}
   if (locks) opened.push(() => locks.close())
 
   const mq =
@@ -121,9 +112,8 @@ async function open(
     hasRegistry: targets.hasRegistry,
     registryRules,
     limitStore,
-    lockTls,
-    locks: locks || undefined,
-    lockTarget: targets.lock,
+    locks,
+    createIdSources,
     mq: mq || undefined,
   }
   await waitForAll(targets, engines, options)
@@ -146,22 +136,33 @@ async function tlsOfLocks(
   options: ResolvedConnectOptions,
 ): Promise<TlsOptions | undefined> {
   const { tls, isShared } = storeTls(targets.lock, targets, options)
-  return tls && isShared ? await sharedRedisTls(targets.lock as string, tls, options) : tls
+  if (!tls || !isShared) return tls
+  const { sharedRedisTls } = await import('../platform/engines/redis/index.ts')
+  return await sharedRedisTls(targets.lock as string, tls, options)
 }
 
-/** Uses the coordination session's timeout, so that the locks share that session. */
+/**
+ * Uses the coordination session's timeout, so that the locks share that session. The module of ids is loaded here too, because
+ * `app.idSources` is synchronous.
+ */
 async function openLocks(
   target: LocksTarget,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
   tls: TlsOptions | undefined,
-): Promise<Locks<FencedLease>> {
+): Promise<Pick<Engines, 'locks' | 'createIdSources'>> {
+  const [{ connect: connectLocks }, { IdSources }] = await Promise.all([
+    import('../lock/index.ts'),
+    import('../id/index.ts'),
+  ])
+
   const to = typeof target === 'string' ? await embedded.resolve(target) : target
-  return connectLocks(to, {
+  const locks = connectLocks(to, {
     ttlMs: options.sessionTimeoutMs,
     createTables: options.createTables,
     ...(tls && { tls }),
   }) as Locks<FencedLease>
+  return { locks, createIdSources: () => IdSources.on(target, () => locks, options.createTables, tls) }
 }
 
 /** True if the locks are in the application's Redis or etcd registry, which may start from its cache. */

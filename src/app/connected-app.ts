@@ -1,11 +1,11 @@
 import type { CoordinationClient } from '../coordination/client/index.ts'
 import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
-import { IdSources } from '../id/index.ts'
+import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
-import type { FencedLease, Locks, LocksTarget } from '../lock/index.ts'
+import type { FencedLease, Locks } from '../lock/index.ts'
 import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
 import { checkFunction, checkKnownOptions } from '../platform/base/index.ts'
-import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../platform/engines/index.ts'
+import type { BrokerEngine, ZooKeeperEngine } from '../platform/engines/index.ts'
 import { checkClientTls, checkServerTls, formatAddress } from '../platform/host/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
@@ -54,10 +54,9 @@ export interface Engines {
   /** The rules in the registry's engine, if the application has no coordination. */
   readonly registryRules: RuleSource | undefined
   readonly limitStore: LimitStore | undefined
-  /** TLS options of the engine that holds the locks and ids. */
-  readonly lockTls: TlsOptions | undefined
   readonly locks: Locks<FencedLease> | undefined
-  readonly lockTarget: LocksTarget | undefined
+  /** Creates the id sources on the engine of the locks. Undefined if there are no locks. */
+  readonly createIdSources: (() => IdSources) | undefined
   readonly mq: BrokerEngine | undefined
   readonly dataSets: DataSets | undefined
   readonly sessions: AppSessions
@@ -152,11 +151,7 @@ export class ConnectedApp implements App {
   }
 
   get locks(): Locks<FencedLease> {
-    if (this.#parts.locks === undefined)
-      throw appError(
-        'APP_NOT_CONNECTED',
-        'this application has no locks: name their engine in connect({ lock: URL, registry: URL }), or coordination',
-      )
+    if (this.#parts.locks === undefined) throw noLocks()
     return this.#parts.locks
   }
 
@@ -166,13 +161,8 @@ export class ConnectedApp implements App {
   }
 
   get idSources(): IdSources {
-    const { locks } = this
-    this.#idSources ??= IdSources.on(
-      this.#parts.lockTarget!,
-      () => locks,
-      this.#parts.options.createTables,
-      this.#parts.lockTls,
-    )
+    if (this.#parts.createIdSources === undefined) throw noLocks()
+    this.#idSources ??= this.#parts.createIdSources()
     return this.#idSources
   }
 
@@ -419,4 +409,11 @@ function warnOfMissingRegistry({ address }: RpcServer): void {
 function ruleSource({ options: { rules }, coordination, registryRules }: AppParts): RuleSource | undefined {
   if (rules === 'none') return undefined
   return rules === 'tree' ? (registryRules ?? (coordination && rulesFromTree(coordination.client))) : rules
+}
+
+function noLocks(): Error {
+  return appError(
+    'APP_NOT_CONNECTED',
+    'this application has no locks: name their engine in connect({ lock: URL, registry: URL }), or coordination',
+  )
 }

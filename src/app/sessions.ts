@@ -1,5 +1,4 @@
 import { checkRecord, normalizeUrl } from '../platform/base/index.ts'
-import { sharedRedisTls } from '../platform/engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
@@ -64,7 +63,10 @@ export class AppSessions {
     const { createTables } = this.#options
     const { connect } = await import('../session/index.ts')
     let { tls } = this.#tls
-    if (tls && this.#tls.isShared && !('tls' in options)) tls = await sharedRedisTls(to as string, tls)
+    if (tls && this.#tls.isShared && !('tls' in options)) {
+      const { sharedRedisTls } = await import('../platform/engines/redis/index.ts')
+      tls = await sharedRedisTls(to as string, tls)
+    }
     return connect(to, { createTables, ...(tls && { tls }), ...options })
   }
 }

@@ -9,7 +9,7 @@ import type {
   QueryCompiler,
 } from 'kysely'
 import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
-import { DATABASE_GROUP } from '../transaction/internal.ts'
+import { DATABASE_GROUP } from '../transaction/shared.ts'
 import { rulesOf } from './core/index.ts'
 import { KYSELY_ENGINES } from './engines/kysely-engines.ts'
 import { withMigrationLock, withPolledLock } from './migration-lock.ts'

@@ -1,18 +1,17 @@
-import { invalidOption, normalizeUrl } from '../platform/base/index.ts'
+import { invalidOption, normalizeUrl, withoutCredentials } from '../platform/base/index.ts'
 import {
   checkRedisClient,
   engineError,
   engineUrl,
   type PostgresClient,
+  parseEtcdUrl,
   type RedisClient,
   type Scheme,
   schemeOf,
   type TlsOptions,
 } from '../platform/engines/index.ts'
-import { EtcdLocks } from './engines/etcd/etcd-locks.ts'
-import { PostgresLocks } from './engines/postgres/postgres-locks.ts'
-import { RedisLocks } from './engines/redis/redis-locks.ts'
-import { ZooKeeperLocks } from './engines/zookeeper/zookeeper-locks.ts'
+import { LazyEngine } from './engines/lazy-engine.ts'
+import { checkSchemaName, schemaParameterOf } from './engines/postgres/schema-name.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'
 import { type LocksOptions, resolveLocksOptions } from './options.ts'
@@ -62,6 +61,7 @@ export function connect<const To extends LocksTarget>(
   ) as Locks<Lease> as Locks<LeaseOf<To>>
 }
 
+/** Checks the target at once. The driver and the engine's client are loaded for the first session. */
 export function openEngine(
   to: Exclude<LocksTarget, URL>,
   tls: TlsOptions | undefined,
@@ -75,28 +75,68 @@ export function openEngine(
       'with zookeeper:, fenbu:, etcd: and rediss:; other engines enable TLS in the URL',
     )
   if (typeof to === 'object' && to !== null && 'redis' in to)
-    return new RedisLocks(checkRedisClient('lock', to.redis))
+    return redisEngine(checkRedisClient('lock', to.redis))
   if (typeof to === 'object' && to !== null && 'postgres' in to)
-    return new PostgresLocks(to.postgres, to.schema, createTables)
+    return postgresEngine(to.postgres, to.schema, createTables)
   const scheme: Scheme = schemeOf(to, 'lock')
   switch (scheme) {
     case 'zookeeper':
     case 'fenbu':
-      return new ZooKeeperLocks(to, tls)
+      return zooKeeperEngine(to, tls)
     case 'etcd':
-      return new EtcdLocks(engineUrl(to), tls)
+      return etcdEngine(engineUrl(to), tls)
     case 'postgres':
     case 'postgresql':
-      return new PostgresLocks(engineUrl(to), undefined, createTables)
+      return postgresEngine(engineUrl(to), undefined, createTables)
     case 'redis':
     case 'rediss':
     case 'valkey':
     case 'valkeys':
-      return new RedisLocks(engineUrl(to), tls)
+      return redisEngine(engineUrl(to), tls)
     default:
       throw engineError(
         'ENGINE_WRONG_ROLE',
         `${to} is not a running server; use connect() of fenbu to start an embedded one`,
       )
   }
+}
+
+function zooKeeperEngine(url: string, tls: TlsOptions | undefined): LockEngine {
+  return new LazyEngine(withoutCredentials(url), async () => {
+    const { ZooKeeperLocks } = await import('./engines/zookeeper/zookeeper-locks.ts')
+    return new ZooKeeperLocks(url, tls)
+  })
+}
+
+function etcdEngine(url: string, tls: TlsOptions | undefined): LockEngine {
+  // `connect` throws for an invalid URL, instead of leaving that to the first lock.
+  parseEtcdUrl(url)
+  return new LazyEngine(withoutCredentials(url), async () => {
+    const { EtcdLocks } = await import('./engines/etcd/etcd-locks.ts')
+    return new EtcdLocks(url, tls)
+  })
+}
+
+/** A URL names its schema with the parameter `fenbu_schema`. */
+function postgresEngine(
+  to: string | PostgresClient,
+  givenSchema: string | undefined,
+  createTables: boolean,
+): LockEngine {
+  const schema = checkSchemaName(givenSchema === undefined ? schemaParameterOf(to) : givenSchema)
+  return new LazyEngine(shownTarget('postgres', to), async () => {
+    const { PostgresLocks } = await import('./engines/postgres/postgres-locks.ts')
+    return new PostgresLocks(to, schema, createTables)
+  })
+}
+
+function redisEngine(to: string | RedisClient, tls?: TlsOptions): LockEngine {
+  return new LazyEngine(shownTarget('redis', to), async () => {
+    const { RedisLocks } = await import('./engines/redis/redis-locks.ts')
+    return new RedisLocks(to, tls)
+  })
+}
+
+function shownTarget(engine: string, to: string | object): string {
+  return typeof to === 'string' ? withoutCredentials(to) : `${engine}: a client that was handed in`
 }

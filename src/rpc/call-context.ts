@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { AsyncContext } from '../platform/async-context/index.ts'
-import { type Metadata, rpcError } from './core/index.ts'
+import type { Metadata } from './core/index.ts'
+import { rpcError } from './core/shared.ts'
 import type { ProviderSpan } from './telemetry/index.ts'
 
 /** The call that a handler is serving. Returned by `currentCall()`. */

@@ -3,7 +3,7 @@ import { openBackend, type SessionsTarget, warnOfUnusedTls } from './backends/op
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records.ts'
 import { Sessions } from './sessions.ts'
-import { LegacyStore } from './take-over.ts'
+import type { LegacyStore } from './take-over.ts'
 
 /** No session has this key or id. Reading it checks the connection, the credentials and the table. */
 const PROBE = 'fenbu-probe'
@@ -25,8 +25,11 @@ export async function connect<Data extends object = SessionData>(
   if (resolved.tls) warnOfUnusedTls([target, resolved.takeOver?.from])
   let legacy: LegacyStore | undefined
   try {
-    legacy = resolved.takeOver && (await LegacyStore.open(resolved.takeOver, target, resolved))
-    await legacy?.probe(PROBE)
+    if (resolved.takeOver) {
+      const { LegacyStore } = await import('./take-over.ts')
+      legacy = await LegacyStore.open(resolved.takeOver, target, resolved)
+      await legacy.probe(PROBE)
+    }
     await (backend.probe?.(PROBE) ?? backend.read(PROBE)).catch((cause) => {
       throw isFenbuError(cause, 'ENGINE_TABLE_MISSING')
         ? cause

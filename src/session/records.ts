@@ -16,6 +16,9 @@ import type { Environment } from './environment.ts'
 /** Stands in for a record that cannot be decoded. */
 export const UNREADABLE: SessionRecord = tombstone(0)
 
+/** Stands in for the lifetime of a key of connect-redis that has none: 400 days. Browsers keep no cookie for longer. */
+export const LEGACY_LIFETIME_MS_MAX: number = 400 * 86_400_000
+
 /** A record with the version under which it was read or written. */
 export interface Versioned {
   readonly version: Version

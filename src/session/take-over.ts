@@ -1,13 +1,13 @@
 import { invalidOption } from '../platform/base/index.ts'
+import { isSecureRedis } from '../platform/engines/index.ts'
 import {
-  isSecureRedis,
   onAnyShard,
   openRedis,
   type RedisEngine,
   type RedisScript,
   redisScript,
   sharedRedisTls,
-} from '../platform/engines/index.ts'
+} from '../platform/engines/redis/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import { redisOf, redisTls, type SessionsTarget } from './backends/open-backend.ts'
@@ -20,13 +20,11 @@ import {
 } from './core/index.ts'
 import { withCookie } from './framework-cookie.ts'
 import type { TakeOverOptions } from './options.ts'
-import { unavailable } from './records.ts'
+import { LEGACY_LIFETIME_MS_MAX, unavailable } from './records.ts'
 
 const DAY_MS = 86_400_000
 /** Instances that still run connect-redis may extend its key for this long after the take-over. */
 const ROLLOUT_MS = 7 * DAY_MS
-/** Stands in for the lifetime of a key that has none. Browsers keep no cookie for longer. */
-export const LEGACY_LIFETIME_MS_MAX: number = 400 * DAY_MS
 
 const ACL_DENIED = /\bNOPERM\b/
 

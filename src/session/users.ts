@@ -2,9 +2,8 @@ import { deviceOf, endingOf, generationIn, isLive, type SessionRecord } from './
 import type { Devices } from './devices.ts'
 import { storeKey } from './keys.ts'
 import type { ResolvedSessionsOptions, UserId } from './options.ts'
-import { type Records, UNREADABLE } from './records.ts'
+import { LEGACY_LIFETIME_MS_MAX, type Records, UNREADABLE } from './records.ts'
 import { Revocation } from './revocation.ts'
-import { LEGACY_LIFETIME_MS_MAX } from './take-over.ts'
 import { type Entry, entriesOf } from './user-index.ts'
 
 /** The sessions of each user: listing, the limit, and the choice of the devices that a revocation covers. */

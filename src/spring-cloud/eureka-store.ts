@@ -1,4 +1,5 @@
-import { type EngineCallOptions, type EurekaEngine, openEureka } from '../platform/engines/index.ts'
+import { type EurekaEngine, openEureka } from '../platform/engines/eureka/index.ts'
+import type { EngineCallOptions } from '../platform/engines/index.ts'
 import { encodeInstance, encodeName } from '../registry/core/index.ts'
 import type { Instance } from '../registry/index.ts'
 import {

@@ -1,7 +1,6 @@
 import type { OpenedRegistry, RegistryOptions } from '../registry/index.ts'
 import { openRegistries, registryUrls } from '../registry/internal.ts'
 import { springConsulLayout } from './consul-layout.ts'
-import { EurekaStore } from './eureka-store.ts'
 import { springTree } from './tree-layout.ts'
 
 /** Options of `openSpringRegistry`. On Eureka, `sessionTimeoutMs` and `confirmGraceMs` default to 90 000. */
@@ -30,7 +29,10 @@ export async function openSpringRegistry(
       name: 'Spring Cloud',
       tree: () => springTree,
       consul: springConsulLayout,
-      eureka: (eurekaUrl, resolved) => new EurekaStore(eurekaUrl, resolved),
+      eureka: async (eurekaUrl, resolved) => {
+        const { EurekaStore } = await import('./eureka-store.ts')
+        return new EurekaStore(eurekaUrl, resolved)
+      },
     },
   )
 }

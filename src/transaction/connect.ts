@@ -1,6 +1,7 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption, isFenbuError, shownError, sleep } from '../platform/base/index.ts'
-import { classifySqlError, sqlitePathOf } from '../platform/engines/index.ts'
+import { classifySqlError } from '../platform/engines/index.ts'
+import { sqlitePathOf } from '../platform/engines/sqlite/index.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import { txError } from './errors.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'

@@ -85,7 +85,7 @@ const OTHER_NUMBERS = {
   'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802],
   // Default ports.
   'platform/engines/access-problem.ts': [2181, 2379],
-  'platform/engines/etcd/etcd.ts': [2379],
+  'platform/engines/etcd/url.ts': [2379],
   'platform/engines/mssql.ts': [1433],
   // The polynomial of CRC16.
   'platform/engines/redis/cluster.ts': [0x1021],

@@ -2,7 +2,9 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/client/index.ts'
 import { govern, openLimitStore, openRuleStore } from '../../src/governance/index.ts'
-import { etcdKey, openConsul, openEtcd, openRedis, redisScript } from '../../src/platform/engines/index.ts'
+import { openConsul } from '../../src/platform/engines/consul/index.ts'
+import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
+import { openRedis, redisScript } from '../../src/platform/engines/redis/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { sharedConsul, sharedEtcd, sharedRedis } from '../interop/shared-engines.ts'
 

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { sqliteOf } from '../../src/platform/engines/index.ts'
+import { sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
 import { itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 describe('an SQLite file', () => {

@@ -5,7 +5,9 @@ import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
 import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
 import { ZooKeeperLockSession } from '../../src/lock/engines/zookeeper/zookeeper-session.ts'
 import { connect } from '../../src/lock/index.ts'
-import type { PostgresEngine, RedisEngine, ZooKeeperEngine } from '../../src/platform/engines/index.ts'
+import type { ZooKeeperEngine } from '../../src/platform/engines/index.ts'
+import type { PostgresEngine } from '../../src/platform/engines/postgres/index.ts'
+import type { RedisEngine } from '../../src/platform/engines/redis/index.ts'
 
 const ENTRY = { id: 'a', kind: 'exclusive' } as const
 

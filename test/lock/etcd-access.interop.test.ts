@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/lock/index.ts'
-import { openEtcd } from '../../src/platform/engines/index.ts'
+import { openEtcd } from '../../src/platform/engines/etcd/index.ts'
 import { type RealEtcd, startRealEtcd } from '../interop/real-etcd.ts'
 import { failure } from './contract.ts'
 

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { etcdKey, openConsul, openEtcd } from '../../src/platform/engines/index.ts'
+import { openConsul } from '../../src/platform/engines/consul/index.ts'
+import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { FaultProxy } from '../../src/testing/fault-proxy.ts'
 import { refusedAddress } from '../free-port.ts'

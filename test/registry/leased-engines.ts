@@ -1,5 +1,7 @@
 // Private servers of the engines that keep registrations under leases, with raw access to their records.
-import { etcdKey, openConsul, openEtcd } from '../../src/platform/engines/index.ts'
+
+import { openConsul } from '../../src/platform/engines/consul/index.ts'
+import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
 import { startRealEtcd } from '../interop/real-etcd.ts'
 import { startRealRedis } from '../interop/real-redis.ts'

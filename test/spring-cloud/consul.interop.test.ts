@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { expect, it, onTestFinished } from 'vitest'
-import { openConsul } from '../../src/platform/engines/index.ts'
+import { openConsul } from '../../src/platform/engines/consul/index.ts'
 import { openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { sharedConsul } from '../interop/shared-engines.ts'
 

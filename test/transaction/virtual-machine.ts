@@ -1,7 +1,7 @@
 import { copyFileSync, mkdirSync, statSync, truncateSync } from 'node:fs'
 import { between, chance, type RandomSource, type VirtualTime } from '../../sim/simulator/index.ts'
 import type { Timers } from '../../src/platform/base/index.ts'
-import { type SqliteConnection, sqliteOf } from '../../src/platform/engines/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
 import type { FileWorld } from '../../src/transaction/resource/sqlite/file-world.ts'
 import { NOW_MS, PREPARED } from '../../src/transaction/resource/sqlite/schema.ts'
 import { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'

@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { Semaphore } from '../../platform/base/index.ts'
-import { nodeTimers, openMysqlPool } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnKind,
@@ -287,6 +287,7 @@ async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeout
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
 
+  const { openMysqlPool } = await import('../../platform/engines/mysql/index.ts')
   const pool = await openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
   const events = pool.pool as unknown as EventEmitter
   // With optional TLS the pool already has a connection, so the event `connection` would miss one.

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { types } from 'node:util'
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
-import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../platform/engines/index.ts'
+import { mayBeStaleStatement } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from './engine.ts'
@@ -242,6 +242,7 @@ function parameterOf(value: unknown): unknown {
 }
 
 async function openDriverPool(url: string, { size, connectTimeoutMs, onSocket }: PoolOptions) {
+  const { loadPostgresParsers, openPostgresPool } = await import('../../platform/engines/postgres/index.ts')
   parserOf = (await loadPostgresParsers()) as typeof parserOf
   const pool = await openPostgresPool(url, { max: size, connectionTimeoutMillis: connectTimeoutMs })
   // The pool does not listen while a client is in use, and an error without a listener ends the process.

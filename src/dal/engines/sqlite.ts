@@ -1,11 +1,7 @@
 import { Semaphore, sleep } from '../../platform/base/index.ts'
-import {
-  classifySqlError,
-  nodeTimers,
-  type SqliteConnection,
-  sqliteOf,
-} from '../../platform/engines/index.ts'
-import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
+import { classifySqlError, nodeTimers } from '../../platform/engines/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../platform/engines/sqlite/index.ts'
+import type { SqliteClient } from '../../transaction/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
@@ -351,6 +347,7 @@ export const sqlite: BaseEngine = {
 
   sharding: {
     async openParticipant(url) {
+      const { openSqlite } = await import('../../transaction/index.ts')
       const file = await openSqlite(url)
       return { handle: file, close: () => file.close() }
     },

@@ -1,6 +1,6 @@
 import type { Kysely } from 'kysely'
 import type { Transaction, Transactions } from '../../transaction/index.ts'
-import type { DatabaseGroup } from '../../transaction/internal.ts'
+import type { DatabaseGroup } from '../../transaction/shared.ts'
 import { dalError } from '../core/index.ts'
 import type { Cluster } from './cluster.ts'
 import { command } from './connection.ts'

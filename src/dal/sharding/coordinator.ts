@@ -1,7 +1,7 @@
 import { abortable, BackgroundTask, invalidOption, shownError } from '../../platform/base/index.ts'
 import { nodeTaskWorld } from '../../platform/engines/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
-import { connect, type DatabaseHandle, type Transactions } from '../../transaction/index.ts'
+import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
 import { dalError, rulesOf } from '../core/index.ts'
 import type { Cluster, Coordinator } from '../runtime/cluster.ts'
 import type { LayoutGuard } from './layout-record.ts'
@@ -181,6 +181,7 @@ export class ShardCoordinator implements Coordinator {
     const databases = Object.fromEntries(
       [...handles].map(([source, handle]) => [sources[source]!.name, handle]),
     )
+    const { connect } = await import('../../transaction/index.ts')
     const transactions = await connect({ createTables: this.#options.createTables, ...options, databases })
 
     // The earlier manager finishes its transactions.

@@ -1,4 +1,5 @@
-import { classifySqlError, type SqliteConnection, sqliteOf } from '../../platform/engines/index.ts'
+import { classifySqlError } from '../../platform/engines/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../platform/engines/sqlite/index.ts'
 
 /** A connection that is garbage collected would release its lock. */
 const held = new Set<SqliteConnection>()

@@ -1,12 +1,5 @@
-import {
-  engineUrl,
-  openCoordinationEngine,
-  openRedisDatabase,
-  schemeOf,
-  type TlsOptions,
-} from '../../platform/engines/index.ts'
+import { engineUrl, openCoordinationEngine, schemeOf, type TlsOptions } from '../../platform/engines/index.ts'
 import type { BucketStore } from './bucket-store.ts'
-import { redisBuckets } from './redis-buckets.ts'
 import { TreeBuckets } from './tree-buckets.ts'
 
 /** Creates the bucket store of a URL, without waiting for the engine. Fails with `ENGINE_…` for an unusable URL. */
@@ -14,5 +7,8 @@ export async function openBuckets(url: string, options: { readonly tls?: TlsOpti
   const scheme = schemeOf(url, 'limits')
   if (scheme === 'fenbu' || scheme === 'embedded')
     return new TreeBuckets(await openCoordinationEngine(url, options))
+
+  const { openRedisDatabase } = await import('../../platform/engines/redis/index.ts')
+  const { redisBuckets } = await import('./redis-buckets.ts')
   return redisBuckets(await openRedisDatabase(engineUrl(url), options.tls))
 }

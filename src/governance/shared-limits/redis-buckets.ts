@@ -1,4 +1,4 @@
-import { allowWhenFull, type RedisEngine, redisScript } from '../../platform/engines/index.ts'
+import { allowWhenFull, type RedisEngine, redisScript } from '../../platform/engines/redis/index.ts'
 import type { BucketStore } from './bucket-store.ts'
 
 /**

@@ -1,11 +1,6 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
-import {
-  classifySqlError,
-  missingTable,
-  mysqlDiskFindings,
-  mysqlRows,
-  openTimedMysqlPool,
-} from '../../platform/engines/index.ts'
+import { classifySqlError, missingTable, mysqlDiskFindings, mysqlRows } from '../../platform/engines/index.ts'
+import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
 import { idError } from '../core/index.ts'
 import { CALL_MS, type Store } from './store.ts'
 

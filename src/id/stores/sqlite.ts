@@ -1,5 +1,6 @@
 import { sleep } from '../../platform/base/index.ts'
-import { classifySqlError, missingTable, type SqliteResult, sqliteOf } from '../../platform/engines/index.ts'
+import { classifySqlError, missingTable } from '../../platform/engines/index.ts'
+import { type SqliteResult, sqliteOf } from '../../platform/engines/sqlite/index.ts'
 import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 

@@ -1,5 +1,6 @@
 import { isFenbuError, sleep } from '../../platform/base/index.ts'
-import { type EngineCallOptions, type EtcdEngine, openEtcd } from '../../platform/engines/index.ts'
+import { type EtcdEngine, openEtcd } from '../../platform/engines/etcd/index.ts'
+import type { EngineCallOptions } from '../../platform/engines/index.ts'
 import { nodeClock, nodeTimers, type TlsOptions } from '../../platform/host/index.ts'
 import {
   compareKeys,

@@ -1,5 +1,5 @@
 import { abortableWait, BackgroundTask, isFenbuError, onAbort, shown } from '../../platform/base/index.ts'
-import type { EtcdEngine } from '../../platform/engines/index.ts'
+import type { EtcdEngine } from '../../platform/engines/etcd/index.ts'
 import { nodeTaskWorld } from '../../platform/host/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import { type DataRecord, kvError } from '../../protocols/data-sets/index.ts'

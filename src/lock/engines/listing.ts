@@ -1,21 +1,13 @@
 // Reads all lock queues of an engine, for operators. It needs no session, and writes nothing.
 import { unlessCode } from '../../platform/base/index.ts'
-import {
-  engineUrl,
-  etcdKeysBelow,
-  etcdNameBelow,
-  openEtcd,
-  openPostgres,
-  openRedis,
-  redisScript,
-  schemeOf,
-  type TlsOptions,
-  type ZooKeeperEngine,
-} from '../../platform/engines/index.ts'
+import { etcdKeysBelow, etcdNameBelow, openEtcd } from '../../platform/engines/etcd/index.ts'
+import { engineUrl, schemeOf, type TlsOptions, type ZooKeeperEngine } from '../../platform/engines/index.ts'
+import { openPostgres } from '../../platform/engines/postgres/index.ts'
+import { openRedis, redisScript } from '../../platform/engines/redis/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
 import { lockSchemaOf } from './postgres/lock-tables.ts'
-import { checkSchemaName, schemaParameterOf } from './postgres/postgres-locks.ts'
+import { checkSchemaName, schemaParameterOf } from './postgres/schema-name.ts'
 import { lockStatements } from './postgres/statements.ts'
 import { keysOf, entriesOf as redisEntriesOf } from './redis/redis-session.ts'
 import { entriesOf, ROOT } from './zookeeper/layout.ts'

@@ -1,4 +1,4 @@
-import { type CurrentCall, currentCall } from '../../rpc/index.ts'
+import { type CurrentCall, currentCall } from '../../rpc/internal.ts'
 import { type FencingToken, fenceHeader, lockError, readFenceHeader } from '../core/index.ts'
 
 /** Key of the fencing token in the metadata of an RPC call. */

@@ -1,9 +1,13 @@
 import type { EntryEvent, QueueEntry, RecordStore } from '../core/index.ts'
 
-/** An external server that stores lock queues. Each folder in `engines/` implements this and `LockSession`. */
-export interface LockEngine {
+/** An external server that stores lock queues. */
+export interface LockEngine extends LockDriver {
   /** Without credentials. */
   readonly url: string
+}
+
+/** The access to one kind of engine. Each folder in `engines/` implements this and `LockSession`. */
+export interface LockDriver {
   /**
    * Opens a session that expires `ttlMs` after its last renewal, or after the nearest time that the engine supports.
    */

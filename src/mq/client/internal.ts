@@ -2,18 +2,15 @@
 export { flushAcks, UNBUFFERED_ACKS_MAX } from './acknowledgements.ts'
 export { delayQueueName } from './delay-ladder.ts'
 export { mqClientError } from './errors.ts'
-export { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from './key-and-delay.ts'
 export {
   ATTEMPT_HEADERS,
   BROKER_HEADERS,
   brokerDeathOf,
   HEADER,
   isDeadLetter,
-  resolveHeaders,
 } from './message-headers.ts'
 export { ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './message-options.ts'
 export { membersName, partitionName, partitionOf } from './partitions.ts'
 export { POSTPONE_DELAYS_MS, retryQueueName } from './retry-policy.ts'
 export { temporaryRetryQueueName } from './temporary-queues.ts'
-export { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
 export { parseMqUrl } from './url.ts'

@@ -92,3 +92,8 @@ function examples(role: EngineRole): string {
 function shownUrl(url: unknown): string {
   return typeof url === 'string' ? JSON.stringify(withoutCredentials(url)) : shown(url)
 }
+
+/** True for the URLs of Redis and Valkey that use TLS. */
+export function isSecureRedis(to: unknown): to is string {
+  return typeof to === 'string' && /^(?:redis|valkey)s:/i.test(to)
+}

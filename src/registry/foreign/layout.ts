@@ -11,7 +11,7 @@ export interface ForeignLayout {
   /** Returns the layout in ZooKeeper or a fenbu server. */
   tree(options: ResolvedRegistryOptions): TreeLayout
   consul?(namespace: string): ConsulLayout
-  eureka?(url: string, options: ResolvedRegistryOptions): LeaseStore
+  eureka?(url: string, options: ResolvedRegistryOptions): Promise<LeaseStore>
 }
 
 export interface TreeLayout {

@@ -1,14 +1,8 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
-import {
-  completeCoordinationUrl,
-  engineUrl,
-  openCoordinationEngine,
-  schemeOf,
-} from '../../platform/engines/index.ts'
+import { engineUrl, openCoordinationEngine, schemeOf } from '../../platform/engines/index.ts'
 import { decodeForeignInstance } from '../core/index.ts'
 import type { RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
-import { openConsulStore } from '../leased/consul-store.ts'
 import { LeaseDriver } from '../leased/lease-driver.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { ForeignLayout } from './layout.ts'
@@ -21,19 +15,23 @@ export async function openForeignDriver(
   layout: ForeignLayout,
 ): Promise<RegistryDriver> {
   if (layout.eureka && url.startsWith('eureka:'))
-    return new LeaseDriver(layout.eureka(url, options), options, decodeForeignInstance)
+    return new LeaseDriver(await layout.eureka(url, options), options, decodeForeignInstance)
   const scheme = schemeOf(url, 'registry')
-  if (scheme === 'consul' && layout.consul)
+  if (scheme === 'consul' && layout.consul) {
+    const { openConsulStore } = await import('../leased/consul-store.ts')
     return new LeaseDriver(
       openConsulStore(engineUrl(url), options, layout.consul),
       options,
       decodeForeignInstance,
     )
+  }
   if (scheme !== 'zookeeper' && scheme !== 'fenbu')
     throw registryError(
       'REGISTRY_URL_INVALID',
       `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://${layout.consul ? ', consul://' : ''}${layout.eureka ? ', eureka://' : ''} or fenbu://`,
     )
+
+  const { completeCoordinationUrl } = await import('../../platform/engines/zookeeper/index.ts')
   const shownUrl = withoutCredentials(completeCoordinationUrl(url))
   const { coordination, sessionTimeoutMs, tls } = options
   const tree = layout.tree(options)

@@ -1,12 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { onAbort } from '../../platform/base/index.ts'
-import {
-  type ConsulEngine,
-  type EngineCallOptions,
-  engineError,
-  isCatalogHidden,
-  openConsul,
-} from '../../platform/engines/index.ts'
+import { type ConsulEngine, isCatalogHidden, openConsul } from '../../platform/engines/consul/index.ts'
+import { type EngineCallOptions, engineError } from '../../platform/engines/index.ts'
 import { encodeName, type Instance } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { ConsulEntry, ConsulLayout, ConsulMeta } from './consul-layout.ts'

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
 import { isFenbuError, onAbort } from '../../platform/base/index.ts'
 import {
-  type EngineCallOptions,
   type EtcdEngine,
   type EtcdRange,
   etcdKey,
   etcdKeysBelow,
   etcdNameBelow,
   openEtcd,
-} from '../../platform/engines/index.ts'
+} from '../../platform/engines/etcd/index.ts'
+import type { EngineCallOptions } from '../../platform/engines/index.ts'
 import { encodeInstance, type Instance, providerPath, providersPath, servicesPath } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { LeaseStore, ReadChanges } from './lease-store.ts'

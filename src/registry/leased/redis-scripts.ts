@@ -5,7 +5,12 @@
 //   KEYS[3]  stream       the ids of the latest changes; also the name of the channel that announces them
 //
 // The keys have no TTL, so the `volatile-*` eviction policies leave them alone. A full server refuses only new instances.
-import { allowWhenFull, type RedisScript, redisScript, slotScript } from '../../platform/engines/index.ts'
+import {
+  allowWhenFull,
+  type RedisScript,
+  redisScript,
+  slotScript,
+} from '../../platform/engines/redis/index.ts'
 
 /** Changes that the stream keeps. A reader that is further behind reads all records. */
 const CHANGES_KEPT = 256

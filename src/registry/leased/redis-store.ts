@@ -1,12 +1,11 @@
 import { onAbort, type Timer } from '../../platform/base/index.ts'
+import { type EngineCallOptions, nodeTimers } from '../../platform/engines/index.ts'
 import {
-  type EngineCallOptions,
-  nodeTimers,
   onAnyShard,
   openRedisDatabase,
   type RedisEngine,
   type RedisScript,
-} from '../../platform/engines/index.ts'
+} from '../../platform/engines/redis/index.ts'
 import { decodeName, encodeInstance, encodeName, type Instance } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { LeaseStore, ReadChanges } from './lease-store.ts'

@@ -1,14 +1,6 @@
 import { ByteWriter } from '../../platform/bytes/index.ts'
-import {
-  type Agreement,
-  CODEC_IDS,
-  type Codec,
-  type CodecName,
-  FEATURE_BITS,
-  type HostTypes,
-  jsonCodec,
-  messagePackCodec,
-} from '../core/index.ts'
+import { CODEC_IDS, FEATURE_BITS, jsonCodec, messagePackCodec } from '../core/codec/index.ts'
+import type { Agreement, Codec, CodecName, HostTypes } from '../core/index.ts'
 
 const NODE_TYPES: HostTypes = {
   toMs: (value) => (value instanceof Date ? value.getTime() : undefined),

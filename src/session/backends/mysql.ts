@@ -1,5 +1,6 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
-import { mysqlRows, openTimedMysqlPool, type SqlErrorKind } from '../../platform/engines/index.ts'
+import { mysqlRows, type SqlErrorKind } from '../../platform/engines/index.ts'
+import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'

@@ -1,5 +1,5 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
-import { openTimedPostgresPool } from '../../platform/engines/index.ts'
+import { openTimedPostgresPool } from '../../platform/engines/postgres/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'

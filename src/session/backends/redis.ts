@@ -1,11 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import {
-  allowWhenFull,
-  onAnyShard,
-  openRedis,
-  type RedisClient,
-  redisScript,
-} from '../../platform/engines/index.ts'
+import type { RedisClient } from '../../platform/engines/index.ts'
+import { allowWhenFull, onAnyShard, openRedis, redisScript } from '../../platform/engines/redis/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { batched, isFull, unbatched } from './redis-batch.ts'
 

@@ -1,5 +1,6 @@
 import { sleep } from '../../platform/base/index.ts'
-import { classifySqlError, nodeTimers, sqliteOf } from '../../platform/engines/index.ts'
+import { classifySqlError, nodeTimers } from '../../platform/engines/index.ts'
+import { sqliteOf } from '../../platform/engines/sqlite/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'

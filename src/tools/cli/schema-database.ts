@@ -4,14 +4,13 @@ import {
   engineError,
   isSocketError,
   mysqlRows,
-  mysqlSetup,
   mysqlStatement,
-  openMysqlPool,
-  openPostgres,
   type SqlDialect,
-  sqliteOf,
   type TableDefinition,
 } from '../../platform/engines/index.ts'
+import { mysqlSetup, openMysqlPool } from '../../platform/engines/mysql/index.ts'
+import { openPostgres } from '../../platform/engines/postgres/index.ts'
+import { sqliteOf } from '../../platform/engines/sqlite/index.ts'
 
 export interface TableStatus {
   readonly table: string

@@ -1,21 +1,19 @@
 import { normalizeUrl } from '../../platform/base/index.ts'
-import { type CoordinationClient, openPostgres, type PostgresClient } from '../../platform/engines/index.ts'
+import type { CoordinationClient, PostgresClient } from '../../platform/engines/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
 import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'
 import type { DecisionLog, DecisionLogView } from './decision-log.ts'
-import { PostgresDecisionLog, type PostgresLogSetup, PostgresLogView } from './postgres/decision-log.ts'
+import type { PostgresLogSetup } from './postgres/decision-log.ts'
 import { noLastAgent } from './postgres/last-agent.ts'
 import { SqliteDecisionLog } from './sqlite/decision-log.ts'
 import { identityOfFile } from './sqlite/identity.ts'
-import { ZooKeeperDecisionLog } from './zookeeper/decision-log.ts'
-import { LogTree } from './zookeeper/log-tree.ts'
 
 type GivenLog = TransactionsOptions['log']
 type Log = Exclude<GivenLog, URL>
 
 /** Opens the configured decision log for a process that has these databases. */
-export function openDecisionLog(
+export async function openDecisionLog(
   given: GivenLog,
   databases: readonly string[],
   leaseMs: number,
@@ -24,10 +22,14 @@ export function openDecisionLog(
   const log = normalizeUrl<GivenLog>(given)
   const [tree, file] = [treeOf(log), fileOf(log)]
   if (setup.lastAgent && (tree ?? file)) throw noLastAgent(setup.lastAgent.name)
-  if (tree !== undefined) return ZooKeeperDecisionLog.open(tree, databases, leaseMs)
-  return file === undefined
-    ? PostgresDecisionLog.open(log as string | PostgresClient, databases, leaseMs, setup)
-    : SqliteDecisionLog.open(file, databases, leaseMs)
+
+  if (tree !== undefined) {
+    const { ZooKeeperDecisionLog } = await import('./zookeeper/decision-log.ts')
+    return ZooKeeperDecisionLog.open(tree, databases, leaseMs)
+  }
+  if (file !== undefined) return SqliteDecisionLog.open(file, databases, leaseMs)
+  const { PostgresDecisionLog } = await import('./postgres/decision-log.ts')
+  return PostgresDecisionLog.open(log as string | PostgresClient, databases, leaseMs, setup)
 }
 
 /** Opens the log without a lease, for operators' tools. With `databases`, it checks that their log is in no other schema. */
@@ -38,9 +40,13 @@ export async function viewDecisionLog(
 ): Promise<DecisionLogView> {
   const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
-  if (tree !== undefined) return ZooKeeperDecisionLog.view(tree)
+  if (tree !== undefined) {
+    const { ZooKeeperDecisionLog } = await import('./zookeeper/decision-log.ts')
+    return ZooKeeperDecisionLog.view(tree)
+  }
   const file = fileOf(log)
   if (file !== undefined) return SqliteDecisionLog.open(file, [], 0)
+  const { PostgresLogView } = await import('./postgres/decision-log.ts')
   return PostgresLogView.open(log as string | PostgresClient, schema, databases)
 }
 
@@ -54,6 +60,7 @@ export async function identityOfLog(given: GivenLog): Promise<string | undefined
   const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
   if (tree !== undefined) {
+    const { LogTree } = await import('./zookeeper/log-tree.ts')
     const opened = await LogTree.open(tree)
     await opened.close()
     return opened.identity
@@ -64,6 +71,7 @@ export async function identityOfLog(given: GivenLog): Promise<string | undefined
     const opened = await openSqlite(file)
     return identityOfFile(opened).finally(() => opened.close())
   }
+  const { openPostgres } = await import('../../platform/engines/postgres/index.ts')
   const engine = await openPostgres(log as string | PostgresClient)
   const [row] = await engine.query<{ id: string }>(IDENTITY).finally(() => engine.close())
   return row!.id

@@ -1,6 +1,6 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
 
-import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/internal.ts'
+import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/shared.ts'
 import { invalidOption, shown, wholeNumberOption } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { jsonOf } from '../run/json.ts'

@@ -1,6 +1,6 @@
 // The headers of an outbox event, and how such an event is kept from the relays that would publish it without them.
 
-import { resolveHeaders } from '../../mq/client/internal.ts'
+import { resolveHeaders } from '../../mq/client/shared.ts'
 import { invalidOption } from '../../platform/base/index.ts'
 
 /** Headers are stored as JSON, so only the values that JSON keeps are allowed. */

@@ -4,15 +4,12 @@ import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectIds } from '../../../src/id/index.ts'
 import { connect } from '../../../src/lock/index.ts'
-import {
-  examine,
-  openConsul,
-  openCoordinationEngine,
-  openEtcd,
-  openPostgres,
-  openRedis,
-  redisScript,
-} from '../../../src/platform/engines/index.ts'
+import { openConsul } from '../../../src/platform/engines/consul/index.ts'
+import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
+import { openCoordinationEngine } from '../../../src/platform/engines/index.ts'
+import { examine } from '../../../src/platform/engines/internal.ts'
+import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
+import { openRedis, redisScript } from '../../../src/platform/engines/redis/index.ts'
 import { freePort } from '../../free-port.ts'
 import { enableEtcdAuth, startRealEtcd } from '../../interop/real-etcd.ts'
 import { startRealRedis } from '../../interop/real-redis.ts'

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { RedisLockSession } from '../../../src/lock/engines/redis/redis-session.ts'
-import { openRedis } from '../../../src/platform/engines/index.ts'
+import { openRedis } from '../../../src/platform/engines/redis/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { type RealRedis, startRealRedis } from '../../interop/real-redis.ts'
 import { command } from '../../interop/real-redis-topologies.ts'

@@ -2,8 +2,8 @@
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openPostgres } from '../../../src/platform/engines/index.ts'
 import { PoolHealth } from '../../../src/platform/engines/pool-health.ts'
+import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
 import { openBackend } from '../../../src/session/backends/open-backend.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
 

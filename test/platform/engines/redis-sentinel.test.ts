@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { expect, it, vi } from 'vitest'
-import { openRedis } from '../../../src/platform/engines/index.ts'
+import { openRedis } from '../../../src/platform/engines/redis/index.ts'
 
 it('gives the failover detector of ioredis 5 only the announcements of its own primary', async () => {
   const disconnect = vi.fn()

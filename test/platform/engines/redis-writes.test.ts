@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { expect, it } from 'vitest'
-import { openRedis, redisScript } from '../../../src/platform/engines/index.ts'
+import { openRedis, redisScript } from '../../../src/platform/engines/redis/index.ts'
 
 it('writes a lone Redis command at once, and the further ones of a tick together and in order', async () => {
   const writes: string[][] = []

@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest'
 import { isFenbuError } from '../../../src/platform/base/index.ts'
-import { engineUrl, openConsul, openEtcd } from '../../../src/platform/engines/index.ts'
+import { openConsul } from '../../../src/platform/engines/consul/index.ts'
+import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
+import { engineUrl } from '../../../src/platform/engines/index.ts'
 import { parseRedisUrl } from '../../../src/platform/engines/redis/url.ts'
 import { effort, firstSeed } from '../../effort.ts'
 

@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis'
 import { expect, it, onTestFinished } from 'vitest'
-import { openRedis, redisScript } from '../../../src/platform/engines/index.ts'
+import { openRedis, redisScript } from '../../../src/platform/engines/redis/index.ts'
 import { command, startRealSentinel } from '../../interop/real-redis-topologies.ts'
 
 const SET = redisScript(`return redis.call('set', KEYS[1], '1')`)

@@ -3,7 +3,7 @@ import { Cluster } from 'ioredis'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { RedisLockSession } from '../../../src/lock/engines/redis/redis-session.ts'
 import { connect } from '../../../src/lock/index.ts'
-import { openRedis } from '../../../src/platform/engines/index.ts'
+import { openRedis } from '../../../src/platform/engines/redis/index.ts'
 import { COUNT, PUT, READ, REMOVE, RENEW } from '../../../src/registry/leased/redis-scripts.ts'
 import { command, startRealRedisCluster } from '../../interop/real-redis-topologies.ts'
 

@@ -4,12 +4,9 @@ import { join } from 'node:path'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import {
-  classifySqlError,
-  isSqlRefusal,
-  openPostgres,
-  sqliteOf,
-} from '../../../src/platform/engines/index.ts'
+import { classifySqlError, isSqlRefusal } from '../../../src/platform/engines/index.ts'
+import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
+import { sqliteOf } from '../../../src/platform/engines/sqlite/index.ts'
 import { isMySql } from '../../interop/real-mariadb.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
 

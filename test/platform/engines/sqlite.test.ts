@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { type SqliteConnection, sqliteOf } from '../../../src/platform/engines/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../../src/platform/engines/sqlite/index.ts'
 
 async function opened(): Promise<SqliteConnection> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-sqlite-'))

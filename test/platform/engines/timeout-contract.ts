@@ -2,7 +2,7 @@
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { openPostgres } from '../../../src/platform/engines/index.ts'
+import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
 import { openMysqlBackend } from '../../../src/session/backends/mysql.ts'
 import { openPostgresBackend } from '../../../src/session/backends/postgres.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'

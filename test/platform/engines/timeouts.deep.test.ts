@@ -1,6 +1,6 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { openPostgres } from '../../../src/platform/engines/index.ts'
+import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
 import { openPostgresBackend } from '../../../src/session/backends/postgres.ts'
 import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
 import { startRealPostgres } from '../../interop/real-postgres.ts'

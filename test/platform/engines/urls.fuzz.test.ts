@@ -4,9 +4,11 @@ import { parseCoordinationUrl } from '../../../src/coordination/client/url.ts'
 import { parseKvUrl } from '../../../src/kv/client/options.ts'
 import { parseMqUrl } from '../../../src/mq/client/url.ts'
 import { isFenbuError, urlOption, withoutCredentials } from '../../../src/platform/base/index.ts'
-import { openEtcd, schemeOf, sqlitePathOf } from '../../../src/platform/engines/index.ts'
+import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
+import { schemeOf } from '../../../src/platform/engines/index.ts'
 import { parseMysqlUrl } from '../../../src/platform/engines/mysql/url.ts'
 import { parsePostgresUrl } from '../../../src/platform/engines/postgres/url.ts'
+import { sqlitePathOf } from '../../../src/platform/engines/sqlite/index.ts'
 
 const READERS: Readonly<Record<string, (url: string) => unknown>> = {
   coordination: parseCoordinationUrl,

@@ -1,4 +1,5 @@
-import { type ConsulEngine, type EngineCallOptions, engineError } from '../../../platform/engines/index.ts'
+import type { ConsulEngine } from '../../../platform/engines/consul/index.ts'
+import { type EngineCallOptions, engineError } from '../../../platform/engines/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend, StoredRules } from './rule-backend.ts'
 

@@ -1,11 +1,11 @@
 import {
-  type EngineCallOptions,
   type EtcdEngine,
   type EtcdRange,
   etcdKey,
   etcdKeysBelow,
   etcdNameBelow,
-} from '../../../platform/engines/index.ts'
+} from '../../../platform/engines/etcd/index.ts'
+import type { EngineCallOptions } from '../../../platform/engines/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 

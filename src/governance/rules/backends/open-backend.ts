@@ -1,17 +1,11 @@
 import {
   engineError,
   engineUrl,
-  openConsul,
   openCoordinationEngine,
-  openEtcd,
-  openRedisDatabase,
   schemeOf,
   type TlsOptions,
 } from '../../../platform/engines/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
-import { consulBackend } from './consul.ts'
-import { etcdBackend } from './etcd.ts'
-import { redisBackend } from './redis.ts'
 import type { RuleBackend } from './rule-backend.ts'
 import { treeBackend } from './tree.ts'
 
@@ -25,17 +19,26 @@ export async function openBackend(
   switch (scheme) {
     case 'static':
       throw engineError('ENGINE_WRONG_ROLE', `${scheme}: cannot store rules; name a server`)
-    case 'etcd':
+    case 'etcd': {
+      const { openEtcd } = await import('../../../platform/engines/etcd/index.ts')
+      const { etcdBackend } = await import('./etcd.ts')
       return etcdBackend(openEtcd(url, tls), paths, { timeoutMs })
-    case 'consul':
+    }
+    case 'consul': {
+      const { openConsul } = await import('../../../platform/engines/consul/index.ts')
+      const { consulBackend } = await import('./consul.ts')
       return consulBackend(openConsul(url, tls), paths, { timeoutMs })
+    }
     case 'zookeeper':
     case 'fenbu':
     case 'embedded': {
       const engine = await openCoordinationEngine(url, { callTimeoutMs: timeoutMs, ...(tls && { tls }) })
       return treeBackend(engine.client, paths, () => engine.close())
     }
-    default:
+    default: {
+      const { openRedisDatabase } = await import('../../../platform/engines/redis/index.ts')
+      const { redisBackend } = await import('./redis.ts')
       return redisBackend(await openRedisDatabase(engineUrl(url), tls), paths, { timeoutMs })
+    }
   }
 }

@@ -1,4 +1,5 @@
-import { type EngineCallOptions, type RedisEngine, redisScript } from '../../../platform/engines/index.ts'
+import type { EngineCallOptions } from '../../../platform/engines/index.ts'
+import { type RedisEngine, redisScript } from '../../../platform/engines/redis/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 

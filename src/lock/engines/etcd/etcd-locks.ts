@@ -1,17 +1,16 @@
 import { randomUUID } from 'node:crypto'
-import { type EtcdEngine, openEtcd, type TlsOptions } from '../../../platform/engines/index.ts'
-import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import { type EtcdEngine, openEtcd } from '../../../platform/engines/etcd/index.ts'
+import type { TlsOptions } from '../../../platform/engines/index.ts'
+import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { EtcdLockSession, type GrantedLease } from './etcd-session.ts'
 import { base64, ROOT, type TransactionReply, text } from './requests.ts'
 
-/** Lock engine for etcd. */
-export class EtcdLocks implements LockEngine {
-  readonly url: string
+/** Lock driver for etcd. */
+export class EtcdLocks implements LockDriver {
   readonly #engine: EtcdEngine
 
   constructor(url: string, tls: TlsOptions | undefined) {
     this.#engine = openEtcd(url, tls)
-    this.url = this.#engine.url
   }
 
   async open(ttlMs: number): Promise<LockSession> {

@@ -1,4 +1,4 @@
-import type { EtcdEngine } from '../../../platform/engines/index.ts'
+import type { EtcdEngine } from '../../../platform/engines/etcd/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 import { base64, type Range, type TransactionReply, text as textOf } from './requests.ts'
 

@@ -1,4 +1,4 @@
-import type { EtcdEngine } from '../../../platform/engines/index.ts'
+import type { EtcdEngine } from '../../../platform/engines/etcd/index.ts'
 import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
 import type { Enqueued, LockSession } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'

@@ -1,4 +1,5 @@
-import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../platform/engines/index.ts'
+import type { PostgresClient } from '../../../platform/engines/index.ts'
+import { openPostgres, type PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import { RowQueues } from './row-queues.ts'
 
 /** The connections of the locks: one for renewals, one for everything else. The application's client serves as both. */

@@ -1,9 +1,5 @@
-import {
-  type ModuleTables,
-  missingTable,
-  type PostgresEngine,
-  type TableDefinition,
-} from '../../../platform/engines/index.ts'
+import { type ModuleTables, missingTable, type TableDefinition } from '../../../platform/engines/index.ts'
+import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import { lockError } from '../../core/index.ts'
 
 /** The form of a schema name that the application may give. */

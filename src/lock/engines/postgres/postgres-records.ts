@@ -1,4 +1,4 @@
-import type { PostgresEngine } from '../../../platform/engines/index.ts'
+import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 import type { RowQueues } from './row-queues.ts'
 import type { LockStatements } from './statements.ts'

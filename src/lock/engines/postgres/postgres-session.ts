@@ -1,5 +1,6 @@
 import { withTimeout } from '../../../platform/base/index.ts'
-import { nodeTimers, type PostgresEngine } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/engines/index.ts'
+import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import type { EntryEvent, QueueEntry, RecordStore } from '../../core/index.ts'
 import type { Caller, Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'

@@ -1,5 +1,6 @@
 import { BackgroundTask } from '../../../platform/base/index.ts'
-import { nodeTaskWorld, type PostgresEngine } from '../../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../../platform/engines/index.ts'
+import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { LockStatements } from './statements.ts'
 

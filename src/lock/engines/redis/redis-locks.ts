@@ -1,22 +1,15 @@
-import { withoutCredentials } from '../../../platform/base/index.ts'
-import {
-  openRedis,
-  type RedisClient,
-  type RedisEngine,
-  type TlsOptions,
-} from '../../../platform/engines/index.ts'
-import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import type { RedisClient, TlsOptions } from '../../../platform/engines/index.ts'
+import { openRedis, type RedisEngine } from '../../../platform/engines/redis/index.ts'
+import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
 
-/** Lock engine for Redis or Valkey. */
-export class RedisLocks implements LockEngine {
-  readonly url: string
+/** Lock driver for Redis or Valkey. */
+export class RedisLocks implements LockDriver {
   readonly #to: string | RedisClient
   readonly #tls: TlsOptions | undefined
   #engine: Promise<RedisEngine> | undefined
 
   constructor(to: string | RedisClient, tls?: TlsOptions) {
-    this.url = typeof to === 'string' ? withoutCredentials(to) : 'redis: a client that was handed in'
     this.#to = to
     this.#tls = tls
   }

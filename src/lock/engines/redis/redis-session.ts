@@ -1,4 +1,5 @@
-import { nodeTimers, type RedisEngine, type RedisScript } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/engines/index.ts'
+import type { RedisEngine, RedisScript } from '../../../platform/engines/redis/index.ts'
 import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
 import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'

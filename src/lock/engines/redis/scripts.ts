@@ -1,4 +1,9 @@
-import { allowWhenFull, type RedisScript, redisScript, slotScript } from '../../../platform/engines/index.ts'
+import {
+  allowWhenFull,
+  type RedisScript,
+  redisScript,
+  slotScript,
+} from '../../../platform/engines/redis/index.ts'
 
 /**
  * A queue is three keys: `places` (entries by arrival), `ends` (entries by expiry time, in ms since 1970 by the

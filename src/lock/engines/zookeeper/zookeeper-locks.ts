@@ -1,26 +1,23 @@
 import { randomUUID } from 'node:crypto'
-import { withoutCredentials } from '../../../platform/base/index.ts'
 import {
   openCoordinationEngine,
   type TlsOptions,
   type ZooKeeperEngine,
 } from '../../../platform/engines/index.ts'
 import { lockError } from '../../core/index.ts'
-import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { ROOT } from './layout.ts'
 import { ZooKeeperLockSession } from './zookeeper-session.ts'
 
 const UUID = /^[0-9a-f-]{36}$/
 
-/** Lock engine for ZooKeeper and fenbu servers. */
-export class ZooKeeperLocks implements LockEngine {
-  readonly url: string
-  readonly #fullUrl: string
+/** Lock driver for ZooKeeper and fenbu servers. */
+export class ZooKeeperLocks implements LockDriver {
+  readonly #url: string
   readonly #tls: TlsOptions | undefined
 
   constructor(url: string, tls: TlsOptions | undefined) {
-    this.url = withoutCredentials(url)
-    this.#fullUrl = url
+    this.#url = url
     this.#tls = tls
   }
 
@@ -30,7 +27,7 @@ export class ZooKeeperLocks implements LockEngine {
    */
   async open(ttlMs: number): Promise<LockSession> {
     const tls = this.#tls && { tls: this.#tls }
-    const engine = await openCoordinationEngine(this.#fullUrl, { sessionTimeoutMs: ttlMs, ...tls })
+    const engine = await openCoordinationEngine(this.#url, { sessionTimeoutMs: ttlMs, ...tls })
     try {
       await engine.ready()
       const domain = await tokenDomain(engine)

@@ -1,20 +1,16 @@
 import type { IncomingMessage } from 'node:http'
 import { isFenbuError, type Timers, withoutCredentials } from '../../base/index.ts'
-import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
+import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
-import { engineUrl } from '../engine-url.ts'
 import { closedError, engineError } from '../errors.ts'
-import { parseHosts } from '../hosts.ts'
 import { HttpClient, readJson } from '../http-client.ts'
-import { namespaceOf } from '../namespace.ts'
 import { idleTimers } from '../time-limit.ts'
 import { prefixKeys, stripKeys } from './namespace.ts'
+import { type EtcdUser, parseEtcdUrl } from './url.ts'
 import { type EtcdKeys, type EtcdListener, EtcdWatch, type WatchOptions, type WatchReply } from './watch.ts'
 
 const CALL_TIMEOUT_MS = 5_000
-const PORT_DEFAULT = 2379
-const PARTS = /^etcd:\/\/(?:([^/?#@:]+):([^/?#@]*)@)?([^/?#@]+)(\/[^?#]*)?$/
 /** gRPC codes that leave the outcome of a request unknown: UNKNOWN, DEADLINE_EXCEEDED, UNAVAILABLE. */
 const UNCERTAIN: readonly unknown[] = [2, 4, 14]
 /** An auth token expires over time, on a server restart and when permissions change. The request did not run. */
@@ -46,31 +42,13 @@ interface EtcdStatus {
   readonly errors?: readonly string[]
 }
 
-interface User {
-  readonly name: string
-  readonly password: string
-}
-
 /**
  * `etcd://user:password@host:port,host:port/namespace`. Calls go to one server, and to the next one when it does not answer.
  * The namespace is a prefix of all keys, which callers do not see.
  */
 export function openEtcd(url: string, tls?: TlsOptions): EtcdEngine {
-  const [, name, password, hosts, path] = PARTS.exec(engineUrl(url)) ?? []
-  if (hosts === undefined)
-    throw engineError(
-      'ENGINE_URL_INVALID',
-      `${withoutCredentials(url)} cannot be understood; write etcd://user:password@host:port,host:port/namespace`,
-    )
-  return new Etcd(
-    withoutCredentials(url),
-    parseHosts(hosts, PORT_DEFAULT).map(formatAddress),
-    name === undefined
-      ? undefined
-      : { name: decodeURIComponent(name), password: decodeURIComponent(password ?? '') },
-    namespaceOf(url, path),
-    tls,
-  )
+  const { hosts, user, namespace } = parseEtcdUrl(url)
+  return new Etcd(withoutCredentials(url), hosts, user, namespace, tls)
 }
 
 interface GatewayError {
@@ -82,7 +60,7 @@ class Etcd implements EtcdEngine {
   readonly name = 'etcd'
   readonly url: string
   readonly #hosts: readonly string[]
-  readonly #user: User | undefined
+  readonly #user: EtcdUser | undefined
   /** The namespace with a slash behind it; undefined if there is none. */
   readonly #prefix: Buffer | undefined
   readonly #gateway: HttpClient
@@ -100,7 +78,7 @@ class Etcd implements EtcdEngine {
   constructor(
     url: string,
     hosts: readonly string[],
-    user: User | undefined,
+    user: EtcdUser | undefined,
     namespace: string,
     tls: TlsOptions | undefined,
   ) {
@@ -268,7 +246,7 @@ class Etcd implements EtcdEngine {
     if (reason !== undefined && STREAM_AUTH_FAILURE.test(reason)) this.#token = undefined
   }
 
-  async #tokenOf(user: User | undefined, signal: AbortSignal): Promise<string | undefined> {
+  async #tokenOf(user: EtcdUser | undefined, signal: AbortSignal): Promise<string | undefined> {
     if (user === undefined || this.#token !== undefined) return this.#token
     const answer = await this.#post('auth/authenticate', user, undefined, signal)
     if (answer !== 'stale-token')

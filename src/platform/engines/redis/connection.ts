@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
-import { optionError, withoutCredentials } from '../../base/index.ts'
+import { withoutCredentials } from '../../base/index.ts'
 import { type Address, parseAddress, type TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
@@ -31,21 +31,6 @@ const SENTINEL_TIMEOUT_MS = 500
  * the driver subscribes to the Sentinels' announcements and reconnects. By default it would resubscribe only after a minute.
  */
 const FAILOVER_OPTIONS = { failoverDetector: true, sentinelReconnectStrategy: () => 500 } as const
-
-/** Throws `OPTION_INVALID` unless the value is an `ioredis` client. */
-export function checkRedisClient(where: string, client: unknown): RedisClient {
-  // Only the `redis` package has this spelling, also in its legacy mode.
-  const { duplicate, evalSha } = (client ?? {}) as {
-    readonly duplicate?: unknown
-    readonly evalSha?: unknown
-  }
-  if (typeof duplicate === 'function' && evalSha === undefined) return client as RedisClient
-  const found = evalSha === undefined ? 'not an ioredis client' : 'a client of the redis package (node-redis)'
-  throw optionError(
-    'OPTION_INVALID',
-    `${where}: redis is ${found}; pass an ioredis client, or install ioredis and pass the URL instead, such as redis://cache:6379`,
-  )
-}
 
 /** The bytes that the client's current socket has read. Undefined for a `Cluster`, which has several. */
 export function bytesReceivedBy(client: RedisClient): number | undefined {

@@ -6,11 +6,6 @@ import { parseRedisUrl } from './url.ts'
 
 const RETRY_MS = 200
 
-/** True for the URLs of Redis and Valkey that use TLS. */
-export function isSecureRedis(to: unknown): to is string {
-  return typeof to === 'string' && /^(?:redis|valkey)s:/i.test(to)
-}
-
 /**
  * The TLS options for a `rediss:` URL, where `tls` may be meant only for other engines, as when ZooKeeper has a private authority
  * and Redis a public certificate. Returns `tls`, unless the server fails a handshake with it and completes one without it. Then

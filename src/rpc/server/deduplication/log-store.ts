@@ -9,8 +9,7 @@ import {
 } from '../../../platform/base/index.ts'
 import { nodeTaskWorld } from '../../../platform/host/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
-import { type DiskLog, type LogStream, openDiskLog } from '../../../server/storage/index.ts'
-import { storageError } from '../../../server/storage/internal.ts'
+import type { DiskLog, LogStream } from '../../../server/storage/index.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import { nodeRpcWorld, type RpcWorld } from '../../world.ts'
 import type { DedupeStore } from './dedupe-store.ts'
@@ -66,6 +65,7 @@ export async function openDedupeLog(
   { clock }: Pick<RpcWorld, 'clock'> = nodeRpcWorld,
 ): Promise<DedupeLog> {
   const resolved = resolveDedupeLogOptions(options)
+  const { openDiskLog } = await import('../../../server/storage/index.ts')
   const disk = await openDiskLog(folder)
   try {
     const stream = disk.log.stream('idempotency-keys')
@@ -150,7 +150,11 @@ class LogDedupeStore implements DedupeLog {
   async recover(): Promise<void> {
     const last = this.#stream.durableIndex
     for (let at = this.#stream.firstIndex; at <= last; )
-      for (const bytes of await this.#stream.read(at, last, READ_BYTES)) this.#restore(at++, bytes)
+      for (const bytes of await this.#stream.read(at, last, READ_BYTES)) {
+        const record = decodeKeyRecord(bytes)
+        if (record === undefined) throw await newerRecordError(at)
+        this.#restore(at++, record)
+      }
     this.#expire()
   }
 
@@ -201,13 +205,7 @@ class LogDedupeStore implements DedupeLog {
     await this.#stream.append([encodeKeyRecord(record)])
   }
 
-  #restore(index: number, bytes: Uint8Array): void {
-    const record = decodeKeyRecord(bytes)
-    if (record === undefined)
-      throw storageError(
-        'STORAGE_VERSION',
-        `record ${index} of the log of idempotency keys was written by a newer version`,
-      )
+  #restore(index: number, record: KeyRecord): void {
     if (record.type === 'begun') {
       this.#drop(record.key)
       this.#table.restore(record.key, record.digest, record.expiresMs)
@@ -235,6 +233,14 @@ class LogDedupeStore implements DedupeLog {
     // Calls must not end the backoff after a failure.
     if (this.#truncation.problem === undefined) this.#truncation.wake()
   }
+}
+
+async function newerRecordError(index: number): Promise<Error> {
+  const { storageError } = await import('../../../server/storage/internal.ts')
+  return storageError(
+    'STORAGE_VERSION',
+    `record ${index} of the log of idempotency keys was written by a newer version`,
+  )
 }
 
 function asNotExecuted(cause: unknown): unknown {

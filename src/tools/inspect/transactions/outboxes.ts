@@ -101,7 +101,7 @@ async function openPool(name: string, url: string, statementMs: number | undefin
 /** A file of the transaction manager needs `openSqlite`, which respects a prepared branch. That would add a table to an ORM's file. */
 async function openFile(name: string, url: string): Promise<Opened> {
   if (await hasTable(url, 'fenbu_prepared')) return await openPool(name, url, undefined)
-  const { sqliteOf } = await import('../../../platform/engines/index.ts')
+  const { sqliteOf } = await import('../../../platform/engines/sqlite/index.ts')
   const { TABLE_SQL } = await import('../../../transaction/internal.ts')
   const connection = (await sqliteOf(url)).connect()
   connection.exec(`pragma busy_timeout = ${BUSY_MS}`)

@@ -70,9 +70,6 @@ export async function openDatabase(
   url: string,
   statementMs?: number,
 ): Promise<{ readonly handle: DatabaseHandle; close(): Promise<void> }> {
-  const { mysqlSetup, openInterruptiblePostgresPool, openMysqlPool } = await import(
-    '../../../platform/engines/index.ts'
-  )
   if (url.startsWith('sqlite:')) {
     await checkFile(url)
     const { openSqlite } = await import('../../../transaction/index.ts')
@@ -80,9 +77,11 @@ export async function openDatabase(
     return { handle: file, close: () => file.close() }
   }
   if (url.startsWith('postgres')) {
+    const { openInterruptiblePostgresPool } = await import('../../../platform/engines/postgres/index.ts')
     const { pool, close } = await openInterruptiblePostgresPool(url)
     return { handle: pool, close }
   }
+  const { mysqlSetup, openMysqlPool } = await import('../../../platform/engines/mysql/index.ts')
   const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
   return { handle: pool, close: () => pool.end() }
 }
@@ -90,7 +89,7 @@ export async function openDatabase(
 /** Whether an SQLite file has a table. Unlike `openSqlite`, this adds no table and keeps the journal mode. */
 export async function hasTable(url: string, table: string): Promise<boolean> {
   await checkFile(url)
-  const { sqliteOf } = await import('../../../platform/engines/index.ts')
+  const { sqliteOf } = await import('../../../platform/engines/sqlite/index.ts')
   const connection = (await sqliteOf(url)).connect()
   try {
     connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
@@ -102,7 +101,7 @@ export async function hasTable(url: string, table: string): Promise<boolean> {
 
 /** Opening a misspelled path would create an empty database, in which nothing seems to be in doubt. */
 async function checkFile(url: string): Promise<void> {
-  const { sqlitePathOf } = await import('../../../platform/engines/index.ts')
+  const { sqlitePathOf } = await import('../../../platform/engines/sqlite/index.ts')
   const path = sqlitePathOf(url)
   if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)
 }

@@ -1,4 +1,5 @@
-import { openPostgres, type PostgresClient } from '../../../platform/engines/index.ts'
+import type { PostgresClient } from '../../../platform/engines/index.ts'
+import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { inSchema, type LogEngine } from './log-schema.ts'
 import { withPoolerAdvice } from './pooler-advice.ts'
 

@@ -1,5 +1,6 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
-import { missingTable, openPostgres, type PostgresClient } from '../../../platform/engines/index.ts'
+import { missingTable, type PostgresClient } from '../../../platform/engines/index.ts'
+import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'

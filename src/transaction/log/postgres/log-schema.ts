@@ -1,6 +1,7 @@
 // The schema of the log's tables, which the option `schema` or the `search_path` chooses.
 import { optionError } from '../../../platform/base/index.ts'
-import { classifySqlError, type PostgresEngine } from '../../../platform/engines/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
+import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import { warn } from '../../../platform/telemetry/index.ts'
 import { selectJson } from '../../resource/postgres/queries.ts'
 import { IS_DEDICATED, IS_READABLE } from '../../resource/postgres/schemas.ts'

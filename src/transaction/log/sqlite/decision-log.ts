@@ -1,4 +1,5 @@
-import type { SqliteConnection, TableDefinition } from '../../../platform/engines/index.ts'
+import type { TableDefinition } from '../../../platform/engines/index.ts'
+import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
 import { NOW_MS } from '../../resource/sqlite/schema.ts'

@@ -1,4 +1,4 @@
-import type { SqliteConnection } from '../../../platform/engines/index.ts'
+import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
 import { txError } from '../../errors.ts'
 import { readByRowid } from './recording.ts'
 import {

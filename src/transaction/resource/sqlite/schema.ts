@@ -1,5 +1,9 @@
 import { randomUUID } from 'node:crypto'
-import { type SqliteConnection, type SqliteResult, sqliteObstacles } from '../../../platform/engines/index.ts'
+import {
+  type SqliteConnection,
+  type SqliteResult,
+  sqliteObstacles,
+} from '../../../platform/engines/sqlite/index.ts'
 import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
 import { record } from './recording.ts'
 import { type Shape, shapeOf, TRACKER_PREFIX, trackers, trackTables } from './shape.ts'

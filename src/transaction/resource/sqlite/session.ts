@@ -1,5 +1,5 @@
 import { TIMER_MS_MAX } from '../../../platform/base/index.ts'
-import type { SqliteResult } from '../../../platform/engines/index.ts'
+import type { SqliteResult } from '../../../platform/engines/sqlite/index.ts'
 import { FileBranch } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import { toPromise } from '../../waiters.ts'

@@ -1,12 +1,12 @@
 import { type AsyncClosable, shownError } from '../../../platform/base/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
 import {
-  classifySqlError,
   type SqliteConnection,
   type SqliteDriver,
   type SqliteResult,
   sqliteObstacles,
   sqliteOf,
-} from '../../../platform/engines/index.ts'
+} from '../../../platform/engines/sqlite/index.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'

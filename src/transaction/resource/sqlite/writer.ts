@@ -1,4 +1,4 @@
-import type { SqliteConnection, SqliteResult } from '../../../platform/engines/index.ts'
+import type { SqliteConnection, SqliteResult } from '../../../platform/engines/sqlite/index.ts'
 import { Busy, type FileWriter } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import { onDisk } from './disk.ts'

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { openConsul } from '../../../../../src/platform/engines/index.ts'
+import { openConsul } from '../../../../../src/platform/engines/consul/index.ts'
 import { startRealConsul } from '../../../../interop/real-consul.ts'
 import { CLIENT_TLS, SERVER_FILES } from '../../certificates.ts'
 import { rightsOf } from '../rights.ts'

@@ -1,4 +1,4 @@
-import { etcdKey, etcdKeysBelow, openEtcd } from '../../../../../src/platform/engines/index.ts'
+import { etcdKey, etcdKeysBelow, openEtcd } from '../../../../../src/platform/engines/etcd/index.ts'
 import { enableEtcdAuth, startRealEtcd, startRealEtcdCluster } from '../../../../interop/real-etcd.ts'
 import { CLIENT_TLS, SERVER_FILES } from '../../certificates.ts'
 import { rightsOf } from '../rights.ts'

@@ -1,10 +1,10 @@
-import { withoutCredentials } from '../base/index.ts'
-import { formatAddress, type TlsOptions } from '../host/index.ts'
-import type { EngineCallOptions } from './engine.ts'
-import { engineUrl, invalidEngineUrl } from './engine-url.ts'
-import { parseHosts } from './hosts.ts'
-import { HttpClient } from './http-client.ts'
-import { HttpServers } from './http-servers.ts'
+import { withoutCredentials } from '../../base/index.ts'
+import { formatAddress, type TlsOptions } from '../../host/index.ts'
+import type { EngineCallOptions } from '../engine.ts'
+import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
+import { parseHosts } from '../hosts.ts'
+import { HttpClient } from '../http-client.ts'
+import { HttpServers } from '../http-servers.ts'
 
 const PORT_DEFAULT = 8761
 const PATH_DEFAULT = '/eureka'

@@ -1,0 +1,25 @@
+import type { LockDriver, LockEngine, LockSession } from '../session/lock-session.ts'
+
+/** A lock engine that loads its driver for the first session, so that a process loads the code of no other engine. */
+export class LazyEngine implements LockEngine {
+  readonly url: string
+  readonly #load: () => Promise<LockDriver>
+  #driver: Promise<LockDriver> | undefined
+
+  constructor(url: string, load: () => Promise<LockDriver>) {
+    this.url = url
+    this.#load = load
+  }
+
+  async open(ttlMs: number): Promise<LockSession> {
+    this.#driver ??= this.#load()
+    const driver = await this.#driver
+    return await driver.open(ttlMs)
+  }
+
+  async close(): Promise<void> {
+    // A failure to load has already been reported to the caller of the lock.
+    const driver = await this.#driver?.catch(() => undefined)
+    await driver?.close()
+  }
+}

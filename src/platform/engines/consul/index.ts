@@ -1,0 +1,2 @@
+export { type ConsulEngine, openConsul } from './consul.ts'
+export { isCatalogHidden } from './findings.ts'

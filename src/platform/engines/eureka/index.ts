@@ -1,0 +1,1 @@
+export { type EurekaEngine, openEureka } from './eureka.ts'

@@ -1,0 +1,2 @@
+export { mysqlSetup, openMysqlPool } from './mysql.ts'
+export { openTimedMysqlPool } from './timed-pool.ts'

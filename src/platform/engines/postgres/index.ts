@@ -1,0 +1,2 @@
+export { openInterruptiblePostgresPool, openPostgresPool, openTimedPostgresPool } from './pool.ts'
+export { loadPostgresParsers, openPostgres, type PostgresEngine } from './postgres.ts'

@@ -1,0 +1,5 @@
+export { onAnyShard } from './cluster.ts'
+export { redisSetting } from './findings.ts'
+export { openRedis, openRedisDatabase, type RedisEngine } from './redis.ts'
+export { allowWhenFull, type RedisScript, redisScript, slotScript } from './scripts.ts'
+export { sharedRedisTls } from './shared-tls.ts'

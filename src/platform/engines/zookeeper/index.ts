@@ -1,0 +1,4 @@
+export {
+  completeCoordinationUrl,
+  operations as coordinationOperations,
+} from '../../../coordination/client/index.ts'

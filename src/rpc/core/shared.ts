@@ -1,0 +1,2 @@
+// For the files that other modules load without the rest of RPC.
+export { rpcError } from './errors/errors.ts'

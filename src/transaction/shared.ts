@@ -1,0 +1,10 @@
+// For `fenbu/dal`, which loads the transaction manager only if it has transactions across shards.
+import type { DatabaseGroup as Group } from './run/database-group.ts'
+import type { Transactions } from './transactions.ts'
+
+export { txError } from './errors.ts'
+export { classify } from './resource/proxy/transaction-control.ts'
+export { DATABASE_GROUP } from './run/database-group.ts'
+export type { OpenTransaction } from './run/open-transaction.ts'
+
+export type DatabaseGroup = Group<Transactions>
