@@ -1,19 +1,10 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import { DIST, type Modules, modulesOf } from '../loaded-modules.ts'
 
 // A server's start time is mostly module loading: about half a millisecond for each module, and less where they are bundled,
 // as in the published package. These tests count the modules, which does not depend on the machine's load; `npm run bench --
 // ready` measures the time.
-
-const DIST = pathToFileURL(join(process.cwd(), 'dist/')).href
-
-/** Of one thread or process, the modules of ours that it ran, by their path below `dist`. */
-type Modules = readonly string[]
 
 /** Areas that only clients, providers and other commands need. */
 const NOT_OF_A_SERVER = /^(?:app|rpc|registry|governance|platform\/engines|coordination\/client)\//
@@ -60,25 +51,4 @@ function expectDiskThreads(found: readonly Modules[], count: number): void {
     expect(modules).toContain('platform/host/disk/disk-thread-main.js')
     expect(modules.length).toBeLessThan(33)
   }
-}
-
-/** The modules that each thread has loaded when the process is ready, the longest list first. Node writes them at exit. */
-async function modulesOf(args: (folder: string) => readonly string[]): Promise<readonly Modules[]> {
-  const folder = await mkdtemp(join(tmpdir(), 'fenbu-modules-'))
-  onTestFinished(() => rm(folder, { recursive: true }))
-  const reports = join(folder, 'reports')
-  const env = { ...process.env, NODE_V8_COVERAGE: reports }
-  const child = spawn(process.execPath, args(folder), { env, stdio: ['ignore', 'pipe', 'pipe'] })
-  const closed = once(child, 'close')
-  await Promise.race([once(child.stdout, 'data'), closed])
-  child.kill('SIGTERM')
-  expect(await closed).toEqual([0, null])
-  const names = await readdir(reports)
-  const loaded = await Promise.all(names.map((name) => readFile(join(reports, name), 'utf8').then(oursIn)))
-  return loaded.toSorted((a, b) => b.length - a.length)
-}
-
-function oursIn(report: string): Modules {
-  const { result } = JSON.parse(report) as { readonly result: readonly { readonly url: string }[] }
-  return result.filter(({ url }) => url.startsWith(DIST)).map(({ url }) => url.slice(DIST.length))
 }
