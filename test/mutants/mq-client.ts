@@ -383,7 +383,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move pipelines the copies of one key',
-    file: 'src/tools/inspect/queues/transfer.ts',
+    file: 'src/tools/inspect/queues/transfer/copier.ts',
     find: 'if (key !== undefined) this.#busyKeys.add(key)',
     replace: '',
     why: 'A full target refuses one message of a key and accepts the next.',
@@ -392,8 +392,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move requeues only part of a key',
-    file: 'src/tools/inspect/queues/transfer.ts',
-    find: 'if (key !== undefined) pass.requeuedKeys.add(key)',
+    file: 'src/tools/inspect/queues/transfer/source-queue.ts',
+    find: 'if (key !== undefined) this.#requeuedKeys.add(key)',
     replace: '',
     why: 'Messages near the delivery limit go behind the later ones of their key.',
     tests: BEHAVIOUR,

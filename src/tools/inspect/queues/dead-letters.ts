@@ -8,7 +8,8 @@ import { keyOf, measureQueue } from './find.ts'
 import { getMessages, type Read } from './get.ts'
 import { DEAD, deathOf, errorGroupOf, filterOf, textOf } from './message-filter.ts'
 import { findDeadLetterQueue, replayRoute } from './replay.ts'
-import { Transfer, type TransferPlan } from './transfer.ts'
+import type { TransferPlan } from './transfer/plan.ts'
+import { Transfer } from './transfer/transfer.ts'
 
 /** Size of the bodies after which a read ends. They stay in memory until they are put back. */
 const READ_BYTES_MAX = 32 * 1024 * 1024

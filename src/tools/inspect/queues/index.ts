@@ -18,5 +18,6 @@ export { type BrokerAlarm, listAlarms, listQueues, type QueueGroup } from './que
 export { QueueMonitor, type WatchedQueue } from './queue-monitor.ts'
 export type { Delivered } from './reader.ts'
 export { copiedProperties, queueFor, replayRoute } from './replay.ts'
-export { Transfer, type TransferPlan, type TransferRoute } from './transfer.ts'
+export type { TransferPlan, TransferRoute } from './transfer/plan.ts'
+export { Transfer } from './transfer/transfer.ts'
 export { type Sample, trendOf } from './trend.ts'

@@ -5,7 +5,7 @@ import type { DeadLetterGroup } from '../types.ts'
 import { shortText } from '../values.ts'
 import type { Read } from './get.ts'
 import type { Delivered } from './reader.ts'
-import type { TransferPlan } from './transfer.ts'
+import type { TransferPlan } from './transfer/plan.ts'
 
 type DeathReason = DeadLetterGroup['reason']
 

@@ -10,7 +10,7 @@ import { EMPTY_TABLE, withWireTypes } from '../../../protocols/amqp/index.ts'
 import { exists, type FoundQueue, findOrigin, findQueue, keyOf } from './find.ts'
 import { DEAD, deathOf } from './message-filter.ts'
 import type { Delivered } from './reader.ts'
-import type { TransferPlan, TransferRoute } from './transfer.ts'
+import type { TransferPlan, TransferRoute } from './transfer/plan.ts'
 
 /** Headers that describe a failure or a delay that has passed. */
 const FAILURE_HEADERS: readonly string[] = [...ATTEMPT_HEADERS, HEADER.ERROR, HEADER.QUEUE, HEADER.DUE_AT]
