@@ -72,7 +72,7 @@ export class ServiceGovernance<Choice extends Member> {
     return this.#outliers.total
   }
 
-  /** A new list of instances; a weight of 0 is left out. */
+  /** Replaces the list of instances. Those with a weight of 0 are left out. */
   update(members: readonly Choice[]): void {
     this.#members = members.filter((member) => member.weight > 0)
     this.#preferred = this.#prefers && this.#members.find(this.#prefers)
@@ -81,7 +81,7 @@ export class ServiceGovernance<Choice extends Member> {
     this.#router = new Router(this.#members, this.#rules, this.#zone)
   }
 
-  /** New routing rules, checked before by `checkRoutingRules`. */
+  /** Replaces the routing rules. They must have passed `checkRoutingRules`. */
   setRules(rules: readonly RoutingRule[]): void {
     this.#rules = rules
     this.#router = new Router(this.#members, rules, this.#zone)
@@ -100,15 +100,21 @@ export class ServiceGovernance<Choice extends Member> {
   ): Choice | undefined {
     const subset = this.#router.route(call, random)
     if (subset.members.length === 0) return undefined
+
     this.#prepare(subset, nowMs, random, call)
     if (tried.length > 0 || fits !== undefined) return this.#pickAgain(subset, nowMs, tried, fits)
+
     const preferred = this.#preferred
     if (preferred !== undefined && subset.members.includes(preferred) && this.#admits(preferred, nowMs))
       return preferred
+
+    // The subset caches which members are healthy, so the usual pick checks only the member that the balancer has chosen.
     if (subset.isFresh(nowMs)) {
       const choice = this.#balancer.pick(subset.preferred(random), this.#context)
       if (subset.allUnhealthy || this.#admits(choice, nowMs)) return choice
     }
+
+    // The cache is old, or the chosen member has become unhealthy since.
     subset.refresh(nowMs, (member) => this.#admits(member, nowMs))
     return this.#balancer.pick(subset.preferred(random), this.#context)
   }
@@ -147,10 +153,13 @@ export class ServiceGovernance<Choice extends Member> {
     fits: ((member: Choice) => boolean) | undefined,
   ): Choice | undefined {
     const fitting = fits === undefined ? members : members.filter(fits)
-    const fresh = fitting.filter((member) => !tried.includes(member))
-    const healthy = fresh.filter((member) => this.#admits(member, nowMs))
+    const untried = fitting.filter((member) => !tried.includes(member))
+
     // Prefers untried healthy instances, then untried ones, then any.
-    const choices = healthy.length > 0 ? healthy : fresh.length > 0 ? fresh : fitting
+    let choices: readonly Choice[] = untried.filter((member) => this.#admits(member, nowMs))
+    if (choices.length === 0) choices = untried
+    if (choices.length === 0) choices = fitting
+
     return choices.length === 0 ? undefined : this.#retryBalancer.pick(choices, this.#context)
   }
 

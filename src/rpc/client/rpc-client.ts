@@ -307,19 +307,25 @@ class CallingClient implements RpcClient {
     let invocation: Invocation | undefined
     const promise = new Promise<unknown>((resolve, reject) => {
       if (this.#closed !== undefined) throw this.#closed
+
+      // The response arrives in the async context of the connection, but the application's code must run in the caller's.
       const { errors } = called
       const context = AsyncContext.current()
       const fail =
         errors === undefined
           ? reject
           : (error: unknown) => context.run(() => errors.deserialize(error, reject))
+
       invocation = this.#begin(called, args, context, resolve, fail, encodedAhead)
     })
+
+    // A call that failed before it had an invocation must release the streams in its arguments itself.
     if (invocation === undefined) releaseArguments(args)
     else invocation.promise = promise
     return asCall(promise, invocation)
   }
 
+  /** Builds the `Request`, which all attempts of the call share, and starts its `Invocation`. Throws for invalid input. */
   #begin(
     called: CalledMethod,
     args: readonly unknown[],
@@ -329,9 +335,14 @@ class CallingClient implements RpcClient {
     encodedAhead: (() => Uint8Array) | undefined,
   ): Invocation {
     const { target, method, options } = called
+
+    // An upload and function arguments are not encoded with the other arguments. They use frames of their own.
     const upload = uploadOf(args)
     const values = upload === undefined ? args : args.slice(0, -1)
     const callbacks = CallerCallbacks.from(target.service, method, values)
+
+    // A call that a handler makes inherits the metadata of that handler's call. It inherits the deadline and the
+    // cancellation only while the handler is running.
     const nowMs = this.#world.clock.monotonicMs()
     const ambient = ambientCall()
     const parent = ambient?.ended === false ? ambient : undefined
@@ -339,21 +350,28 @@ class CallingClient implements RpcClient {
     let inherited = inheritedMetadata(ambient?.metadata ?? NO_METADATA, options.tag !== false)
     if (lane?.tag !== undefined && options.tag === undefined)
       inherited = { ...inherited, [TAG_KEY]: lane.tag }
+
+    // One deadline covers all attempts.
     const policy = target.policies.of(method)
     const { choices } = policy
     const timeoutMs = timeoutMsOf(called, policy)
     const deadlineMs = Math.min(nowMs + timeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY)
     policy.serviceTimeoutMs = Math.max(policy.serviceTimeoutMs, options.serviceTimeoutMs)
+
+    // Encoding can throw, so it comes before the start of the span, which would otherwise never be ended.
     const encoded = encodedAhead?.() ?? this.#encode(target, method, callbacks?.wireArgs ?? values)
-    // Validate the metadata before starting a span, which would otherwise never be ended.
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
     const span = this.#startSpan(target, method, own.metadata)
-    // Providers of other protocols have no use for the key, which may identify a user.
-    const sendsKey = options.key !== '' && this.#world.foreign === undefined
-    let carried = sendsKey ? { ...span?.carried, [LIMIT_KEY]: boundedKey(options.key) } : span?.carried
-    const holders = this.#world.foreign === undefined ? outgoingHolders(parent) : undefined
+
+    // fenbu adds metadata of its own. Providers of other protocols get only the trace: they have no use for the rest, and the
+    // key may identify a user.
+    const isFenbuProvider = this.#world.foreign === undefined
+    let carried = span?.carried
+    if (isFenbuProvider && options.key !== '') carried = { ...carried, [LIMIT_KEY]: boundedKey(options.key) }
+    const holders = isFenbuProvider ? outgoingHolders(parent) : undefined
     if (holders !== undefined) carried = { ...carried, [HOLDERS_KEY]: holders }
     const { metadata, metadataBytes } = encodeSent(own, carried)
+
     const request: Request = {
       target,
       policy,
@@ -383,6 +401,7 @@ class CallingClient implements RpcClient {
       earlier: 0,
       only: called.only,
     }
+
     const { clock } = this.#world
     const recorder = CallTraceRecorder.start(clock, this.#listener, span, request, metadata, nowMs)
     const invocation = new Invocation(this.#world, request, resolve, reject, recorder)

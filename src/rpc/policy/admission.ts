@@ -82,7 +82,8 @@ export class RateLimits {
   }
 
   #refusal(at: number, { name, key, isClientKey }: LimitedCall, leftMs: number, afterMs: number): Error {
-    const [options, limiter] = [this.#limits[at]!, this.#limiters[at]]
+    const options = this.#limits[at]!
+    const limiter = this.#limiters[at]
     const { type, keysMax } = options
     const forKey = keysMax === undefined ? '' : ` of ${JSON.stringify(key)}`
     const limit = `${limiter instanceof SharedLimiter ? limiter.describe(key) : `${type} limit`}${forKey}`

@@ -101,7 +101,9 @@ export class StreamWriter {
   }
 
   #send(bytes: Uint8Array): void {
-    const [callId, compressed, sent] = [this.#callId, this.#compressed, this.#sent]
+    const callId = this.#callId
+    const compressed = this.#compressed
+    const sent = this.#sent
     this.#multiplexer.send({ callId, type: 'DATA', bytes, compressed, sent })
   }
 

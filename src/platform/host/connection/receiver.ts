@@ -127,14 +127,17 @@ export class Receiver {
   /** Pauses or resumes the socket, and schedules the next time slice if frames are pending. */
   settle(): void {
     if (!this.#open || this.#delivering) return
-    const waiting = this.#reader.stopped || this.#burstMs >= BURST_MS_MAX
-    const paused = waiting || this.#stalled
+
+    // The socket is not read while frames of earlier input are left, or after a burst has used up its time.
+    const needsSlice = this.#reader.stopped || this.#burstMs >= BURST_MS_MAX
+    const paused = needsSlice || this.#stalled
     if (paused !== this.#paused) {
       this.#paused = paused
       if (paused) this.#socket.pause()
       else this.#socket.resume()
     }
-    if (waiting && !this.#stalled && this.#nextSlice === undefined) {
+
+    if (needsSlice && !this.#stalled && this.#nextSlice === undefined) {
       this.#nextSlice = setImmediate(this.#runSlice)
       waitingPeers++
     }
@@ -181,17 +184,23 @@ export class Receiver {
     } finally {
       this.#delivering = false
     }
+
+    // A slice without a chunk was scheduled, so the connection has yielded to others, and a new burst may begin.
     if (chunk === undefined) this.#burstMs = 0
     else if (chunk.length >= BURST_CHUNK_BYTES) this.#burstMs += this.#clock.monotonicMs() - nowMs
     recordInput(this, this.#framesThisSlice, nowMs)
     if (!this.#open) return
+
+    // The memory budgets are charged with the bytes that are still undelivered.
     if (this.#framesThisSlice > 0) this.#share.release()
     this.#extraShare?.hold(this.#reader.pendingBytes)
     this.#share.hold(this.#reader.pendingBytes)
+
     this.settle()
     if (!this.#reader.stopped) this.#onLastFrame?.()
   }
 
+  /** Delivers one frame to the handler. Returns true if the next one may follow in this time slice. */
   readonly #take = (bytes: Uint8Array, start: number, end: number): boolean => {
     this.#statistics.framesReceived++
     this.#framesThisSlice++

@@ -31,6 +31,9 @@ export interface SenderEvents {
 /**
  * The sending side of a connection. It collects the writes of one tick in a buffer (the slab) and sends them with one
  * system call. It queues them while the peer does not read, and reports backpressure.
+ *
+ * An unsent byte is in one of three places, from the newest to the oldest: in the slab, in the queue of full slabs, or held by
+ * the socket because the kernel has not accepted it yet. The socket gets the next write only when it holds nothing.
  */
 export class Sender {
   readonly #socket: ByteStream
@@ -50,7 +53,8 @@ export class Sender {
   /** Number of frames until the next early flush. */
   #framesLeft = FRAMES_AHEAD
   #framesAhead = FRAMES_AHEAD
-  #waiting = false
+  /** True if bytes were unsent at the last `#account`. */
+  #hadUnsent = false
   #choked = false
   #ended = false
 
@@ -121,13 +125,18 @@ export class Sender {
     this.#scheduled = false
     this.#framesLeft = FRAMES_AHEAD
     this.#framesAhead = FRAMES_AHEAD
-    const { length } = this.#slab
-    if (this.#ended) this.#slab.reset()
-    else if (length > 0) {
-      if (this.#heldBytes === 0) this.#sendSlab()
-      else if (length >= SLAB_BYTES_MAX) this.#enqueue()
-      this.#count()
+
+    if (this.#ended) {
+      this.#slab.reset()
+      return
     }
+    const { length } = this.#slab
+    if (length === 0) return
+
+    // While the socket is busy, the slab goes on collecting frames until it is full. `#onFlushed` sends it later.
+    if (this.#heldBytes === 0) this.#sendSlab()
+    else if (length >= SLAB_BYTES_MAX) this.#enqueue()
+    this.#account()
   }
 
   /** Sends what was written, then ends this side of the socket. Later writes are discarded. */
@@ -136,7 +145,7 @@ export class Sender {
     this.flush()
     this.#enqueue()
     this.#ended = true
-    this.#count()
+    this.#account()
     if (this.unsentBytes === 0) this.#socket.end()
   }
 
@@ -169,8 +178,10 @@ export class Sender {
       this.#enqueue()
       return
     }
+
     this.#write(this.#slab.view())
-    // The kernel has copied the whole slab, so it can be reused.
+
+    // If the kernel has copied the whole slab, its memory is reused. Otherwise the socket keeps it, and the slab gets new memory.
     if (this.#heldBytes === 0) this.#slab.reset()
     else this.#slab.take(Math.min(length, SLAB_BYTES_MAX))
   }
@@ -182,6 +193,7 @@ export class Sender {
     this.#pump()
   }
 
+  /** Writes the queue, and then the slab, for as long as the kernel accepts each write at once. */
   #pump(): void {
     while (this.#heldBytes === 0 && this.#queue.length > 0) this.#write(this.#nextPiece())
     if (this.#heldBytes === 0 && this.#slab.length > 0 && !this.#ended) this.#sendSlab()
@@ -208,19 +220,24 @@ export class Sender {
     if (this.#heldBytes === 0) return
     this.#heldBytes = this.#socket.writableLength
     this.#pump()
-    this.#count()
+    this.#account()
     if (this.#ended && this.unsentBytes === 0) this.#socket.end()
   }
 
-  #count(): void {
+  /** Charges the unsent bytes to the memory budget, and reports an overflow or a change of the backpressure. */
+  #account(): void {
     const { unsentBytes } = this
     this.#share.hold(this.#heldBytes === 0 ? 0 : unsentBytes + this.#goneBytes)
     if (unsentBytes > this.#limits.maxUnsentBytes) this.#events.overflowed(unsentBytes)
-    const bound = this.#limits.pauseReadingBytes
-    const choked = this.#choked ? unsentBytes * 2 > bound : unsentBytes > bound
-    const emptied = this.#waiting && unsentBytes === 0
-    this.#waiting = unsentBytes > 0
+
+    // Backpressure begins above the limit and ends at half of it, so that it does not change with every write.
+    const { pauseReadingBytes } = this.#limits
+    const threshold = this.#choked ? pauseReadingBytes / 2 : pauseReadingBytes
+    const choked = unsentBytes > threshold
+    const emptied = this.#hadUnsent && unsentBytes === 0
+    this.#hadUnsent = unsentBytes > 0
     if (choked === this.#choked && !emptied) return
+
     this.#choked = choked
     this.#events.changed()
   }

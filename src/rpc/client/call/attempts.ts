@@ -71,9 +71,14 @@ export class Attempts {
     random: () => number,
     fits: ((member: Instance) => boolean) | undefined,
   ): Attempt | undefined {
-    const last = this.#call.request.sticky?.instanceId
-    const again = last !== undefined && this.#count === 0 ? this.#beginAtLast(last, nowMs, random) : undefined
-    return again ?? this.#begin(nowMs, random, this.#tried, fits, false)
+    // The first attempt of a sticky call goes to the instance that answered the previous call, if that is still eligible.
+    const stickyId = this.#call.request.sticky?.instanceId
+    if (stickyId !== undefined && this.#count === 0) {
+      const attempt = this.#beginAtLast(stickyId, nowMs, random)
+      if (attempt !== undefined) return attempt
+    }
+
+    return this.#begin(nowMs, random, this.#tried, fits, false)
   }
 
   /** Creates a parallel attempt on an instance that has no attempt of this call in flight. */
@@ -123,19 +128,25 @@ export class Attempts {
   ): number {
     this.#endedMayHaveRun ||= attempt.mayHaveRun
     const { policy, sticky } = this.#call.request
+
+    // Sticky calls stay with an instance for as long as it answers, even with errors.
     if (sticky !== undefined && outcome !== 'withdrawn') {
       const hasAnswered = outcome === 'ok' || outcome === 'error' || handlerMicros !== undefined
       sticky.instanceId = hasAnswered ? attempt.instance.id : undefined
     }
+
     const durationMs = attempt.end(result, outcome, handlerMicros, nowMs)
     policy.governance.onEnd(attempt.instance, nowMs, durationMs, outcome)
     if (outcome === 'ok') policy.latencies?.record(nowMs, durationMs)
+
+    // While any attempt is in flight, one of them is `newest`.
     if (attempt !== this.#newest) this.#parallel = this.#parallel.filter((other) => other !== attempt)
     else if (this.#parallel.length === 0) this.#newest = undefined
     else {
       this.#newest = this.#parallel[0]
       this.#parallel = this.#parallel.slice(1)
     }
+
     if (result !== 'ok') this.#tried = [...this.#tried, attempt.instance]
     return durationMs
   }
@@ -172,51 +183,68 @@ export class Attempts {
     parallel: boolean,
   ): Attempt | undefined {
     const { target, method, policy, routed, only } = this.#call.request
-    const { breaker: guard } = policy.choices
+    const { breaker } = policy.choices
     let instance = only ?? target.choose(policy, method, nowMs, random, tried, fits, routed)
-    let named = instance?.methodNamed(method, guard)
+    let instanceMethod = instance?.methodNamed(method, breaker)
+
+    // Governance may pick an instance that does not accept calls of this method now, for example because the method's breaker
+    // is open. Then it picks again, among the instances that do.
     const leftMs = shortenedToMs(this.#call.request, nowMs)
-    if (only === undefined && named !== undefined && named.retryAfterMs(nowMs, leftMs) > 0) {
+    if (
+      only === undefined &&
+      instanceMethod !== undefined &&
+      instanceMethod.retryAfterMs(nowMs, leftMs) > 0
+    ) {
       const permitted = (member: Instance): boolean =>
         member.retryAfterMs(method, nowMs, leftMs) === 0 && (fits === undefined || fits(member))
       const other = target.choose(policy, method, nowMs, random, tried, permitted, routed)
-      // Without breakers, no call is rejected.
-      if (other !== undefined || guard !== undefined) instance = other
-      named = instance?.methodNamed(method, guard)
+      // If there is none, only a breaker may reject the call. Without one, the first pick stands.
+      if (other !== undefined || breaker !== undefined) instance = other
+      instanceMethod = instance?.methodNamed(method, breaker)
     }
-    if (instance === undefined || named === undefined) return undefined
-    return this.#beginAt(instance, named, tried, parallel, nowMs)
+
+    if (instance === undefined || instanceMethod === undefined) return undefined
+    return this.#beginAt(instance, instanceMethod, tried, parallel, nowMs)
   }
 
   #beginAt(
     instance: Instance,
-    named: InstanceMethod,
+    instanceMethod: InstanceMethod,
     tried: readonly Instance[],
     parallel: boolean,
     nowMs: number,
   ): Attempt {
     const { request } = this.#call
     const { target, method, policy, deadlineMs, earlier, shortened } = request
+    const leftMs = deadlineMs - nowMs
+
     if (parallel) policy.counters.parallel++
     else if (this.#count > earlier) policy.counters.retries++
-    if (shortened) named.shortTimeouts.onStart(nowMs, deadlineMs - nowMs)
+    if (shortened) instanceMethod.shortTimeouts.onStart(nowMs, leftMs)
+
+    const number = ++this.#count
+    const isIdempotent = isIdempotentAt(request, instance)
+    const breakerTicket = instanceMethod.breaker?.acquire(nowMs, shortened) ?? 0
+    const timeoutMs = attemptTimeoutMs(leftMs, number - earlier, policy.choices.retries)
+    const record = this.#recorder?.attempt(
+      number,
+      instance,
+      parallel,
+      target.skippedInstances(policy, method, instance, tried, nowMs),
+      nowMs,
+    )
     const attempt = new Attempt(
       this.#call,
-      ++this.#count,
+      number,
       instance,
-      named,
-      isIdempotentAt(request, instance),
-      named.breaker === undefined ? 0 : named.breaker.acquire(nowMs, shortened),
+      instanceMethod,
+      isIdempotent,
+      breakerTicket,
       nowMs,
-      attemptTimeoutMs(deadlineMs - nowMs, this.#count - earlier, policy.choices.retries),
-      this.#recorder?.attempt(
-        this.#count,
-        instance,
-        parallel,
-        target.skippedInstances(policy, method, instance, tried, nowMs),
-        nowMs,
-      ),
+      timeoutMs,
+      record,
     )
+
     if (this.#newest !== undefined) this.#parallel = [...this.#parallel, this.#newest]
     this.#newest = attempt
     policy.governance.onStart(instance)

@@ -51,8 +51,16 @@ export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'> {
 }
 
 /**
- * The client-side state machine of one call, from start to settlement: admission, instance lookup, attempts and the
- * single deadline. Each event is a method. The call mode decides what follows a failed attempt.
+ * The client-side state machine of one call, from its start until the caller has a result or an error.
+ *
+ * 1. `start` asks the client's rate limits and bulkhead for admission, which may take a wait.
+ * 2. `#lookUp` waits for the instance list, unless it is known.
+ * 3. `#next` sends an attempt to the instance that governance picks.
+ * 4. The attempt reports its end through `answered`, `answeredError`, `refused`, `failed` or `opened`.
+ * 5. After a failure, the call mode chooses the next step, and `#follow` takes it: a retry, a substitute or the error.
+ *
+ * The public methods are the events of these collaborators. The call has a single timer, which `#arm` sets to the earliest
+ * of its deadline, a retry, a hedged attempt and a check of the instance. The timer calls `due`.
  */
 export class Invocation
   implements AttemptedCall, Deadline, DependentCall, ListWaiter, StreamSource, AdmissionWaiter, UploadingCall
@@ -120,25 +128,22 @@ export class Invocation
     this.#startMs = nowMs
     this.#followCancellation()
     if (this.#settled) return
+
     const { choices, limits, permits } = this.request.policy
     if (nowMs >= this.#deadlineMs) this.#timeOut()
     else if (choices.mock !== undefined) this.#resolveDegraded(copyOf(choices.mock.value), 'mock', undefined)
     else if (limits === undefined && permits === undefined) this.#lookUp(nowMs)
-    else {
-      this.#admission = new Admission(limits, permits, this, nameOf(this.request))
-      this.request.policy.counters.checked++
-      if (this.#isAdmitted((admission) => admission.take(nowMs, this.request.key, this.#deadlineMs)))
-        this.#lookUp(nowMs)
-      else if (!this.#settled) this.#arm()
-    }
+    else this.#requestAdmission(nowMs)
   }
 
+  /** The call has waited for admission, and may now go on. */
   admitted(): void {
     if (this.#settled) return
     this.#recorder?.admitted()
     this.#lookUp(this.#now())
   }
 
+  /** The instance list for which the call has waited has arrived. */
   listed(): void {
     this.#begin(this.#now())
   }
@@ -147,16 +152,22 @@ export class Invocation
     this.#giveUp(reason)
   }
 
+  /** The provider has responded with a stream. */
   opened(attempt: Attempt, multiplexer: Multiplexer, callId: number, handlerMicros: number): void {
     this.#attempts.withdrawOthers(attempt, this.#now())
     this.#recorder?.opened()
     attempt.record?.opened(handlerMicros)
-    const before = this.messages
+
+    const earlierReader = this.messages
     const stream = this.#streamOpened(attempt)
     const owner = { readsAhead: true, stopped: (): void => this.#unread() }
-    stream.messages = new StreamReader(multiplexer, callId, owner, before)
+    stream.messages = new StreamReader(multiplexer, callId, owner, earlierReader)
     this.#armStream(stream)
-    if (before !== undefined) return
+
+    // After a retry, the caller knows already that the response is a stream.
+    if (earlierReader !== undefined) return
+
+    // A stream is read by iterating over the call. The rejection is for a caller that awaits it instead.
     this.#world.streams++
     if (this.promise !== undefined) suppressUnhandledRejection(this.promise)
     this.#reject(isAStream(this.request))
@@ -171,6 +182,7 @@ export class Invocation
     this.#succeeded(nowMs, 'executed')
   }
 
+  /** The provider has granted credit for the upload. */
   granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void {
     if (this.#upload === undefined)
       throw rpcError('RPC_PROTOCOL_VIOLATION', `CREDIT for call ${callId}, which sends no stream`)
@@ -192,11 +204,14 @@ export class Invocation
     this.#cutOff(error)
   }
 
+  /** The provider has responded with a value. */
   answered(attempt: Attempt, value: unknown, handlerMicros: number): void {
+    // An earlier attempt has opened a stream, so the caller can no longer receive a value.
     if (this.messages !== undefined) {
       this.answeredError(attempt, notAStreamOnRetry(this.request), handlerMicros)
       return
     }
+
     const nowMs = attempt.answeredMs
     this.#attempts.ended(attempt, 'ok', 'ok', handlerMicros, nowMs)
     this.#attempts.withdrawOthers(undefined, nowMs)
@@ -206,41 +221,56 @@ export class Invocation
     this.#resolve(value)
   }
 
+  /** An attempt has ended with an error that is not retried. */
   answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void {
     const outcome = evidenceOf(error, handlerMicros, attempt.streaming)
-    // Any other error is the method's own response, which no fallback replaces.
-    const isHidden = error.code === 'RPC_INTERNAL'
+    const isInternal = error.code === 'RPC_INTERNAL'
     const nowMs = this.#now()
+
     // The provider got the same deadline, and its error for it can arrive before the timer here fires.
-    if (isHidden && this.#isExpiring(nowMs)) {
+    if (isInternal && this.#isExpiring(nowMs)) {
       this.#timeOut()
       return
     }
+
+    // An error that this caller has caused, for example by allowing too little time, must not count against the instance
+    // like others. All callers share its breaker and its health.
     const isCutShort = this.request.shortened && outcome !== 'withdrawn' && this.#isExpiring(nowMs)
     const cause = isCutShort ? 'deadline' : remoteCallerCause(error, this.request.shortened)
-    if (cause !== undefined) causedByCaller(error, cause)
-    const counted = cause === undefined ? outcome : isCutShort ? attempt.timedOut(nowMs) : 'withdrawn'
+    let counted = outcome
+    if (cause !== undefined) {
+      causedByCaller(error, cause)
+      counted = isCutShort ? attempt.timedOut(nowMs) : 'withdrawn'
+    }
     this.#attempts.ended(attempt, error.code, counted, handlerMicros, nowMs)
+
+    // An error from a healthy instance is the response of the call. After any other, a parallel attempt may still succeed.
     if (outcome === 'ok') this.#attempts.withdrawOthers(undefined, nowMs)
-    // This error is not retried, but a parallel attempt may still succeed.
     if (this.#attempts.newest !== undefined) return
-    if (isHidden) this.#giveUp(error)
+
+    // A fallback may replace an internal error. Any other one is the method's own response, and reaches the caller.
+    if (isInternal) this.#giveUp(error)
     else this.#fail(error)
   }
 
+  /** The provider has refused the call without running it. */
   refused(attempt: Attempt, error: FenbuError): void {
     const nowMs = this.#now()
     const cause = remoteCallerCause(error, this.request.shortened)
     this.#attempts.ended(attempt, error.code, cause === undefined ? 'refused' : 'withdrawn', undefined, nowMs)
+
     const retryState = this.#retry()
     const pushBackMs = retryState.pushedBack(attempt.instance, pushBackOf(error), nowMs)
     const refusal = refusalOf(error)
     if (cause !== undefined) causedByCaller(refusal, cause)
-    // A retry would spend the retry budget and hold a bulkhead permit, which other callers need.
+
+    // A retry needs an untried instance, or a time at which this one accepts calls again. A refusal that the caller has caused
+    // is never retried: that would spend the retry budget and hold a bulkhead permit, which other callers need.
     const worthwhile = cause === undefined && (pushBackMs !== undefined || retryState.untried)
     this.#continue(attempt, refusal, worthwhile, pushBackMs)
   }
 
+  /** An attempt has ended without a response, so the call mode may retry it. */
   failed(attempt: Attempt, error: FenbuError, outcome: AttemptOutcome): void {
     this.#attempts.ended(attempt, error.code, outcome, undefined, this.#now())
     this.#continue(attempt, error, true, undefined)
@@ -250,18 +280,16 @@ export class Invocation
   abort(reason: unknown): void {
     if (this.#settled) return
     const nowMs = this.#now()
-    // An inherited deadline usually aborts the parent call before the timer of this one fires.
+
+    // An inherited deadline usually aborts the parent call before the timer of this one fires. The attempts then count as
+    // timed out, not as cancelled.
     const isTimeout = this.#isExpiring(nowMs)
     for (const attempt of this.#attempts.running) {
       attempt.withdraw('aborted')
-      this.#attempts.ended(
-        attempt,
-        'aborted',
-        isTimeout ? attempt.timedOut(nowMs) : 'withdrawn',
-        undefined,
-        nowMs,
-      )
+      const outcome = isTimeout ? attempt.timedOut(nowMs) : 'withdrawn'
+      this.#attempts.ended(attempt, 'aborted', outcome, undefined, nowMs)
     }
+
     this.#cutOff(reason)
   }
 
@@ -286,19 +314,32 @@ export class Invocation
     return this.#stream?.open !== true && nowMs >= this.request.deadlineMs - DEADLINE_SLACK_MS
   }
 
+  /** Does whatever is due before the deadline. The single timer does not say for which event it has fired. */
   #proceed(nowMs: number): void {
     if (this.#admission !== undefined && this.#isAdmitted((admission) => admission.due(nowMs)))
       this.admitted()
+
     if (nowMs >= this.#retryAtMs) {
       this.#retryAtMs = Number.POSITIVE_INFINITY
       this.#next(nowMs)
     }
     if (nowMs >= this.#hedgeAtMs) this.#hedge(nowMs)
+
     if (this.#attempts.newest !== undefined) this.#checkAttempt(this.#attempts.newest, nowMs)
     for (const attempt of this.#attempts.parallel) this.#checkAttempt(attempt, nowMs)
   }
 
-  /** True if the rate limits and the bulkhead admit the call now. */
+  /** Asks the rate limits and the bulkhead. They admit the call, refuse it, or make it wait for `admitted` or the timer. */
+  #requestAdmission(nowMs: number): void {
+    const { policy, key } = this.request
+    this.#admission = new Admission(policy.limits, policy.permits, this, nameOf(this.request))
+    policy.counters.checked++
+
+    if (this.#isAdmitted((admission) => admission.take(nowMs, key, this.#deadlineMs))) this.#lookUp(nowMs)
+    else if (!this.#settled) this.#arm()
+  }
+
+  /** True if the rate limits and the bulkhead admit the call now. A refusal ends the call. */
   #isAdmitted(ask: (admission: Admission) => boolean): boolean {
     try {
       return ask(this.#admission!)
@@ -309,12 +350,14 @@ export class Invocation
     }
   }
 
+  /** Begins the attempts if the instance list is known. Otherwise waits for `listed` or `unlisted`, until the deadline. */
   #lookUp(nowMs: number): void {
     const { target } = this.request
     if (target.list !== undefined) {
       this.#begin(nowMs)
       return
     }
+
     this.#awaitsList = true
     this.#arm()
     try {
@@ -324,13 +367,17 @@ export class Invocation
     }
   }
 
+  /** Sends the first attempt, and starts or schedules the parallel ones. */
   #begin(nowMs: number): void {
     if (this.#settled) return
     const { target, policy } = this.request
     this.#recorder?.lookedUp(target, nowMs)
     policy.budget?.onCall(nowMs)
     this.#next(nowMs)
+
+    // A call for one given instance has no parallel attempts, nor has one with an upload or a function argument.
     if (this.request.only !== undefined || hasLiveArguments(this.request)) return
+
     if (policy.choices.mode === 'forking') {
       const width = this.#attempts.forkingWidth
       for (let fork = 1; fork < width && !this.#settled; fork++) this.#beginParallel(nowMs)
@@ -344,14 +391,17 @@ export class Invocation
   #next(nowMs: number): void {
     if (this.#settled) return
     const fits = this.#retryState?.candidates(nowMs)
-    if (this.#send(this.#attempts.begin(nowMs, this.#world.random, fits), nowMs)) return
-    // After routing, every remaining instance may be within its retry-after period.
+    const attempt = this.#attempts.begin(nowMs, this.#world.random, fits)
+    if (this.#send(attempt, nowMs)) return
+
+    // Every instance that routing allows may have refused the call and named a time for a retry. Wait for the earliest one.
     const retryAtMs = this.#retryState?.earliestRetryAtMs(nowMs) ?? Number.POSITIVE_INFINITY
     if (retryAtMs < this.#deadlineMs) {
       this.#retryAtMs = retryAtMs
       this.#arm()
       return
     }
+
     const { target, method, policy } = this.request
     this.#giveUp(
       this.#retryState?.lastError ??
@@ -396,9 +446,11 @@ export class Invocation
     const retryState = this.#retry()
     retryState.failed(attempt, error)
     if (this.#attempts.newest !== undefined) return
+
     const nowMs = this.#now()
-    const again = worthwhile && !this.#irrevocable && retryState.possible
-    this.#follow(retryState.stepAfter(attempt, again, pushBackMs, nowMs), error, nowMs)
+    const mayRetry = worthwhile && !this.#irrevocable && retryState.possible
+    const step = retryState.stepAfter(attempt, mayRetry, pushBackMs, nowMs)
+    this.#follow(step, error, nowMs)
   }
 
   /** Fails the call outside any attempt: not admitted, no list, no instance, or out of time. */
@@ -408,31 +460,45 @@ export class Invocation
     this.#follow(this.#retry().stepAtEnd(nowMs), error, nowMs)
   }
 
+  /** Takes the step that the call mode has chosen after `error`. */
   #follow(step: NextStep, error: unknown, nowMs: number): void {
-    const { policy, target, mayFallBack } = this.request
-    if (step.type === 'retry') {
-      this.#retryAtMs = nowMs + step.afterMs
-      if (step.afterMs > 0) this.#arm()
-      else {
-        this.#retryAtMs = Number.POSITIVE_INFINITY
-        this.#next(nowMs)
-      }
-    } else if (!mayFallBack) this.#fail(error)
-    else if (step.type === 'later' && this.messages === undefined && !hasLiveArguments(this.request)) {
-      const request = { ...this.request, earlier: this.#attempts.count, signal: undefined, parent: undefined }
-      target.failback.schedule(step.afterMs, () => this.#world.retryInBackground(request))
-      this.#resolveDegraded(undefined, 'failback', error)
-    } else if (this.messages !== undefined) this.#fail(error)
+    const { policy, mayFallBack } = this.request
+    // No substitute can replace a stream that the caller has already received.
+    const mayBeReplaced = mayFallBack && this.messages === undefined
+
+    if (step.type === 'retry') this.#retryAfter(step.afterMs, nowMs)
+    else if (!mayBeReplaced) this.#fail(error)
+    else if (step.type === 'later' && !hasLiveArguments(this.request)) this.#failBack(step.afterMs, error)
     else if (policy.fallback !== undefined) this.#degrade(policy.fallback, error)
     else if (step.type === 'fail') this.#fail(error)
     else this.#resolveDegraded(undefined, policy.choices.mode === 'failback' ? 'failback' : 'failsafe', error)
   }
 
+  #retryAfter(delayMs: number, nowMs: number): void {
+    if (delayMs > 0) {
+      this.#retryAtMs = nowMs + delayMs
+      this.#arm()
+    } else {
+      this.#retryAtMs = Number.POSITIVE_INFINITY
+      this.#next(nowMs)
+    }
+  }
+
+  /** Gives the caller an empty result, and repeats the call in the background, where the caller can no longer cancel it. */
+  #failBack(delayMs: number, error: unknown): void {
+    const request = { ...this.request, earlier: this.#attempts.count, signal: undefined, parent: undefined }
+    request.target.failback.schedule(delayMs, () => this.#world.retryInBackground(request))
+    this.#resolveDegraded(undefined, 'failback', error)
+  }
+
+  /** Abandons an attempt whose instance has stopped responding, if the call can then fail over to another instance. */
   #checkAttempt(attempt: Attempt, nowMs: number): void {
     if (attempt.finished || nowMs < attempt.checkAtMs || !attempt.checkUnresponsive(nowMs)) return
     if (this.#irrevocable || !this.#retry().mayAbandon(attempt, nowMs)) return
+
     attempt.withdraw('silent')
-    const [error, outcome] = [attempt.unresponsiveError(nowMs), attempt.timedOut(nowMs)]
+    const error = attempt.unresponsiveError(nowMs)
+    const outcome = attempt.timedOut(nowMs)
     if (this.request.shortened && outcome === 'withdrawn') causedByCaller(error)
     this.failed(attempt, error, outcome)
   }
@@ -440,13 +506,16 @@ export class Invocation
   #timeOut(): void {
     const nowMs = this.#now()
     const { running, mayHaveRun } = this.#attempts
-    const open = this.#stream?.open === true
+    const isStreamOpen = this.#stream?.open === true
+
+    // An instance that has opened a stream has responded in time, so the expiry of that stream does not count against it.
     for (const attempt of running) {
       attempt.withdraw('deadline')
-      const outcome = open ? 'withdrawn' : attempt.timedOut(nowMs)
+      const outcome = isStreamOpen ? 'withdrawn' : attempt.timedOut(nowMs)
       this.#attempts.ended(attempt, 'RPC_DEADLINE_EXCEEDED', outcome, undefined, nowMs)
     }
-    const error = open
+
+    const error = isStreamOpen
       ? streamTimedOut(this.request, mayHaveRun)
       : callTimedOut(this.request, running[0], mayHaveRun)
     if (this.request.shortened) causedByCaller(error)
@@ -480,17 +549,23 @@ export class Invocation
     this.#resolve(value)
   }
 
+  /** Settles the call with the result or the error of its fallback. */
   #degrade(fallback: NonNullable<MethodPolicy['fallback']>, reason: unknown): void {
     const error = this.#withOverallOutcome(reason)
-    // The fallback receives the arguments, and may read an upload that was never sent.
+
+    // The fallback receives the arguments, and may read an upload that was never sent. So the upload is released after the
+    // fallback, and not by `#settle`.
     const upload = this.#upload
     upload?.stop()
     const request = upload?.started ? withSentUpload(this.request) : this.request
     this.#upload = undefined
+
     this.#settle()
     this.#recorder?.degraded('fallback')
     this.request.policy.counters.countDegraded('fallback')
     this.#recordFailure(error)
+
+    // The fallback is the application's code, so it runs in the caller's async context.
     this.request.context
       .run(() => fallback.answer(this.#now(), request, error))
       .finally(() => upload?.release())
@@ -541,16 +616,19 @@ export class Invocation
     return withOverallOutcome(error, this.#attempts.mayHaveRun)
   }
 
+  /** Releases everything that the call holds, and removes it from everything that refers to it. */
   #settle(): void {
     this.#settled = true
     this.#world.deadlines.remove(this)
     this.#admission?.end()
+
     if (this.messages !== undefined) {
       this.#world.streams--
       this.#recorder?.streamed(this.messages.received)
     }
     this.#upload?.stop()
     this.#upload?.release()
+
     const { target, signal, parent } = this.request
     if (this.#awaitsList) target.forget(this)
     if (signal !== undefined) unwatchSignal(signal, this)

@@ -128,49 +128,39 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
    * `RPC_PAYLOAD_TOO_LARGE`.
    */
   send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number {
-    const max = this.#agreement!.peerMaxFrameBytes
-    const args = transcoded(call.args, this.#multiplexer!.codec)
+    const multiplexer = this.#multiplexer!
+    const bytesMax = this.#agreement!.peerMaxFrameBytes
+    const args = transcoded(call.args, multiplexer.codec)
     const bytes = args.length + call.metadata.length + CALL_OVERHEAD_BYTES
-    if (bytes > max)
+    if (bytes > bytesMax)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `the request has ${bytes} bytes, but ${this.#connection.remoteAddress} accepts at most ${max} (maxFrameBytes)`,
+        `the request has ${bytes} bytes, but ${this.#connection.remoteAddress} accepts at most ${bytesMax} (maxFrameBytes)`,
       )
+
+    // The first call of a method on this connection defines a number for it, which replaces its names in every CALL frame.
     const methodId = this.#definitions.get(method.key) ?? this.#define(method)
     if (methodId === -1 || this.#calls.closing) return 0
-    if (call.uploads && !this.#multiplexer!.streams)
-      throw rpcError(
-        'RPC_STREAMS_UNSUPPORTED',
-        `${this.#connection.remoteAddress} does not support streams`,
-        {
-          outcome: 'not-executed',
-        },
-      )
-    if (call.callbacks !== undefined && (this.#multiplexer!.features & FEATURE_BITS.callbacks) === 0)
-      throw rpcError(
-        'RPC_CALLBACKS_UNSUPPORTED',
-        `${this.#connection.remoteAddress} does not support callbacks`,
-      )
+    this.#checkFeatures(call, multiplexer)
+
     const writer = this.#connection.writerFor(this.#calls.size > 0)
     const callId = this.#calls.open(call, this.#connection.writtenBytes)
-    const flags =
-      (call.idempotent ? CALL.idempotent : 0) |
-      (call.uploads ? CALL.upload : 0) |
-      (call.callbacks === undefined ? 0 : CALL.callbacks)
-    const whole = args.length <= FRAGMENT_BYTES || !this.#multiplexer!.streams
-    const packed = whole ? this.#multiplexer!.packNow(args) : undefined
-    const form = !whole ? CALL.fragment : packed === undefined ? 0 : CALL.compressed
-    encodeCall(
-      writer,
-      callId,
-      flags | form,
-      methodId,
-      timeoutMs,
-      call.attempt,
-      call.metadata,
-      whole ? (packed ?? args) : NOTHING,
-    )
-    if (!whole) this.#sendFragmented(call, callId, args)
+    let flags = 0
+    if (call.idempotent) flags |= CALL.idempotent
+    if (call.uploads) flags |= CALL.upload
+    if (call.callbacks !== undefined) flags |= CALL.callbacks
+
+    // Large arguments follow in MORE frames, so that they do not block other calls.
+    if (args.length > FRAGMENT_BYTES && multiplexer.streams) {
+      flags |= CALL.fragment
+      encodeCall(writer, callId, flags, methodId, timeoutMs, call.attempt, call.metadata, NOTHING)
+      this.#sendFragmented(call, callId, args)
+      return callId
+    }
+
+    const compressed = multiplexer.packNow(args)
+    if (compressed !== undefined) flags |= CALL.compressed
+    encodeCall(writer, callId, flags, methodId, timeoutMs, call.attempt, call.metadata, compressed ?? args)
     return callId
   }
 
@@ -279,6 +269,19 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     this.#callbacks.answered(callId)
   }
 
+  /** Throws if the call needs a feature that was not negotiated with this provider. */
+  #checkFeatures(call: ChannelCall, multiplexer: Multiplexer): void {
+    if (call.uploads && !multiplexer.streams) {
+      const text = `${this.#connection.remoteAddress} does not support streams`
+      throw rpcError('RPC_STREAMS_UNSUPPORTED', text, { outcome: 'not-executed' })
+    }
+    if (call.callbacks !== undefined && (multiplexer.features & FEATURE_BITS.callbacks) === 0) {
+      const text = `${this.#connection.remoteAddress} does not support callbacks`
+      throw rpcError('RPC_CALLBACKS_UNSUPPORTED', text)
+    }
+  }
+
+  /** Sends a DEFINE frame and returns the method's new id, or -1 if the provider accepts no further definition. */
   #define(method: DefinedMethod): number {
     const methodId = this.#definitions.size
     if (methodId >= this.#agreement!.peerMaxDefinitions) return -1

@@ -71,7 +71,8 @@ export class CallTable<Call> {
 
   /** Ids that do not collide in the smaller table do not collide in the larger one. */
   #double(): void {
-    const [ids, calls] = [this.#ids, this.#calls]
+    const ids = this.#ids
+    const calls = this.#calls
     this.#ids = new Array<number>(ids.length * 2).fill(FREE)
     this.#calls = new Array<Call | undefined>(ids.length * 2).fill(undefined)
     this.#mask = this.#ids.length - 1

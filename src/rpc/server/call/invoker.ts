@@ -111,13 +111,15 @@ export class Invoker {
     if (authorize !== undefined) call.context.resume(() => checkAuthorized(authorize, call))
     this.#governance.start(call, this.#waiter)
     this.#inFlight++
-    if (this.#spans !== undefined)
-      call.span = this.#spans.start(
-        call,
-        this.#clock.wallMs() - (this.#clock.monotonicMs() - call.arrivedMs),
-        active,
-      )
-    this.#deadlines.add(call, Math.min(call.deadline, call.admission?.dueMs ?? call.deadline))
+
+    if (this.#spans !== undefined) {
+      const arrivedWallMs = this.#clock.wallMs() - (this.#clock.monotonicMs() - call.arrivedMs)
+      call.span = this.#spans.start(call, arrivedWallMs, active)
+    }
+
+    // The call's one timer also ends its wait for admission.
+    const admissionDueMs = call.admission?.dueMs ?? call.deadline
+    this.#deadlines.add(call, Math.min(call.deadline, admissionDueMs))
   }
 
   /** Charges arguments that are about to be decoded, until the call ends. Throws `RPC_OVERLOADED`. */
@@ -140,18 +142,22 @@ export class Invoker {
 
   /** Runs the handler. Never throws, because other calls of the same batch still have to start. */
   invoke(call: ServerCall): void {
+    // A call that still waits for admission is invoked again by `#admitted`.
     if (call.waits) {
       call.ready = true
       return
     }
+
     call.running = true
     call.owner.starting(call)
+
+    // The result is not awaited, so a synchronous handler is answered without a promise.
     let result: unknown
-    let later = false
+    let isAsync = false
     try {
       result = runInCall(call, this.#runHandler)
-      later = isThenable(result)
-      if (later)
+      isAsync = isThenable(result)
+      if (isAsync)
         (result as PromiseLike<unknown>).then(
           (value) => this.#succeeded(call, value),
           (error: unknown) => this.#rejected(call, result, error),
@@ -160,7 +166,7 @@ export class Invoker {
       this.#failed(call, error)
       return
     }
-    if (!later) this.#succeeded(call, result)
+    if (!isAsync) this.#succeeded(call, result)
   }
 
   /**
@@ -248,11 +254,14 @@ export class Invoker {
       this.#answerStream(call, value)
       return
     }
-    // `end`, inlined to avoid a closure for each call.
+
+    // These lines do the work of `end`, without the closure that it would need for each call.
     call.ended = true
     const nowMs = this.#clock.monotonicMs()
     const micros = call.elapsedMicros(nowMs)
     if (this.#free(call, nowMs)) call.owner.result(call, micros, value)
+
+    // The call was aborted or its result could not be sent, so nobody will read the streams within that result.
     if (call.code !== OK_CODE) destroyStreamsIn(value)
     record(call, micros)
   }
@@ -269,7 +278,9 @@ export class Invoker {
     if (call.ended || call.answered) return
     call.answered = true
     call.failed(error)
-    // The error probably comes from the expired deadline. Expire the call, so that the caller reports its own timeout.
+
+    // An error after the deadline probably comes from that deadline. The call expires instead of sending the error, so that
+    // the caller reports its own timeout.
     if (this.#clock.monotonicMs() >= call.deadline) call.owner.expire(call)
     this.end(call, (micros) => call.owner.failure(call, micros, this.failureOf(call, error), error))
   }

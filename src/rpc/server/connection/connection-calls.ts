@@ -114,22 +114,28 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     for (const call of starting) if (!call.ended) this.#invoker.invoke(call)
   }
 
-  /** Handles a CALL frame. */
+  /** Handles a CALL frame. The arguments are decoded last, so that refusing a call costs little. */
   call(bytes: Uint8Array, start: number, end: number): void {
     const view = this.#view
     view.move(bytes, start, end)
     const admission = this.#calls.admit(view.callId)
     try {
+      // The limits of this connection, and then those of the server.
       if (admission !== 'accepted') throw this.#refusal(admission)
       this.#invoker.admit(this.#state.isExempt?.(this.#connection))
+
+      // The method, the caller's authorization and the method's own limits.
       this.#checkFlags(view.flags)
       const call = this.#readHead(bytes)
       this.#invoker.begin(call)
       this.#calls.start(call.callId, call)
+
+      // The arguments continue in MORE frames, are compressed, or can be decoded in place.
       if (view.fragment) this.#multiplexer.bodies.begin(view.callId, bytes.subarray(view.argsStart, end))
       else if (view.compressed) this.#unpack(call, bytes.subarray(view.argsStart, end))
       else this.#take(call, bytes, view.argsStart, end)
     } catch (error) {
+      // A protocol violation or a bug concerns the whole connection. Any other error refuses only this call.
       if (!(error instanceof FenbuError) || error.code === 'RPC_PROTOCOL_VIOLATION') throw error
       this.#invoker.refused(error.code)
       this.#responses.refusal(view.callId, error)
@@ -143,14 +149,12 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       this.#checkKnown('MORE', callId)
       return
     }
-    const { fragment, compressed } = FRAMES.MORE.flags
-    const args = this.#multiplexer.bodies.add(
-      callId,
-      fields.piece,
-      (flags & fragment) !== 0,
-      (flags & compressed) !== 0,
-    )
+
+    const isFragment = (flags & FRAMES.MORE.flags.fragment) !== 0
+    const isCompressed = (flags & FRAMES.MORE.flags.compressed) !== 0
+    const args = this.#multiplexer.bodies.add(callId, fields.piece, isFragment, isCompressed)
     if (args === undefined) return
+
     this.#multiplexer.finished()
     this.#arrived(call)
     if (args.compressed) this.#unpack(call, args.bytes)
@@ -207,6 +211,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       this.#refuseUnfinished(call)
       return
     }
+
     const stalled = call.stalledUntilMs !== undefined && call.stalledUntilMs <= call.deadline
     const name = `${call.service}.${call.method}`
     const error = stalled
@@ -215,8 +220,9 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
           `${name}: the consumer read no message for ${this.#limits.streamStallMs} ms (streamStallMs)`,
         )
       : rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller's deadline has passed`)
+
+    // The client's deadline for a stream may differ from the provider's, so a client that has not cancelled gets the error.
     const wanted = this.#calls.cancel(call.callId) !== undefined
-    // The client's stream deadline may differ from ours, so send it the error.
     this.#abort(call, error, wanted)
   }
 
@@ -228,6 +234,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#multiplexer.credit(call.callId, STREAM_WINDOW_BYTES)
   }
 
+  /** Frees this connection's part of a call. Returns true if the client still waits for the response. */
   ended(call: ConnectionCall): boolean {
     call.upload?.abort(rpcError('RPC_CANCELLED', 'the call has ended'))
     call.functions?.end()
@@ -319,14 +326,18 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       throw rpcError('RPC_FRAME_UNSUPPORTED', 'CALL has a flag of a feature that was not negotiated')
   }
 
+  /** Creates the call from the fields that precede the arguments in the current CALL frame. */
   #readHead(bytes: Uint8Array): ConnectionCall {
     const view = this.#view
     const provided = this.#definitions.resolve(view.methodId)
     checkFunctions(provided, view.callbacks)
-    const metadataBytes =
-      view.argsStart === view.metadataStart
-        ? NO_METADATA_BYTES
-        : bytes.subarray(view.metadataStart, view.argsStart)
+
+    const hasMetadata = view.argsStart !== view.metadataStart
+    const metadataBytes = hasMetadata ? bytes.subarray(view.metadataStart, view.argsStart) : NO_METADATA_BYTES
+
+    // Arguments in fragments must be complete within a shorter limit, which `#arrived` lifts. Clients round the timeout up,
+    // so only a faulty one sends 0.
+    const allowedMs = view.fragment ? Math.min(view.timeoutMs, ARRIVAL_MS_MAX) : view.timeoutMs
     const call = new ConnectionCall(
       this.#clock,
       view.callId,
@@ -335,12 +346,12 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       view.attempt,
       decodeMetadata(metadataBytes),
       this.#connection.statistics.lastReceivedMs,
-      // Clients round the timeout up, so only a faulty one sends 0.
-      Math.max(1, view.fragment ? Math.min(view.timeoutMs, ARRIVAL_MS_MAX) : view.timeoutMs),
+      Math.max(1, allowedMs),
       this.#connection.plainAddress,
       this.#principal,
       this,
     )
+
     if (view.callbacks)
       call.functions = new CallerFunctions(call, {
         connection: this.#connection,
@@ -461,6 +472,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       this.#invoker.release(call)
     }
     if (call.running) return
+
     // No handler is running to end the call: its arguments are incomplete, or it is not yet admitted.
     this.#multiplexer.drop(call.callId)
     this.#invoker.end(call)

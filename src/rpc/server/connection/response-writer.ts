@@ -50,11 +50,13 @@ export class ResponseWriter {
     this.#invoker = invoker
   }
 
-  /** `busy`: other calls of the connection are in flight. */
+  /** Writes a handler's result. `busy` is true if other calls of the connection are in flight. */
   result(call: ConnectionCall, micros: number, value: unknown, busy: boolean): void {
     const writer = this.#connection.writerFor(busy)
     const start = writer.length
+
     try {
+      // The size of a result is known only once it is encoded. So it is written as a plain frame, and replaced if necessary.
       encodeResult(writer, call.callId, micros, value, this.#codec)
       const bytes = writer.length - start
       this.#checkLength(bytes)
@@ -63,13 +65,10 @@ export class ResponseWriter {
     } catch (error) {
       writer.truncate(start)
       call.failed(error)
-      this.error(call, micros, {
-        ...this.#invoker.failureOf(
-          call,
-          unencodableIn(`the result of ${call.service}.${call.method}`, error),
-        ),
-        outcome: 'executed',
-      })
+
+      // The handler has run, and the caller must know that although it gets no result.
+      const unencodable = unencodableIn(`the result of ${call.service}.${call.method}`, error)
+      this.error(call, micros, { ...this.#invoker.failureOf(call, unencodable), outcome: 'executed' })
     }
   }
 
