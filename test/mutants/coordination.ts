@@ -292,7 +292,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'proposal overtakes those held back',
     file: 'src/server/coordination/core/serving/proposer.ts',
-    find: '(!this.isHeldBack && this.#submit(proposal))',
+    find: '!this.isHeldBack && this.#submit(proposal)',
     replace: 'this.#submit(proposal)',
     why: 'The writes of a connection would arrive out of order, and be refused, after a moment with a full log.',
     tests: ['test/server/coordination/proposals.test.ts'],

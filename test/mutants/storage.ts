@@ -181,8 +181,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'streams with a new state not first',
     file: 'src/server/storage/commit-queue.ts',
-    find: "unit.write.state ? STATE : priority === 'consensus'",
-    replace: "priority === 'consensus'",
+    find: 'unit.write.state ? STATE : streamRank',
+    replace: 'streamRank',
     why: 'A vote would wait behind megabytes of queued messages, and elections would fail under load.',
     ...ORDER,
   },

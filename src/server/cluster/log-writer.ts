@@ -35,9 +35,13 @@ export class LogWriter {
   }
 
   persist({ hardState, truncateAfter, entries, journal }: LogWrite, written: () => void): void {
+    // A write has a part in each stream that it changes, and is durable when all its parts are. One that changes neither
+    // goes to the stream of entries, so that it is still reported.
     const changesLog =
       !journal || hardState !== undefined || truncateAfter !== undefined || entries.length > 0
-    const partWritten = this.#start(journal && changesLog ? 2 : 1, written)
+    const parts = journal && changesLog ? 2 : 1
+    const partWritten = this.#start(parts, written)
+
     if (changesLog) {
       const records = entries.map(encodeEntry)
       const write = {

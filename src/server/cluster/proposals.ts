@@ -88,9 +88,12 @@ export class Proposals {
       this.askHere(request, ended)
       return
     }
+
     const id = this.#add(ended)
     if (command.type === 'propose') this.#forwarded.set(id, epoch)
-    if (leader !== undefined && peers.forward(leader, request, (end) => this.#answered(id, end))) return
+    const isSent = leader !== undefined && peers.forward(leader, request, (end) => this.#answered(id, end))
+    if (isSent) return
+
     this.#forget(id)
     const why = leader === undefined ? 'the group has no leader' : `the leader ${leader} cannot be reached`
     throw clusterError('CLUSTER_NO_LEADER', `${why} at the moment`)
@@ -110,6 +113,7 @@ export class Proposals {
       this.#owner.reported(request.data, ended)
       return
     }
+
     const id = this.#add(ended)
     const now = this.#now()
     if (request.type === 'propose') this.#owner.input({ type: 'propose', id, now, data: request.data })
@@ -126,7 +130,8 @@ export class Proposals {
   askForPeer(request: LeaderRequest, ended: ProposalListener): void {
     this.askHere(request, (end) => {
       const mayWait = request.type === 'propose' && end.type === 'committed'
-      if (this.#deferredAcks.push({ ended, end }) >= DEFERRED_ACKS_MAX || !mayWait) this.#flushAcks()
+      this.#deferredAcks.push({ ended, end })
+      if (this.#deferredAcks.length >= DEFERRED_ACKS_MAX || !mayWait) this.#flushAcks()
     })
   }
 

@@ -89,6 +89,13 @@ export interface ReplicaSetup<Output> {
  * One member's copy of a replicated state machine. Connects a replicated log to the disk and the network, applies
  * committed entries in order on this thread, takes snapshots and truncates the log behind them. Any member accepts
  * proposals: a follower forwards them to the leader.
+ *
+ * The log is a pure state machine. `#input` feeds it every event, and `#output` carries out what it asks for. On the leader,
+ * a write takes this path:
+ *
+ * 1. `submit` checks that the disk can take the proposal, and passes it to the log.
+ * 2. The log sends the entry to the other members, and has `#persist` write it to the write-ahead log.
+ * 3. Once the entry is durable on a majority, the log reports it as committed, and `#apply` passes it to the machine.
  */
 export class Replica<Output> implements AsyncClosable {
   /** Number of inputs that the log dropped, by reason. */
@@ -127,6 +134,7 @@ export class Replica<Output> implements AsyncClosable {
     this.#applied = new AppliedIndex(recovered.snapshotIndex)
     this.#log = setup.createLog(recovered)
     this.#out = this.#output()
+
     const fail = (error: unknown): void => this.#fail(error)
     this.#writes = new LogWriter(stream, journalOf(setup.wal, setup.stream), fail)
     this.#snapshotter = new Snapshotter(machine, snapshots, stream, this.#options, peers !== undefined, {
@@ -135,6 +143,7 @@ export class Replica<Output> implements AsyncClosable {
       besideDurable: setup.besideDurable,
       freed: (upTo) => this.#input({ type: 'entries-freed', upTo: upTo as LogIndex }),
     })
+
     this.#peers = peers?.join({
       name: setup.stream,
       level: machine.level,
@@ -151,12 +160,15 @@ export class Replica<Output> implements AsyncClosable {
       },
     })
     this.#withdrawal = this.#peers && new Withdrawal(this.#peers)
-    const { clock } = world
-    const nextRequest = (): RequestId => this.#nextRequest++ as RequestId
-    const input = (next: LogInput<Message>): void => this.#input(next)
-    const reported = (data: Uint8Array, ended: ProposalListener): void => this.#onReport(data, ended)
-    const owner = { applied: this.#applied, nextRequest, status: () => this.status(), input, reported }
-    this.#proposals = new Proposals(clock, owner, this.#peers)
+
+    const proposalOwner = {
+      applied: this.#applied,
+      nextRequest: (): RequestId => this.#nextRequest++ as RequestId,
+      status: () => this.status(),
+      input: (next: LogInput<Message>): void => this.#input(next),
+      reported: (data: Uint8Array, ended: ProposalListener): void => this.#onReport(data, ended),
+    }
+    this.#proposals = new Proposals(world.clock, proposalOwner, this.#peers)
     this.#installer = new SnapshotInstaller({
       machine,
       snapshots,
@@ -288,15 +300,20 @@ export class Replica<Output> implements AsyncClosable {
     const { snapshots, stream } = this.#setup
     const index = await this.readBarrier()
     const isCovered = (): boolean => (snapshots.latest?.index ?? 0) >= index
+
+    // A snapshot that is being written may cover the index already.
     while (!isCovered() && this.#snapshotter.isWriting) await this.#snapshotter.idle()
+
     const refusal = this.#refusal(0)
     if (refusal) throw refusal
     if (this.#isInstalling)
       throw clusterError('CLUSTER_REJECTED', "this node is installing the leader's snapshot")
+
     if (!isCovered()) {
       this.#snapshotter.snapshotAgain()
       await this.#snapshotter.idle()
     }
+
     if (isCovered()) return await snapshots.openVerified(take)
     throw (
       this.#failure ?? clusterError('CLUSTER_OVERLOADED', `the disk has no space for a snapshot of ${stream}`)
@@ -336,6 +353,7 @@ export class Replica<Output> implements AsyncClosable {
     this.#endAll('the replica was closed by this process')
   }
 
+  /** Returns the error with which a request is rejected now, if any. `bytes` is 0 if it writes nothing to this node's disk. */
   #refusal(bytes: number): FenbuError | undefined {
     if (this.#failure)
       return clusterError('CLUSTER_FAILED', this.#failure.message, {
@@ -344,6 +362,7 @@ export class Replica<Output> implements AsyncClosable {
       })
     if (this.#closing) return clusterError('CLUSTER_CLOSED', 'the replica was closed by this process')
     if (bytes === 0) return undefined
+
     if (this.#withdrawal?.isActive) return clusterError('CLUSTER_REJECTED', 'the disk of this node hangs')
     const { maxUnwrittenBytes } = this.#options
     if (this.#writes.bytes + bytes > maxUnwrittenBytes)
@@ -412,15 +431,18 @@ export class Replica<Output> implements AsyncClosable {
     this.#writes.retry()
     this.#snapshotter.retry()
     this.#withdrawal?.tick(this.#setup.wal.pendingSyncMs, () => this.status().members)
+
     this.#input({ type: 'tick', now: this.#now() })
     this.#proposals.tick()
     this.#applied.expire(this.#now().monotonicMs, (index) =>
       clusterError('CLUSTER_REJECTED', `this node lags behind: it has not applied entry ${index} yet`),
     )
     this.#raiseLevel()
+
     const difference = this.#peers?.divergence()
     if (difference) this.#fail(clusterError('CLUSTER_STATE_DIFFERS', difference))
     if (this.#failure || this.#isStopped) return
+
     this.#awaitTick()
     this.#setup.onTick?.()
   }
@@ -437,14 +459,20 @@ export class Replica<Output> implements AsyncClosable {
     })
   }
 
-  /** Applying an entry may propose another, so inputs that arrive during a step are queued. */
+  /**
+   * Steps the log with an input. A step can cause further inputs, as when applying an entry proposes another. These are queued,
+   * and the outermost call runs them in order, so that the log is never entered twice.
+   */
   #input(input: LogInput<Message>): void {
     this.#inputs.push(input)
     if (this.#stepping) return
+
     this.#stepping = true
     try {
-      for (let next = this.#inputs.shift(); next && !this.#failure; next = this.#inputs.shift())
-        if (next.type !== 'propose' || this.#isAdmitted(next)) this.#log.step(next, this.#out)
+      for (let next = this.#inputs.shift(); next && !this.#failure; next = this.#inputs.shift()) {
+        if (next.type === 'propose' && !this.#isAdmitted(next)) continue
+        this.#log.step(next, this.#out)
+      }
     } catch (error) {
       this.#fail(error)
     } finally {
@@ -478,10 +506,11 @@ export class Replica<Output> implements AsyncClosable {
         this.#requiredPeers.sendSnapshot(to, offer)
       },
       installSnapshot: (snapshot) => void this.#install(snapshot),
-      membersChanged: ({ voters, outgoing, learners }) =>
-        this.#peers?.members([
-          ...new Map([...outgoing, ...voters, ...learners].map((one) => [one.id, one])).values(),
-        ]),
+      membersChanged: ({ voters, outgoing, learners }) => {
+        // During a change of the membership, a member can be in two of these lists.
+        const byId = new Map([...outgoing, ...voters, ...learners].map((member) => [member.id, member]))
+        this.#peers?.members([...byId.values()])
+      },
       dropped: (reason) => void this.ignored.set(reason, (this.ignored.get(reason) ?? 0) + 1),
       trace: () => undefined,
     }
@@ -492,6 +521,7 @@ export class Replica<Output> implements AsyncClosable {
     return this.#peers
   }
 
+  /** Writes to the disk. When the write is durable, the messages that waited for it are sent, and the log is told. */
   #persist(write: LogWrite): void {
     const { id } = write
     this.#writes.persist(write, () => {
@@ -501,21 +531,30 @@ export class Replica<Output> implements AsyncClosable {
     })
   }
 
+  /** Applies committed entries in order, and then wakes the proposals and reads that have waited for them. */
   #apply(entries: readonly Entry[]): void {
     const { machine, output } = this.#setup
     this.#peers?.applying()
+
     for (const entry of entries) {
       assert(entry.index === this.appliedIndex + 1, `entry ${entry.index} follows ${this.appliedIndex}`)
       if (entry.epoch !== this.#epoch) this.#beginEpoch(entry.epoch)
+
+      // The other types of entry belong to the log itself.
       if (entry.type === 'data') machine.apply(entry, output)
+
       this.#applied.advance(entry.index)
       this.#peers?.applied(entry.index, () => machine.digest())
       this.#snapshotter.applied(entry)
     }
+
     this.#applied.notify()
   }
 
-  /** Proposals whose entries were applied are ended first, so that they do not end as unknown. */
+  /**
+   * Called before the first entry of a new epoch, which ends the proposals of earlier epochs. Those whose entries were
+   * applied are notified first, so that they end as committed and not as unknown.
+   */
   #beginEpoch(epoch: number): void {
     this.#epoch = epoch
     this.#applied.notify()

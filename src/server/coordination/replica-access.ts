@@ -44,6 +44,7 @@ export class ReplicaAccess implements LogAccess {
     const { epoch } = this.replica!.status()
     // Proposals to the former leader must settle first, to keep the order.
     if (this.#inFlight > 0 && epoch !== this.#askedIn) return false
+
     this.#askedIn = epoch
     this.#inFlight++
     try {
@@ -59,9 +60,9 @@ export class ReplicaAccess implements LogAccess {
     return true
   }
 
-  proposeAsLeader(reign: number, data: Uint8Array): void {
+  proposeAsLeader(leaderEpoch: number, data: Uint8Array): void {
     try {
-      this.replica!.submitInEpoch(reign, data, () => undefined)
+      this.replica!.submitInEpoch(leaderEpoch, data, () => undefined)
     } catch (error) {
       // The leader repeats the decision a tick later.
       if (!isFenbuError(error)) throw error

@@ -26,6 +26,7 @@ export interface UnitWrite extends StreamWrite {
   readonly drop?: true
 }
 
+/** A write that waits for a batch. It is never split between batches. */
 export interface CommitUnit {
   readonly stream: StreamState
   readonly write: UnitWrite
@@ -83,7 +84,11 @@ export class CommitQueue {
   }
 
   push(unit: CommitUnit, priority: StreamPriority): void {
-    const rank = unit.write.state ? STATE : priority === 'consensus' ? CONSENSUS : BULK
+    // A new state, such as a vote, must not wait behind data, or elections would fail under load.
+    const streamRank = priority === 'consensus' ? CONSENSUS : BULK
+    const rank = unit.write.state ? STATE : streamRank
+
+    // The units of a stream keep their order, so an urgent unit raises the rank of those before it too.
     const waiting = this.#waiting.get(unit.stream)
     if (waiting === undefined) {
       this.#waiting.set(unit.stream, { rank, units: [unit] })
@@ -92,6 +97,7 @@ export class CommitQueue {
       waiting.units.push(unit)
       if (rank < waiting.rank) this.#raise(unit.stream, waiting, rank)
     }
+
     this.#bytes += unit.bytes
     if (unit.write.records) this.#adding++
   }
@@ -110,6 +116,7 @@ export class CommitQueue {
           this.#took(unit)
           taken.push(unit)
         }
+
         rank.delete(stream)
         if (isAll) this.#waiting.delete(stream)
         else {

@@ -38,6 +38,13 @@ export interface GroupCommitEvents {
  * Group commit: writes the pending units as batches, with one write and one fsync in flight. Writes that arrive
  * meanwhile share the next batch. No write completes before its fsync has returned. The first failure is final, because
  * the kernel may drop the dirty pages after a failed fsync and report the next one as a success.
+ *
+ * It writes three kinds of things:
+ *
+ * - A *unit* is one atomic write to a stream.
+ * - A *copy* holds live records that compaction moves out of an old segment.
+ * - A *sync marker* records that the last batch is durable, if no further batch follows soon and does so. Without it, recovery
+ *   would take damage to that batch for an unfinished write, and cut off records that were acknowledged.
  */
 export class GroupCommit {
   readonly syncTimes: SyncTimes
@@ -56,6 +63,7 @@ export class GroupCommit {
   #markerTimer: Timer | undefined
   /** True if the disk records that the last batch is durable, and which segments are needed. */
   #marked = true
+  /** True if the run should write a sync marker once it has no batch to write. */
   #markerDue = false
   /** True if a copy left no room for the pending unit in the last batch. The unit then goes first. */
   #passedOver = false
@@ -198,13 +206,19 @@ export class GroupCommit {
     this.#running = this.#run()
   }
 
+  /** Writes batches and sync markers, one at a time, until nothing is pending. */
   async #run(): Promise<void> {
     try {
-      // Waits one microtask, so that callers that were just completed, or that write several times in a row, share the
-      // batch.
-      for (await undefined; !this.#failure && this.#isBusy; await undefined)
+      for (;;) {
+        // One microtask passes first, so that callers that were just completed, or that write several times in a row, share
+        // the batch.
+        await undefined
+        if (this.#failure) break
+
         if (!this.#queue.isEmpty || this.#copies.length > 0) await this.#commitNext()
-        else await this.#writeMarker()
+        else if (this.#markerDue) await this.#writeMarker()
+        else break
+      }
     } catch (error) {
       this.fail(error)
     } finally {
@@ -214,14 +228,12 @@ export class GroupCommit {
     }
   }
 
-  get #isBusy(): boolean {
-    return !this.#queue.isEmpty || this.#copies.length > 0 || this.#markerDue
-  }
-
+  /** Writes and syncs one batch, and then completes its writes. If nothing fits, it starts a new segment instead. */
   async #commitNext(): Promise<void> {
     const segment = this.#segments.active
     const batch = this.#build()
     if (!batch) return this.#roll()
+
     const at = segment.end
     try {
       assert(segment.hasRoomFor(batch.bytes.length), `${segment.path} has room for the batch`)
@@ -236,6 +248,8 @@ export class GroupCommit {
     this.#sequence = batch.position.sequence
     segment.end = at + batch.bytes.length
     this.#marked = false
+
+    // The streams learn where their records are before any writer is completed, because a writer may read them at once.
     try {
       this.#events.durable(batch.records, { segment, at, bytes: batch.bytes.length })
       this.#events.announced(batch.position.firstSegment)
@@ -243,6 +257,7 @@ export class GroupCommit {
       this.#failBatch(batch, cause)
       return
     }
+
     this.#complete(batch.copies)
     this.#complete(batch.units)
   }
@@ -251,15 +266,17 @@ export class GroupCommit {
   #build(): Batch | undefined {
     const room = this.#segments.active.batchRoomBytes
     const copies = this.#takeCopies(room)
-    const copied = copies[0]?.bytes ?? 0
-    const units = this.#queue.take(Math.min(this.#options.maxBatchBytes, room) - copied)
-    this.#passedOver = copied > 0 && units.length === 0 && !this.#queue.isEmpty
+    const copiedBytes = copies[0]?.bytes ?? 0
+    const units = this.#queue.take(Math.min(this.#options.maxBatchBytes, room) - copiedBytes)
+    this.#passedOver = copiedBytes > 0 && units.length === 0 && !this.#queue.isEmpty
     if (copies.length + units.length === 0) return undefined
+
     beginBatch(this.#writer)
     const builder = new BatchBuilder(this.#writer)
     for (const copy of copies) builder.addCopy(copy)
     for (const unit of units) builder.addUnit(unit)
     builder.finish()
+
     const position = this.#nextPosition('batch')
     const bytes = finishBatch(this.#writer, position, builder.records.length, this.#seed)
     return { bytes, position, records: builder.records, units, copies }
@@ -267,7 +284,9 @@ export class GroupCommit {
 
   /** Takes at most one copy for each batch, so that compaction and ordinary writes do not starve each other. */
   #takeCopies(room: number): CopyUnit[] {
-    const [copy] = this.#passedOver ? [] : this.#copies
+    if (this.#passedOver) return []
+
+    const copy = this.#copies[0]
     return copy && copy.bytes <= room ? this.#copies.splice(0, 1) : []
   }
 
@@ -281,6 +300,7 @@ export class GroupCommit {
     }
   }
 
+  /** Starts the next segment. If the disk has no space for it, all pending writes are rejected, but the log does not fail. */
   async #roll(): Promise<void> {
     const { active } = this.#segments
     // No unit is larger than an empty segment. Otherwise this would roll from segment to segment for ever.
@@ -288,10 +308,12 @@ export class GroupCommit {
       !active.isFresh || active.bytes < this.#segments.segmentBytes,
       `${active.path} is empty, but no pending write fits into it`,
     )
+
     this.syncTimes.started()
     const shortage = await this.#segments.roll(!this.#queue.addsRecords)
     this.syncTimes.rolled()
     if (!shortage) return
+
     const refused = this.#queue.takeAll()
     this.#events.refused(refused)
     this.#complete(refused, shortage)
@@ -313,6 +335,8 @@ export class GroupCommit {
     this.syncTimes.started()
     await active.file.writeDurably(active.end, encodeSyncMarker(position, this.#seed))
     this.syncTimes.ended()
+
+    // If a segment has become unneeded during the write, a further marker has to record that.
     this.#marked = position.firstSegment === this.#segments.firstSegment
     this.#events.announced(position.firstSegment)
   }

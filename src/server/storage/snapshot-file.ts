@@ -81,7 +81,8 @@ export async function readSnapshotChunks(
   /** Consumes the complete chunks. Returns the least number of bytes that the next one needs, or 0 after the end. */
   const takeFrom = (slice: ByteReader): number => {
     while (slice.remaining >= CHUNK_HEADER_BYTES) {
-      const [length, crc] = [slice.uint32(), slice.uint32()]
+      const length = slice.uint32()
+      const crc = slice.uint32()
       const bytes = length || SNAPSHOT_END_BYTES - CHUNK_HEADER_BYTES
       if (bytes > slice.remaining) return CHUNK_HEADER_BYTES + bytes
       const chunk = slice.bytes(bytes)

@@ -66,24 +66,24 @@ export class EntryApplier {
     const length = commands.int32()
     const start = commands.offset
     commands.skip(length)
+
     const session = admitted(high, low, generation, number, state, out)
     if (session === undefined) return
+
     const stamp = stampOf(entry, state)
     const { zxid } = stamp
     state.sessions.advance(session, entry.index, stamp.leaseMs)
+
+    // The request is decoded and validated only here, against the replicated state, so every replica gets the same result.
     this.#request.reset(entry.data, start, start + length)
     this.#reply.reset()
     const transaction = new OperationTransaction(state.tree, session, stamp)
     const error = applyOperation(code, this.#request, transaction, this.#reply)
+
+    // The watches fire first, because a client must get an event before any reply that shows the change.
     transaction.emitChanges(out)
-    out.replied(
-      session,
-      generation,
-      number,
-      zxid,
-      error,
-      error === ERROR_CODE.OK ? this.#reply.view() : NO_BYTES,
-    )
+    const body = error === ERROR_CODE.OK ? this.#reply.view() : NO_BYTES
+    out.replied(session, generation, number, zxid, error, body)
   }
 
   /** Has no effect if the session has moved to another connection. */

@@ -69,6 +69,7 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
   read(code: number, request: ByteReader, context: ReadContext, reply: ByteWriter): ErrorCode {
     const operation = operationByCode(code)
     if (operation?.kind !== 'read' && operation?.kind !== 'watch') return ERROR_CODE.UNIMPLEMENTED
+
     let decoded: unknown
     try {
       decoded = operation.request.read(request)
@@ -76,10 +77,14 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
       if (isFenbuError(error) && error.code.startsWith('BYTES_')) return ERROR_CODE.MARSHALLING
       throw error
     }
+
     return operation.read(decoded, this.#state.tree, context, reply)
   }
 
-  /** `read` as a whole reply frame, length and header included. Events of a `watch` must not go into `writer`. */
+  /**
+   * Like `read`, but writes the whole reply frame, with its length and header. A `watch` operation may send events while it
+   * runs. They must not go into `writer`, where they would land inside that frame.
+   */
   answer(
     xid: number,
     code: number,
@@ -98,7 +103,7 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
     return this.#state.zxid
   }
 
-  /** Replicated time of the last entry applied; 0 before the first since the start. */
+  /** The replicated time of the last applied entry, in ms. It is 0 until this process has applied an entry. */
   get leaseMs(): number {
     return this.#leaseMs
   }
@@ -145,12 +150,13 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
     const copy = new CoordinationMachine(this.#seed)
     const loader = copy.restore()
     const cursor = this.snapshot()
-    for (
-      let chunk = cursor.next(CLONE_CHUNK_BYTES);
-      chunk !== undefined;
-      chunk = cursor.next(CLONE_CHUNK_BYTES)
-    )
+
+    let chunk = cursor.next(CLONE_CHUNK_BYTES)
+    while (chunk !== undefined) {
       loader.add(chunk)
+      chunk = cursor.next(CLONE_CHUNK_BYTES)
+    }
+
     loader.finish()
     return copy
   }

@@ -49,6 +49,13 @@ const ZXID_NONE: Zxid = { epoch: -1, counter: -1 }
 /**
  * The server side of one client connection. After the `Handshake` it answers requests strictly in order. A read is
  * answered at once unless an earlier request of this connection is pending.
+ *
+ * A write takes this path:
+ *
+ * 1. `#request` reads its header, and `#write` adds it to the proposer's batch under the connection's next command number.
+ * 2. It waits in `#pending`, and so do the requests that follow it.
+ * 3. When its log entry is applied, the coordinator calls `replied` with that number.
+ * 4. `#answerWaiting` then answers the requests behind it, up to the next one that waits for the log.
  */
 export class ClientConnection implements Proposing, SessionOwner {
   readonly #connection: ClientLink
@@ -63,7 +70,9 @@ export class ClientConnection implements Proposing, SessionOwner {
   /** `joining`: the session was proposed. `ending`: no request is accepted, but pending ones are still answered. */
   #state: 'new' | 'joining' | 'open' | 'ending' | 'closed' = 'new'
   #session: Session | undefined
+  /** The session's generation when it was attached. Resuming the session on another connection raises it. */
   #generation = 0
+  /** The number of the last write or close that this connection has proposed. */
   #lastNumber = 0
   /** True once the current identities have been proposed to the log. */
   #isIdentified = false
@@ -73,9 +82,11 @@ export class ClientConnection implements Proposing, SessionOwner {
   #isVerifying = false
   /** True if the watches may have missed events, so no further reply may be sent. */
   #isDismissed = false
-  /** Numbers of unanswered syncs, of unanswered reads, and of those reads that precede a proposed write. */
+  /** Number of unanswered syncs. */
   #syncs = 0
+  /** Number of unanswered reads. */
   #reads = 0
+  /** Number of those reads that precede a proposed write. They must be answered before that write is applied. */
   #urgentReads = 0
   /** A write that is held back until the earlier requests, which must not reflect it, are answered. */
   #heldChange: (() => void) | undefined
@@ -119,14 +130,14 @@ export class ClientConnection implements Proposing, SessionOwner {
   frame(bytes: Uint8Array, start: number, end: number): void {
     this.#coordinator.statistics.received++
     assert(this.#state !== 'joining', 'a connection is not read while its session is proposed')
-    if (this.#state === 'open') {
-      if (
-        this.#handshake.isReadOnly ||
-        this.#connection.statistics.lastReceivedMs <= this.#coordinator.servesUntilMs
-      )
-        this.#request(bytes, start, end)
+
+    if (this.#state === 'new') this.#hello(bytes, start, end)
+    else if (this.#state === 'open') {
+      // After the serving lease, the cluster may have moved on without this server. Only a read-only client accepts that.
+      const isInLease = this.#connection.statistics.lastReceivedMs <= this.#coordinator.servesUntilMs
+      if (this.#handshake.isReadOnly || isInLease) this.#request(bytes, start, end)
       else this.#end()
-    } else if (this.#state === 'new') this.#hello(bytes, start, end)
+    }
   }
 
   batchEnd(): void {
@@ -222,6 +233,7 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   // Requests.
 
+  /** Dispatches one request. Its body is copied if it is needed after this call, because `bytes` is the receive buffer. */
   #request(bytes: Uint8Array, start: number, end: number): void {
     this.#coordinator.events.deliverTo(this)
     const reader = this.#reader
@@ -230,6 +242,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     const code = reader.int32()
     const kind = operationByCode(code)?.kind ?? 'unknown'
     const bodyAt = start + FRAME_LENGTH_BYTES + HEADER_BYTES
+
     if (kind === 'auth') this.#authenticate(xid, reader)
     else if (code === SASL_CODE) this.#declineSasl(xid)
     else if (!this.#authentication.isAdmitted && kind !== 'close')
@@ -283,33 +296,42 @@ export class ClientConnection implements Proposing, SessionOwner {
     if (!this.#authentication.isAdmitted) this.#end()
   }
 
+  /** Proposes a write. Only the server's own limits are checked here; the write is validated when its entry is applied. */
   #write(xid: number, code: number, request: Uint8Array): void {
     const { proposer } = this.#coordinator
     const bytes = request.length + (this.#isIdentified ? 0 : identifyBytes(this.identities))
+
     if (!proposer.takes(bytes)) {
       this.#tooLarge(request.length)
       return
     }
     if (this.#coordinator.isTreeFull && !SHRINKING.has(code)) {
-      this.#wait(xid, code, 'write', 0, NOTHING).reply = TREE_FULL
-      this.#answerWaiting()
+      this.#rejectWrite(xid, code, TREE_FULL)
       return
     }
     if (setsQuota(code, request)) {
       this.#coordinator.statistics.refuse('quota')
-      this.#wait(xid, code, 'write', 0, NOTHING).reply = NO_QUOTAS
-      this.#answerWaiting()
+      this.#rejectWrite(xid, code, NO_QUOTAS)
       return
     }
+
+    // Every replica checks the ACLs, so new identities enter the log ahead of the write. Asking for the batch proposes a full
+    // one first, which may close this connection or reset its numbers.
     const batch = proposer.batch(this, bytes)
-    // Flushing a full batch may have closed this connection or reset its numbers.
     if (this.isClosed) return
     if (!this.#isIdentified) batch.identify(this.#session!, this.#generation, this.identities)
     this.#isIdentified = true
+
     const number = ++this.#lastNumber
     batch.operation(this.#session!, this.#generation, number, code, request)
     this.#wait(xid, code, 'write', number, NOTHING, request.length)
     this.#expediteReads()
+  }
+
+  /** Rejects a write without proposing it. The reply still waits for those of the earlier requests. */
+  #rejectWrite(xid: number, code: number, reply: PendingReply): void {
+    this.#wait(xid, code, 'write', 0, NOTHING).reply = reply
+    this.#answerWaiting()
   }
 
   /** Rejects a write on a read-only connection. A session that is closed here lives on until it expires. */
@@ -351,16 +373,19 @@ export class ClientConnection implements Proposing, SessionOwner {
     })
   }
 
+  /** Answers the pending reads as soon as possible, because they must not see the write that was just proposed. */
   #expediteReads(): void {
     this.#urgentReads = this.#reads
     if (this.#reads > 0) this.#answerWaiting()
   }
 
+  /** Holds a write or a close, and reads no further request, until `#changeNow` finds that it may be proposed. */
   #changeLater(xid: number, code: number, kind: 'write' | 'close', request: Uint8Array): void {
     this.#heldChange = () => (kind === 'write' ? this.#write(xid, code, request) : this.#close(xid, code))
     this.#pause()
   }
 
+  /** False if a write that is proposed now could be applied before the earlier reads are answered. */
   get #mayChange(): boolean {
     return this.#syncs === 0 && this.#reads <= READS_AHEAD_MAX
   }
@@ -374,6 +399,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#settle()
   }
 
+  /** Appends a request to those that wait for their reply, and stops reading if the connection or the server has too many. */
   #wait(
     xid: number,
     code: number,
@@ -389,6 +415,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#pending.push(waiting)
     if (!isAwaited(kind)) this.#reads++
     outstanding.add(bytes)
+
     const full =
       this.#pending.count >= options.maxConnectionOutstanding ||
       this.#pending.bytes >= options.maxConnectionOutstandingBytes
@@ -401,6 +428,8 @@ export class ClientConnection implements Proposing, SessionOwner {
   /** A write or close was applied, or failed. */
   replied(number: number, zxid: Zxid, error: number, body: Uint8Array): void {
     this.#coordinator.events.deliverTo(this)
+
+    // Usually the write is the oldest pending request, and its reply is sent without a copy.
     const first = this.#pending.first
     if (first?.number === number && this.#mayAnswer()) {
       this.#pending.shift()
@@ -408,33 +437,43 @@ export class ClientConnection implements Proposing, SessionOwner {
       this.#answerWaiting()
       return
     }
+
+    // Otherwise the reply waits for its turn. The body is copied, because the machine reuses its buffer for the next write.
     const waiting = this.#pending.find(number)
-    if (waiting) waiting.reply = { zxid, error, body: new Uint8Array(body) }
-    if (waiting?.kind !== 'close') return
-    this.#isCloseApplied = true
-    this.#answerWaiting()
+    if (waiting === undefined) return
+    waiting.reply = { zxid, error, body: new Uint8Array(body) }
+
+    if (waiting.kind === 'close') {
+      this.#isCloseApplied = true
+      this.#answerWaiting()
+    }
   }
 
-  /** Answers pending requests in order, as far as possible. */
+  /** Answers pending requests in order, up to the first one that still waits for the log. */
   #answerWaiting(): void {
     this.#coordinator.events.deliverTo(this)
-    let endMs: number | undefined
+    let sliceEndMs: number | undefined
+
     for (let next = this.#pending.first; next !== undefined; next = this.#pending.first) {
       const reply = next.reply
       if (reply === undefined && isAwaited(next.kind)) break
       if (!this.#mayAnswer()) break
       this.#pending.shift()
-      if (reply !== undefined)
+
+      if (reply !== undefined) {
         this.#answer(next, reply.zxid ?? this.#coordinator.machine.zxid, reply.error, reply.body)
-      else {
-        endMs ??= this.#coordinator.nowMs() + ANSWERING_MS_MAX
-        this.#answerWaited(next)
-        if (!this.#isAnsweringLater && this.#pending.count > 0 && this.#coordinator.nowMs() >= endMs) {
-          this.#isAnsweringLater = true
-          this.#coordinator.soon(this.#answerLater)
-        }
+        continue
+      }
+
+      // A read is executed only now. Many of them take long, so the connection yields to others after a time slice.
+      sliceEndMs ??= this.#coordinator.nowMs() + ANSWERING_MS_MAX
+      this.#answerPendingRead(next)
+      if (!this.#isAnsweringLater && this.#pending.count > 0 && this.#coordinator.nowMs() >= sliceEndMs) {
+        this.#isAnsweringLater = true
+        this.#coordinator.soon(this.#answerLater)
       }
     }
+
     this.#settle()
   }
 
@@ -451,23 +490,29 @@ export class ClientConnection implements Proposing, SessionOwner {
     return this.#urgentReads > 0 || !(this.#connection.choked || this.#isAnsweringLater)
   }
 
+  /** Ends a closing connection that has answered everything, or resumes reading once half of its limits are free. */
   #settle(): void {
-    const { maxConnectionOutstanding, maxConnectionOutstandingBytes } = this.#coordinator.options
     const { count, bytes } = this.#pending
-    if (count === 0 && this.#state === 'ending') this.#end()
-    else if (
-      this.#paused &&
-      count * 2 <= maxConnectionOutstanding &&
-      bytes * 2 <= maxConnectionOutstandingBytes
-    )
-      if (this.#state === 'open' && !this.#coordinator.outstanding.stalls(this, this.#pending))
-        this.resumeReading()
+    if (count === 0 && this.#state === 'ending') {
+      this.#end()
+      return
+    }
+    if (!this.#paused || this.#state !== 'open') return
+
+    const { options, outstanding } = this.#coordinator
+    const hasRoom =
+      count * 2 <= options.maxConnectionOutstanding && bytes * 2 <= options.maxConnectionOutstandingBytes
+    if (hasRoom && !outstanding.stalls(this, this.#pending)) this.resumeReading()
   }
 
-  #answerWaited(next: PendingRequest): void {
+  #answerPendingRead(next: PendingRequest): void {
     this.#coordinator.outstanding.remove(1, next.bytes)
     if (this.#urgentReads > 0) this.#urgentReads--
-    if (--this.#reads === READS_AHEAD_MAX && this.#heldChange) this.#coordinator.soon(this.#changeNow)
+    this.#reads--
+
+    // A write that was held behind too many reads may be proposed now.
+    if (this.#reads === READS_AHEAD_MAX && this.#heldChange) this.#coordinator.soon(this.#changeNow)
+
     this.#reader.reset(next.request)
     this.#answerNow(next.xid, next.code, next.kind, this.#reader)
   }
@@ -493,7 +538,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     else this.#refuse(xid, ZXID_NONE, ERROR_CODE.UNIMPLEMENTED, 'unknown_operation')
   }
 
-  /** Missed events precede the reply. */
+  /** Sends the events that the client has missed, and then the reply. So the reply cannot be written in place. */
   #setWatches(xid: number, code: number, request: ByteReader): void {
     const { machine, scratch } = this.#coordinator
     scratch.reset()

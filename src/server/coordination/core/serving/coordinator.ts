@@ -355,6 +355,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     this.watches.changed(change)
   }
 
+  /** Passes the result of an applied write to its connection. Every server applies the write, but at most one has that connection. */
   replied(
     session: Session,
     generation: number,

@@ -40,6 +40,9 @@ interface Proposal {
  * Batches the commands of one event-loop tick into one proposal. A proposal that the log cannot accept now, or
  * certainly did not accept, is retried, and later ones wait behind it, because a connection's commands must be applied
  * in order. A proposal that may have been accepted is never retried.
+ *
+ * A proposal is *in flight* while the log has it, *returned* if the log has given it back unapplied, and *held* while it
+ * waits here to be submitted. Returned proposals become held ones when none is in flight, which restores their order.
  */
 export class Proposer {
   readonly #log: LogAccess
@@ -70,10 +73,14 @@ export class Proposer {
     return requestBytes + COMMAND_BYTES_MAX <= this.#log.maxEntryBytes
   }
 
-  /** Returns the batch, which is proposed after the current poll phase. Append one command of `author` at once. */
+  /**
+   * Returns the batch, which is proposed after the current poll phase. The caller must append its command synchronously. If
+   * the current batch has no room for that command, it is proposed first.
+   */
   batch(author: Proposing | undefined, requestBytes = 0): CommandBatch {
     const bytes = this.#batch.bytes + requestBytes + COMMAND_BYTES_MAX
     if (bytes > Math.min(BATCH_BYTES_MAX, this.#log.maxEntryBytes)) this.#propose()
+
     if (author && !this.#authors.has(author)) this.#authors.set(author, author.nextNumber)
     if (!this.#scheduled) {
       this.#scheduled = true
@@ -100,7 +107,11 @@ export class Proposer {
 
   #propose(): void {
     const proposal = this.#takeBatch()
-    if (proposal === undefined || (!this.isHeldBack && this.#submit(proposal))) return
+    if (proposal === undefined) return
+
+    // A new proposal must not overtake those that wait.
+    if (!this.isHeldBack && this.#submit(proposal)) return
+
     if (this.#heldBytes + proposal.data.length > HELD_BYTES_MAX) notifyRefused([proposal])
     else {
       this.#held.push(proposal)
@@ -130,10 +141,14 @@ export class Proposer {
     this.#inFlight++
     const isTaken = this.#log.propose(proposal.data, (end) => {
       this.#inFlight--
+
+      // A committed proposal needs nothing here: its authors got their replies when it was applied. One that is `over` was
+      // applied by now or never will be, so it is retried only if an author still waits for it.
       if (end.type === 'returned' || (end.type === 'over' && isAwaited(proposal)))
         this.#returned.push(proposal)
       else if (end.type === 'rejected') this.#refuse([proposal])
       else if (end.type === 'unknown') notifyFailed(proposal, end.reason)
+
       if (this.#inFlight === 0 && this.#returned.length > 0) this.#requeueReturned()
     })
     if (!isTaken) this.#inFlight--
@@ -150,19 +165,21 @@ export class Proposer {
     else this.#submitLater()
   }
 
+  /** Submits the held proposals in order, until the log returns one or cannot accept one. */
   readonly #submitHeld = (): void => {
     this.#retry = undefined
     while (this.#held.length > 0 && this.#returned.length === 0 && this.#retry === undefined) {
       const next = this.#held.shift()!
       this.#heldBytes -= next.data.length
       if (this.#submit(next)) continue
+
       this.#held.unshift(next)
       this.#heldBytes += next.data.length
       this.#submitLater()
     }
   }
 
-  /** Also rejects all later proposals, because a connection's commands must be applied without a gap. */
+  /** Rejects `proposals` and all that wait here, because a connection's commands must be applied without a gap. */
   #refuse(proposals: readonly Proposal[]): void {
     const batch = this.#takeBatch()
     const refused = [...proposals, ...this.#returned, ...this.#held, ...(batch ? [batch] : [])]
