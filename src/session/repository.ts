@@ -157,7 +157,9 @@ export class Repository {
     const { id, key } = view
     const stored = await this.#records.inOrder(key, async () => {
       const loaded = await this.#records.read(key)
-      // A generation has no record of its own. This tombstone lets its handle still name the device.
+
+      // The application may hold a handle from an earlier listing, and use it later to log this device out. That handle is the
+      // hash of the generation being replaced, and no record is stored under it. A tombstone there leads to the device.
       if (loaded?.record.owner && generationIn(loaded.record.body) === expected)
         await this.#records.end(this.keyOf(expected), undefined, { device: deviceOf(key, loaded.record) })
       return this.#writer.write(view, loaded, (current, nowMs) =>

@@ -99,7 +99,8 @@ export class Users {
   async #resolve(userKey: string, handle: string): Promise<Set<string>> {
     const before = await this.#records.read(handle, UNREADABLE)
     const entries = await entriesOf(this.#records, userKey)
-    // A generation has no record of its own until it is replaced.
+    // The handle of a generation has no record until a regeneration leaves a tombstone there, which may have happened while
+    // the index was read.
     const stored = before ?? (await this.#records.read(handle, UNREADABLE))
 
     const named = new Set([handle, deviceOf(handle, stored?.record)])

@@ -7,7 +7,10 @@ export interface EarlierLogin extends Login {
   readonly seenIn?: { readonly key: string; readonly record: SessionRecord; readonly atMs: number }
 }
 
-/** One request's knowledge of its session. Each save advances it. */
+/**
+ * One request's knowledge of its session: the record and the fields that it loaded, and the logins that it has had. A save
+ * compares the request's fields with the view to find the changed ones, and then updates the view.
+ */
 export interface View {
   readonly id: string
   readonly key: string

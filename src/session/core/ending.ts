@@ -6,7 +6,10 @@ export const TOMBSTONE_MS = 3_600_000
 
 /** The body of a tombstone. */
 export interface Ending {
-  /** The device that may go on under another id, so that the handle of the session still names it. Absent after a logout. */
+  /**
+   * The device of a session that may have been regenerated. A revocation that is given the handle of this ended session finds
+   * the device here, and with it the session under the new id. Absent after a logout.
+   */
   readonly device?: string | undefined
   /** Key under which `Session.regenerate` has stored the fields. A repeated call recognizes its own work by it. */
   readonly movedTo?: string | undefined
@@ -20,7 +23,7 @@ export interface Ending {
 const FRAMEWORK_COOKIE = /(?:^\{|\n)"cookie":(?=[^\n]*"originalMaxAge":)(?=[^\n]*"path":)/
 
 export function tombstone(retainUntilMs: number, ending: Ending = {}): SessionRecord {
-  // Format 1 has other names for two of the fields.
+  // In the stored JSON, `device` is named `origin` and `movedTo` is named `successor`.
   const { device: origin, movedTo: successor, isReusable, handles } = ending
   return {
     createdAtMs: 0,
@@ -67,8 +70,9 @@ export function endRecord(
 }
 
 /**
- * True for a record that a library keeps in the store, such as the marker of an OpenID back-channel logout, and for the
- * tombstone of one. It has neither a user nor the cookie of a framework.
+ * True for a library record, and for the tombstone of one. That is data which is not a session, but which a library keeps in
+ * the session store, such as the marker of an OpenID back-channel logout. It has neither a user nor the cookie of a framework.
+ * Unlike the id of a session, its id may be used again after it was destroyed.
  */
 export function isLibraryRecord(record: SessionRecord): boolean {
   return isTombstone(record) ? endingOf(record).isReusable === true : hasLibraryData(record)
