@@ -261,9 +261,12 @@ export class Transactions implements AsyncClosable {
   }
 
   #start<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
-    const running = this.#closing
-      ? Promise.reject(txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called'))
-      : (this.#pivots.opening?.then(() => this.#runner.run(work)) ?? this.#runner.run(work))
+    let running: Promise<Result>
+    if (this.#closing)
+      running = Promise.reject(txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called'))
+    else running = this.#pivots.opening?.then(() => this.#runner.run(work)) ?? this.#runner.run(work)
+
+    // `close` waits for the transactions in this map.
     const number = ++this.#runs
     this.#running = renewed(this.#running, number).set(number, running)
     const done = (): void => void this.#running.delete(number)

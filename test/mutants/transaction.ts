@@ -217,8 +217,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction believes that a lost answer was a commit',
     file: 'src/transaction/resource/branch.ts',
-    find: 'mayHoldIt)\n      return false',
-    replace: 'mayHoldIt)\n      return true',
+    find: 'mayHoldBranch)\n      return false',
+    replace: 'mayHoldBranch)\n      return true',
     why: 'The decision would be deleted, and the prepared branch rolled back.',
     tests: TESTS,
     title: 'are committed in the end where the decision',

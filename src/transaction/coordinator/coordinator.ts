@@ -18,7 +18,7 @@ import type { NodeId, RequestId, WriteId } from '../../protocols/consensus/index
 import type { Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
-import type { LastAgent } from '../log/last-agent.ts'
+import type { CommitRecord, LastAgent } from '../log/last-agent.ts'
 import { Branch } from '../resource/branch.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
@@ -40,12 +40,13 @@ export interface Begun {
   readonly ended: Promise<TransactionEnd>
 }
 
+/** A transaction from its begin until its branches have ended, which can be later than its outcome. */
 interface Open {
   /** By database. */
   readonly branches: Map<string, Branch>
   readonly end: (end: TransactionEnd) => void
   hasEnded: boolean
-  /** Set at the commit, if one branch is not to be prepared. */
+  /** The last agent: a database that is not prepared, and whose commit is the decision. Set when the commit starts. */
   agent: LastAgent | undefined
 }
 
@@ -57,6 +58,15 @@ const RELEASE_MS = 2_000
  * Runs the two-phase commit state machine of `atomic-commit` under one coordinator lease. Each database stores its own
  * prepared branches. This class turns the state machine's messages into SQL statements, and their results into votes
  * and acknowledgements.
+ *
+ * A transaction with several branches commits in these steps:
+ *
+ * 1. `commit` gives the state machine the participants. It sends each a `prepare`, which `#send` executes on the branch.
+ * 2. `#vote` feeds the results back. If no branch refuses, the state machine has `#persist` write the commit decision.
+ * 3. Once that is durable, `#ended` reports the outcome, and `#send` commits each branch.
+ * 4. `#acknowledge` feeds those results back. After the last one, the decision may leave the log.
+ *
+ * A transaction with one branch commits in one phase, and writes no decision.
  */
 export class TransactionCoordinator {
   readonly name: string
@@ -92,6 +102,7 @@ export class TransactionCoordinator {
     this.#databases = databases
     this.#world = world
     this.#branchTimeoutMs = 2 * commitTimeoutMs
+
     const withMarkers = [...databases.values()].filter(({ markers }) => markers)
     this.markerTrackers = new Map(
       withMarkers.map((each) => [
@@ -99,6 +110,7 @@ export class TransactionCoordinator {
         new MarkerTracker(lease.name, each, () => this.#progressIn(each.name), renewalMs, world),
       ]),
     )
+
     this.#machine = twoPhaseCommit.coordinator({
       id: lease.name as NodeId,
       records: lease.records,
@@ -108,11 +120,15 @@ export class TransactionCoordinator {
       isAccepted ? this.#machine.step({ type: 'written', id }, this.#out) : this.#refused(id),
     )
     this.#agentWriter = new LastAgentWriter(commitTimeoutMs, world)
+
     this.#out = {
       persist: (write) => this.#persist(write),
       sendNow: (to, message) => void this.#send(to, message),
       sendAfter: (write, to, message) => {
-        const send = (): void => void (this.#isFenced || this.#send(to, message))
+        // The message waits until the decision is durable, in whichever of the two writers has that decision.
+        const send = (): void => {
+          if (!this.#isFenced) void this.#send(to, message)
+        }
         if (!this.#agentWriter.after(message.transaction, send)) this.#writer.after(write, send)
       },
       begun: (request, id) => this.#takeRequest(request).resolve(this.#begun(id)),
@@ -122,7 +138,9 @@ export class TransactionCoordinator {
       dropped() {},
       trace() {},
     }
-    // `gapMs` sets the pace. A slow renewal does not delay the next, and the backoff is too short to cost the lease.
+
+    // The renewals are paced by `gapMs` and not by `intervalMs`, so that a slow one does not delay the next. The backoff after
+    // a failure is short enough for a retry before the lease expires.
     this.#renewal = new BackgroundTask(world, {
       run: (signal) => this.#renew(signal),
       timeoutMs: RUN_TIMEOUT_MS,
@@ -165,8 +183,11 @@ export class TransactionCoordinator {
   /** Fails with `TX_UNAVAILABLE`. */
   begin(): Promise<Begun> {
     const request = ++this.#lastRequest as RequestId
+
+    // These maps change with every transaction. Copying them now and then saves major garbage collections; see `renewed`.
     this.#requests = renewed(this.#requests, request)
     this.#open = renewed(this.#open, request)
+
     return new Promise((resolve, reject) => {
       this.#requests.set(request, { resolve, reject })
       this.#machine.step({ type: 'begin', request, nowMs: this.#nowMs }, this.#out)
@@ -184,9 +205,14 @@ export class TransactionCoordinator {
   commit(id: TransactionId, pivot?: LastAgent): void {
     const open = this.#open.get(id)
     if (open) open.agent = pivot ?? this.#lease.lastAgent
+
+    // The application has done the work of each branch already, so the protocol carries none.
     const nodes = [...(open?.branches.keys() ?? [])]
     const branches = nodes.map((node) => ({ node: node as NodeId, incarnation: 1, work: NO_WORK }))
-    if (nodes.length > 1 && !pivot && this.problem !== undefined) this.abort(id)
+
+    // A single branch needs no decision, and a pivot stores the decision in its own database.
+    const needsLog = nodes.length > 1 && !pivot
+    if (needsLog && this.problem !== undefined) this.abort(id)
     else this.#machine.step({ type: 'commit', transaction: id, branches, nowMs: this.#nowMs }, this.#out)
   }
 
@@ -200,6 +226,8 @@ export class TransactionCoordinator {
     // Branches that are no longer listed were completed elsewhere.
     for (const [name, branch] of this.#recovered)
       if (branch.database === database && !names.has(name)) void branch.detach()
+
+    // The state machine answers as if the participant had asked for the outcome.
     for (const transaction of prepared)
       this.#receive(database, { type: 'inquire', transaction, incarnation: 1 })
   }
@@ -220,14 +248,17 @@ export class TransactionCoordinator {
   async release(): Promise<void> {
     const { isFinished, isFenced } = this
     const trackers = [...this.markerTrackers.values()]
+
     void this.#renewal.stop()
     this.#agentWriter.close()
     const isWritten = await this.#writer.close()
-    const free = Promise.all(this.#branches().map((branch) => branch.detach())).then(() =>
-      Promise.all(trackers.map((tracker) => tracker.finish())),
-    )
-    await withTimeout<unknown>(this.#world.timers, RELEASE_MS, free, () => {})
+
+    // The wait is bounded, because a database may not answer.
+    const detached = Promise.all(this.#branches().map((branch) => branch.detach()))
+    const finished = detached.then(() => Promise.all(trackers.map((tracker) => tracker.finish())))
+    await withTimeout<unknown>(this.#world.timers, RELEASE_MS, finished, () => {})
     await Promise.all(trackers.map((tracker) => tracker.stop()))
+
     if (!isFenced) await this.#lease.release(isFinished && isWritten)
   }
 
@@ -261,19 +292,35 @@ export class TransactionCoordinator {
     return { last, pending: [...undecided, ...pending.map(({ transaction }) => transaction)] }
   }
 
+  /** Writes a record of the state machine to the decision log, unless it is a decision that a last agent commits. */
   #persist(write: CommitWrite<CoordinatorRecord>): void {
-    const [id, record] = [write.id, write.records[0]!]
+    const record = write.records[0]!
+
+    // An end record deletes the decision from the log. The decision of a pivot was never there.
     if (record.type === 'end' && !this.#agentWriter.end(record.transaction)) return
-    const agent = record.type === 'commit' ? this.#open.get(record.transaction)?.agent : undefined
-    if (record.type === 'commit' && agent && record.participants.includes(agent.database as NodeId)) {
-      const branch = this.#branch(record.transaction, agent.database as NodeId)
-      void this.#agentWriter.write(agent, record, branch, (outcome) => {
-        if (outcome === 'superseded') this.#refused(id)
-        else this.#machine.step({ type: outcome === 'committed' ? 'written' : outcome, id }, this.#out)
-      })
-    } else this.#writer.write(write)
+
+    if (record.type === 'commit') {
+      // A last agent that has voted read-only is not among the participants, and its branch has ended.
+      const agent = this.#open.get(record.transaction)?.agent
+      if (agent && record.participants.includes(agent.database as NodeId)) {
+        this.#commitLastAgent(write.id, agent, record)
+        return
+      }
+    }
+
+    this.#writer.write(write)
   }
 
+  /** Commits the last agent's branch together with the decision, and reports that as the result of the write `id`. */
+  #commitLastAgent(id: WriteId, agent: LastAgent, record: CommitRecord): void {
+    const branch = this.#branch(record.transaction, agent.database as NodeId)
+    void this.#agentWriter.write(agent, record, branch, (outcome) => {
+      if (outcome === 'superseded') this.#refused(id)
+      else this.#machine.step({ type: outcome === 'committed' ? 'written' : outcome, id }, this.#out)
+    })
+  }
+
+  /** Tells the state machine that the log has refused a write, because another process has acquired the lease. */
   #refused(id: WriteId): void {
     this.#machine.step({ type: 'refused', id }, this.#out)
     this.#isFenced = this.#machine.status().isSuperseded
@@ -290,30 +337,41 @@ export class TransactionCoordinator {
   /** Executes a message of the state machine in a database, and feeds the result back as that participant's reply. */
   #send(to: NodeId, message: TwoPhaseMessage): Promise<unknown> {
     const { transaction } = message
-    // A last agent has neither a prepared branch nor a commit marker, so a commit would find a heuristic rollback.
+
+    // A last agent has committed already, and has neither a prepared branch nor a commit marker. A commit of its branch would
+    // take that for a heuristic rollback, so the message is only acknowledged.
     if (message.type === 'commit' && this.#agentWriter.hasCommitted(transaction, to))
       return Promise.resolve().then(() => this.#acknowledge(to, transaction, true))
+
     const branch = this.#branch(transaction, to)
     if (message.type === 'abort') return branch.abort()
     if (message.type === 'commit')
       return branch.commit().then((isCommitted) => this.#onCommitResult(branch, transaction, isCommitted))
+
     assert(message.type === 'prepare', 'a coordinator sends prepare, commit or abort')
-    return message.participants.length > 1
-      ? this.#prepare(transaction, branch).then((vote) => this.#vote(to, transaction, vote))
-      : branch.commitOnePhase().then((isCommitted) => this.#acknowledge(to, transaction, isCommitted))
+    if (message.participants.length > 1)
+      return this.#prepare(transaction, branch).then((vote) => this.#vote(to, transaction, vote))
+
+    // The only participant has nobody to agree with, so it commits at once.
+    return branch.commitOnePhase().then((isCommitted) => this.#acknowledge(to, transaction, isCommitted))
   }
 
+  /** Gets the vote of a branch. A last agent votes without preparing. */
   #prepare(id: TransactionId, branch: Branch): Promise<Vote | 'forgotten' | undefined> {
     const open = this.#open.get(id)
     const agent = open?.agent
-    if (agent?.database !== branch.database) return branch.prepare()
+    if (open === undefined || agent?.database !== branch.database) return branch.prepare()
+
     return branch.voteAsLastAgent(agent).then((vote) => {
       if (vote !== 'yes' || !agent.hasDeclined) return vote
-      open!.agent = undefined
+
+      // The database cannot be the last agent after all. It is prepared like the others, and the log gets the decision.
+      open.agent = undefined
       return branch.prepare()
     })
   }
 
+  /** Feeds a vote to the state machine. `vote` is undefined for a repeated request, which the first one answers. */
   #vote(from: NodeId, transaction: TransactionId, vote: Vote | 'forgotten' | undefined): void {
     if (vote === 'yes') this.#receive(from, { type: vote, transaction, claim: 'durable' })
     else if (vote !== undefined) this.#receive(from, { type: vote, transaction })
@@ -340,9 +398,11 @@ export class TransactionCoordinator {
     return [...this.#open.values()].flatMap(({ branches }) => [...branches.values()])
   }
 
+  /** The branch of a transaction in a database. One that this coordinator does not hold is recovered on a new connection. */
   #branch(id: TransactionId, node: NodeId): Branch {
     const known = this.#open.get(id)?.branches.get(node) ?? this.#recovered.get(branchKey(id, node))
     if (known !== undefined) return known
+
     const name = branchKey(id, node)
     const database = this.#databases.get(node)
     assert(database !== undefined, `${id} has a branch in ${node}, which the lease owner does not know`)
@@ -352,17 +412,28 @@ export class TransactionCoordinator {
     return found
   }
 
+  /** Reports the outcome of a transaction to its caller. Phase two may still be running. */
   #ended(id: TransactionId, end: TransactionEnd): void {
     const open = this.#open.get(id)
     if (open === undefined) return
     open.hasEnded = true
+
     const branches = [...open.branches.values()]
-    for (const branch of branches)
+    for (const branch of branches) {
       if (end.type === 'committed') branch.deliverNotifications()
       else void branch.detach()
-    let left = branches.length
-    if (left === 0) this.#open.delete(id)
-    for (const { ended } of branches) void ended.then(() => --left === 0 && this.#open.delete(id))
+    }
+
+    // The transaction stays in the map until its last branch has ended, because phase two finds the branches there.
+    let unfinished = branches.length
+    if (unfinished === 0) this.#open.delete(id)
+    for (const { ended } of branches)
+      void ended.then(() => {
+        if (--unfinished === 0) this.#open.delete(id)
+      })
+
+    // The state machine takes a refused write for an abort. But an earlier attempt of that write may have stored the decision
+    // and lost its reply, and then the next lease owner commits the transaction.
     const isUncertain =
       end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter.isUncertain(id))
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)
@@ -373,7 +444,7 @@ function branchKey(transaction: TransactionId, database: string): string {
   return `${transaction}:${database}`
 }
 
-/** The protocol does not know the option behind its time limit. */
+/** Adds the option `timeoutMs` to the reason of a timeout. The state machine does not know that option's name. */
 function withTimeLimit(end: TransactionEnd, timeoutMs: number): TransactionEnd {
   if (end.type === 'committed' || end.reason !== OPEN_TIMEOUT_REASON) return end
   return { ...end, reason: `${end.reason} (its time limit, the option timeoutMs, is ${timeoutMs} ms)` }

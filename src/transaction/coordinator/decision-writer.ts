@@ -80,24 +80,35 @@ export class DecisionWriter {
 
   async #run(): Promise<void> {
     while (this.#queue.length > 0 && !this.#isClosed) {
-      const next = this.#queue.filter(({ forced }) => forced)[DECISIONS_MAX]
-      const batch = this.#queue.splice(0, next ? this.#queue.indexOf(next) : this.#queue.length)
+      const batch = this.#takeBatch()
       const isAccepted = await this.#writeWithRetry(batch.flatMap(({ records }) => records))
       if (isAccepted === undefined) return
       for (const { id } of batch) this.#finishWrite(id, isAccepted)
     }
   }
 
+  /** Takes the oldest writes, with at most `DECISIONS_MAX` forced ones among them. */
+  #takeBatch(): readonly CommitWrite<CoordinatorRecord>[] {
+    const firstBeyondLimit = this.#queue.filter(({ forced }) => forced)[DECISIONS_MAX]
+    const count = firstBeyondLimit ? this.#queue.indexOf(firstBeyondLimit) : this.#queue.length
+    return this.#queue.splice(0, count)
+  }
+
   /** False if the lease is lost. Undefined if the writer was closed before the outcome was known. */
   async #writeWithRetry(records: readonly CoordinatorRecord[]): Promise<boolean | undefined> {
     const decided = records.flatMap((record) => (record.type === 'commit' ? [record.transaction] : []))
     for (const id of decided) this.#uncertain.add(id)
+
     let mayBeWritten = false
     do {
       try {
         const isAccepted = await this.#lease.write(records)
         this.problem = undefined
-        if (isAccepted || !mayBeWritten) for (const id of decided) this.#uncertain.delete(id)
+
+        // A refusal proves nothing about an earlier attempt whose reply was lost. That one may have stored the decisions
+        // before the lease changed hands.
+        const isCertain = isAccepted || !mayBeWritten
+        if (isCertain) for (const id of decided) this.#uncertain.delete(id)
         return isAccepted
       } catch (error) {
         this.problem = error
@@ -111,6 +122,7 @@ export class DecisionWriter {
   #finishWrite(id: WriteId, isAccepted: boolean): void {
     if (isAccepted) this.#lastWritten = id
     this.#onWritten(id, isAccepted)
+
     const due = this.#waiting.filter(({ write }) => write <= this.#lastWritten)
     this.#waiting = this.#waiting.filter(({ write }) => write > this.#lastWritten)
     for (const { action } of due) action()

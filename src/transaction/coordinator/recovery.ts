@@ -165,10 +165,12 @@ export class RecoveryManager {
 
   #begin(lease: CoordinatorLease): TransactionCoordinator {
     const coordinator = new TransactionCoordinator(lease, this.#recoveryDatabases, this.#options, this.#world)
-    // The log may return a lease that this process has lost. One that is granted after `close` is released at once.
-    const ended = this.#isReleased ? coordinator : this.#coordinators.get(coordinator.name)
-    // A lease that cannot be released expires soon.
-    ended?.release().catch(() => {})
+
+    // The log may grant a lease that this process has held before and lost. The coordinator of that time is then released.
+    // After `close`, the new one is released instead. A failure is ignored, because the lease expires soon anyway.
+    const obsolete = this.#isReleased ? coordinator : this.#coordinators.get(coordinator.name)
+    obsolete?.release().catch(() => {})
+
     this.#coordinators.set(coordinator.name, coordinator)
     return coordinator
   }
@@ -188,34 +190,39 @@ export class RecoveryManager {
     const own = await abortable(this.own(), signal)
     const answers = await Promise.all(this.#databases.map((database) => this.#listPrepared(database, signal)))
     signal?.throwIfAborted()
-    const names = new Set(answers.flatMap((answer) => answer ?? []).map(({ coordinator }) => coordinator))
+    const allPrepared = answers.flatMap((answer) => answer ?? [])
+    const names = new Set(allPrepared.map(({ coordinator }) => coordinator))
+
+    // Release the leases that are lost, and those whose recovery is complete. A database that has not answered may still
+    // have a branch of any coordinator.
+    const haveAllAnswered = !answers.includes(undefined)
     for (const [name, coordinator] of this.#coordinators) {
-      const isDone =
-        coordinator !== own && coordinator.isFinished && !answers.includes(undefined) && !names.has(name)
+      const isDone = coordinator !== own && coordinator.isFinished && haveAllAnswered && !names.has(name)
       if (!isDone && !coordinator.isFenced) continue
       this.#coordinators.delete(name)
       await abortable(coordinator.release(), signal)
     }
     if (this.#isClosed) return
+
+    // Take over the coordinators whose process has died, or has left prepared branches behind.
     const acquired = await abortable(
       this.#log.acquireExpired([...names], [...this.#coordinators.keys()]),
       signal,
     )
     for (const lease of acquired) this.#begin(lease)
+
+    // Each coordinator commits its branches that have a logged decision, and rolls back those of unknown transactions.
     for (const [at, prepared] of answers.entries()) {
       if (prepared === undefined) continue
+      const database = this.#databases[at]!.name
       for (const coordinator of this.#coordinators.values()) {
         const ofCoordinator = prepared.filter((branch) => branch.coordinator === coordinator.name)
-        coordinator.recover(
-          this.#databases[at]!.name,
-          ofCoordinator.map(({ transaction }) => transaction),
-        )
+        const transactions = ofCoordinator.map(({ transaction }) => transaction)
+        coordinator.recover(database, transactions)
       }
     }
-    await this.#findOrphans(
-      answers.flatMap((answer) => answer ?? []),
-      signal,
-    )
+
+    await this.#findOrphans(allPrepared, signal)
   }
 
   async #findOrphans(prepared: readonly PreparedBranch[], signal: AbortSignal | undefined): Promise<void> {

@@ -58,12 +58,19 @@ export class HandlerGuard extends StatementGuard {
     }
   }
 
+  /** Records a statement's error, so that the guard asks the server whether the transaction is still open. */
   protected override noteError(error: unknown): void {
     const kind = classifySqlError(this.syntax, driverErrorOf(error))
-    // This is how the barrier finds a duplicate on MySQL, where it fails only the statement.
+
+    // On MySQL the barrier finds a duplicate message by a plain `insert` that fails with a duplicate key. That error fails
+    // only its statement, so the check would waste a round trip. SQLite gets no such exception: there,
+    // `insert or rollback` of a duplicate key ends the transaction.
     if (this.syntax === 'mysql' && kind === 'duplicate-key') return
-    // The earlier error says why PostgreSQL refuses statements.
+
+    // After an error, PostgreSQL fails every statement with "current transaction is aborted". The first error is the cause,
+    // so it is the one to keep.
     if (this.unchecked && kind === 'transaction-aborted') return
+
     super.noteError(error)
   }
 }

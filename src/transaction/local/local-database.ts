@@ -219,7 +219,9 @@ function queryOf(dialect: SqlDialect, query: Query, unwrapsErrors = true): Sessi
       return plainRows<Row>(rows, text)
     } catch (error) {
       const inner = driverErrorOf(error)
-      throw unwrapsErrors || classifySqlError('mysql', inner) === 'duplicate-key' ? inner : error
+      // The dialect is fixed on purpose: the errors of other databases do not match, and stay the ORM's own.
+      const isMysqlDuplicate = classifySqlError('mysql', inner) === 'duplicate-key'
+      throw unwrapsErrors || isMysqlDuplicate ? inner : error
     }
   }
 }

@@ -231,20 +231,26 @@ export class WaitingEvents {
 }
 
 /**
- * Sorts by age, but keeps the events of a key in their order. Ages are measured from `due_ms`, which a lease or a backoff moves
- * ahead, so the first event of a key can seem younger than those behind it. Each therefore gets at least the age of the next.
+ * Sorts events by age, but keeps the events of a key in their order.
+ *
+ * The age of an event is measured from its `due_ms`, and a relay moves that time ahead when it leases the event or backs off.
+ * A key's first event may thus show an age of 0 s, while the second, which was stored later and waits behind it, shows 60 s.
+ * An event cannot be younger than a later one of its key, so the first one is given an age of 60 s too.
  */
 function oldestFirst(events: readonly Numbered[]): readonly WaitingEvent[] {
-  const ages = new Map<string, number>()
+  // Goes through each key from its last event to its first, and carries the greatest age along.
+  const greatestAges = new Map<string, number>()
   const lastFirst = events
     .toSorted((a, b) => a.seq - b.seq)
     .reverse()
     .map(({ seq: _, ...event }) => {
       if (event.key === undefined) return event
       const name = JSON.stringify([event.topic, event.key])
-      const ageMs = Math.max(event.ageMs, ages.get(name) ?? 0)
-      ages.set(name, ageMs)
+      const ageMs = Math.max(event.ageMs, greatestAges.get(name) ?? 0)
+      greatestAges.set(name, ageMs)
       return { ...event, ageMs }
     })
+
+  // The sort is stable, so the events of a key that now have equal ages stay in their order.
   return lastFirst.reverse().sort((a, b) => b.ageMs - a.ageMs)
 }

@@ -29,7 +29,11 @@ export interface Work {
 type State = 'active' | 'notifying' | 'committing' | 'prepared' | 'detached' | 'heuristic' | 'ended'
 
 /**
- * The work of one transaction in one database: an XA branch. Its methods run one at a time, and each may be repeated.
+ * The work of one transaction in one database: an XA branch. It owns the connection, and knows the order of the steps. The
+ * database's `Dialect` has the statements for each step.
+ *
+ * The coordinator resends a message that is not answered in time, and may abort while a prepare is running. So the methods that
+ * complete a branch run one at a time, and each may be repeated.
  */
 export class Branch {
   readonly database: string
@@ -55,8 +59,9 @@ export class Branch {
   /** The admission for the connection on which the branch began. A later one takes none, so that a decision never queues. */
   #permit: Permit | undefined
   #changes: BranchChanges | undefined
-  /** The changes as of the `sent`-th statement. */
+  /** The changes that `insert` has found, and the number of statements that had been sent then. A later one invalidates them. */
   #inspected: { readonly changes: BranchChanges | undefined; readonly sent: number } | undefined
+  /** Resolves when the last call of `#serialized` has ended. */
   #last: Promise<unknown> | undefined
   #pendingCalls = 0
   /** Time at which `enforceDeadline` first saw the call that is running. */
@@ -82,6 +87,7 @@ export class Branch {
     })
   }
 
+  /** Waits for a connection, and starts a branch on it. `mayDefer` lets the start travel with the first statement. */
   static async begin(
     database: ResourceManager,
     transaction: TransactionId,
@@ -102,10 +108,15 @@ export class Branch {
 
     const branch = new Branch(database, { transaction, database: database.name }, { session, work, permit })
     let stage: 'unused' | 'beginning' | 'begun' = 'unused'
-    // The coordinator does not know the branch yet, so nothing else would end a wait for a silent connection.
+
+    // The coordinator does not know the branch yet, so it cannot end a wait for a silent connection. If the transaction is
+    // rolled back now, the branch gives up the connection itself, and destroys it if a statement may be in flight.
     if (database.dialect.queuesStatements)
-      work.onRevoked?.(() => stage === 'begun' || branch.#release(stage === 'beginning'))
+      work.onRevoked?.(() => {
+        if (stage !== 'begun') branch.#release(stage === 'beginning')
+      })
     if (!branch.#session) throw branch.#over()
+
     stage = 'beginning'
     try {
       // Only real promises are awaited, here and below: each one costs a call of the AsyncLocalStorage hooks.
@@ -149,20 +160,27 @@ export class Branch {
   query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]> {
     const error = this.#revocation()
     if (error) return Promise.reject(error)
+
     const session = this.#session!
     const send = () =>
       session.repeat && text.startsWith('insert ')
         ? session.repeat<Row>(text, values)
         : session.query<Row>(text, values)
+
     const { guard } = session
     if (guard?.mayHaveSetRole) return this.#dialect.withOwnRole!(session, send)
     return guard ? guard.send(isSingleDml(text) ? text : undefined, send) : send()
   }
 
-  /** Runs one of fenbu's own inserts of one row. If no statement follows, it saves the commit a round trip. */
+  /**
+   * Runs one of fenbu's own inserts of one row. Its RETURNING clause also inspects the branch. If no statement follows, the
+   * commit uses that result, and saves a round trip.
+   */
   insert(text: string, values: readonly unknown[]): Promise<unknown> {
-    const [{ inspection }, guard] = [this.#dialect, this.#session?.guard]
+    const { inspection } = this.#dialect
+    const guard = this.#session?.guard
     if (!inspection || !guard || guard.mayHaveSetRole) return this.query(text, values)
+
     const inserted = this.query(`${text} returning ${inspection.sql}`, values)
     const { sent } = guard
     return inserted.then(([row]) => {
@@ -187,19 +205,28 @@ export class Branch {
     return this.#serialized(async () => {
       if (this.#state !== 'active') return undefined
       const session = this.#session!
+
       try {
         if (session.guard) await session.guard.finish()
         const marker = this.#markers?.rowFor(this.#id)
+
+        // Some dialects inspect and prepare in one round trip. The state changes before a statement that may prepare the
+        // branch, because that statement may take effect and lose its reply.
         this.#state = 'prepared'
         if (await this.#dialect.prepareIfChanged?.(session, this.#id, marker)) return 'yes'
+
         this.#state = 'active'
         const changes = await this.#dialect.inspect(session, this.#id)
         if (!changes.hasChanged) return await this.#voteReadOnly()
+
         this.#state = 'prepared'
         await this.#dialect.prepare(session, this.#id, marker, changes)
         return 'yes'
       } catch (error) {
         this.problem = error
+
+        // Unless the server has refused it, the prepare may have succeeded. The connection is then destroyed, and the
+        // coordinator's abort rolls the branch back on another one.
         const isPrepared = this.#state === 'prepared' && !this.#dialect.isRefusal(error)
         if (isPrepared) this.#release(true)
         else await this.#rollBack()
@@ -251,23 +278,30 @@ export class Branch {
       if (this.#state === 'committing') return this.#queryCommitStatus()
       if (this.#state !== 'active') return undefined
       const session = this.#session!
+
       try {
         if (session.guard) await session.guard.finish()
+
+        // The changes are read before the commit, because `#queryCommitStatus` needs them if its reply is lost.
         this.#changes =
           this.#knownChanges ??
           this.#dialect.changesAtStart?.(session) ??
           (await this.#dialect.inspect(session, this.#id))
+
         this.#state = 'committing'
         await this.#dialect.commitOnePhase(session, this.#id)
         this.#finish()
         return true
       } catch (error) {
         this.problem = error
+
+        // A commit that was sent and not refused may have succeeded. Another connection asks the server.
         const isRefused = this.#dialect.isRefusal(error) || isFenbuError(error, 'TX_ENDED_WITHIN')
         if (this.#state === 'committing' && !isRefused) {
           this.#release(true)
           return this.#queryCommitStatus()
         }
+
         await this.#rollBack()
         return false
       }
@@ -339,8 +373,10 @@ export class Branch {
     return txError('TX_OVER', `${this.database} was used after the end of ${this.#id.transaction}`)
   }
 
+  /** Runs a step of the branch's completion after the earlier ones. The first step ends the application's use of the connection. */
   #serialized<Result>(action: () => Promise<Result>): Promise<Result> {
     this.#isRevoked = true
+
     const done = this.#pendingCalls++ === 0 ? action() : this.#last!.then(action)
     const ended = (): void => {
       this.#pendingCalls--
@@ -361,6 +397,7 @@ export class Branch {
     return 'read-only'
   }
 
+  /** Asks the server whether a one-phase commit without a reply has succeeded. Undefined while that is unknown. */
   async #queryCommitStatus(): Promise<boolean | undefined> {
     const changes = this.#changes!
     // A read-only branch has nothing to lose.
@@ -377,27 +414,31 @@ export class Branch {
 
   async #applyDecision(decision: 'commit' | 'rollback'): Promise<boolean> {
     if (this.#state === 'detached') return false
+
     try {
       if (this.#state !== 'ended') {
-        const wasThere = await this.#dialect.complete(
-          this.#session ?? (await this.#connect()),
-          this.#id,
-          decision,
-        )
-        this.wasMissing = !wasThere
+        const session = this.#session ?? (await this.#connect())
+        const wasPrepared = await this.#dialect.complete(session, this.#id, decision)
+        this.wasMissing = !wasPrepared
+
+        // A missing branch has committed earlier if its commit marker exists. Otherwise someone has rolled it back.
         if (this.wasMissing && decision === 'commit' && !(await this.#hasCommitMarker())) {
           this.#finish(false, 'heuristic')
           return false
         }
       }
       this.#finish()
+
       // The commit is already visible, but the decision must stay in the log until the commit is durable.
       if (this.#dialect.syncDecision) await this.#dialect.syncDecision(decision)
       return true
     } catch (error) {
       this.problem = error
-      const mayHoldIt = this.#work !== undefined && !this.#dialect.detachesPrepared
-      this.#release(!this.#dialect.isRefusal(error) || mayHoldIt)
+
+      // On some servers a prepared branch stays attached to the connection that prepared it. Such a connection must not
+      // return to the pool, even if it works.
+      const mayHoldBranch = this.#work !== undefined && !this.#dialect.detachesPrepared
+      this.#release(!this.#dialect.isRefusal(error) || mayHoldBranch)
       return false
     }
   }
@@ -438,6 +479,7 @@ export class Branch {
     return this.#session
   }
 
+  /** Returns the connection to its pool, or destroys it if `isLost`. */
   #release(isLost: boolean): void {
     this.#session?.release(isLost)
     this.#session = undefined

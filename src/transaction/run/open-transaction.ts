@@ -25,10 +25,14 @@ interface Limits extends BranchLimits {
 
 /**
  * The state of a transaction while its function runs: its branches, its events and the nested runs that have joined it.
+ *
+ * The application receives this object as `tx`. A database gets its branch when the function first uses it, and that branch is
+ * enlisted with the coordinator once it has a connection. `Runner` reads the remaining members to finish the transaction.
  */
 export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly gid: TransactionId
   readonly holder: TransactionHolder
+  /** The function has returned or thrown. */
   hasReturned = false
   /** The function has returned in time, and so have all nested runs. */
   hasSucceeded = false
@@ -91,21 +95,22 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
 
   use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
     const database = this.#databases.get(handle)
-    const group = database ? undefined : groupOf(handle)
-    if (group) {
-      this.#groups ??= new Map()
-      if (!this.#groups.has(handle))
-        this.#groups.set(
-          handle,
-          group.join(this, (listener) => this.commitListeners.push(listener)),
-        )
-      return this.#groups.get(handle) as Promise<SessionOf<Handle>>
-    }
-    if (database === undefined)
+    if (database) return this.#ofBranch(database, (branch) => branch.handle as SessionOf<Handle>)
+
+    const group = groupOf(handle)
+    if (!group)
       return Promise.reject(
         invalidOption('tx.use', 'database', handle, 'one of the databases passed to connect()'),
       )
-    return this.#ofBranch(database, (branch) => branch.handle as SessionOf<Handle>)
+
+    // A group of databases joins once, and each `use` returns the same result.
+    this.#groups ??= new Map()
+    let joined = this.#groups.get(handle)
+    if (joined === undefined) {
+      joined = group.join(this, (listener) => this.commitListeners.push(listener))
+      this.#groups.set(handle, joined)
+    }
+    return joined as Promise<SessionOf<Handle>>
   }
 
   async publish<Event>(topic: EventTopic<Event>, event: Event, options: PublishOptions = {}): Promise<void> {
@@ -118,19 +123,18 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
           ? 'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it'
           : 'one of the topics passed to connect()',
       )
-    const { text, stored, pending } = checkEvent(
-      'tx.publish',
-      topic,
-      event,
-      options,
-      this.#limits.maxEventBytes,
-    )
+
+    // A schema may validate asynchronously. The events are still numbered and stored in the order of the calls.
+    const { maxEventBytes } = this.#limits
+    const { text, stored, pending } = checkEvent('tx.publish', topic, event, options, maxEventBytes)
     this.#lastCheck = inCallOrder(this.#lastCheck, pending)
     if (this.#lastCheck) await this.#lastCheck
+
     const row = { message_id: `${this.#name}/${++this.#events}`, topic: topic.name, event: text }
     const database = this.outboxDatabase(stored?.key !== undefined)
     this.publishedIn.add(database.name)
     this.hasEventOptions ||= stored !== undefined
+
     const branch = await this.branch(database)
     try {
       // Queued together, so that the statements of concurrent calls do not interleave.
@@ -154,11 +158,10 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   async call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result> {
     if (!this.#steps.knows(step))
       throw invalidOption('tx.call', 'step', step, 'a result of step() of the same transactions')
-    return callsOf(await this.branch(this.#steps.database)).call(
-      step,
-      input,
-      this.#databases.size > 0 ? this.outboxDatabase(false) : undefined,
-    )
+
+    const calls = callsOf(await this.branch(this.#steps.database))
+    const database = this.#databases.size > 0 ? this.outboxDatabase(false) : undefined
+    return calls.call(step, input, database)
   }
 
   /** Sets the isolation level of the branches that begin from now on. */
@@ -179,6 +182,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     return this.#ofBranch(database, (branch) => branch, true)
   }
 
+  /** Resolves with `take` of the branch in a database, and begins that branch if needed. `take` saves the caller a promise. */
   #ofBranch<Wanted>(
     database: ResourceManager,
     take: (branch: Branch) => Wanted,
@@ -186,12 +190,15 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   ): Promise<Wanted> {
     const open = this.isWorking ? this.#begun.find((branch) => branch.database === database.name) : undefined
     if (open) return Promise.resolve(take(open))
+
     return new Promise((resolve, reject) => {
       const refuse = (): void =>
         reject(txError('TX_OVER', `${this.gid} ended before it got ${database.name}`))
       if (!this.isWorking) return refuse()
+
+      // The transaction may be rolled back while the branch waits for its connection. `revoke` then rejects this request.
       const branch = this.branches.get(database.name) ?? this.#begin(database, mayDefer)
-      if (this.#begun.length < this.branches.size) this.#waiting.push(refuse)
+      if (this.#hasConnectingBranch) this.#waiting.push(refuse)
       branch.then((begun) => resolve(take(begun)), reject)
     })
   }
@@ -263,10 +270,12 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
       this.hasReturned = true
       this.holder.end()
     }
+
     this.#checkJoined()
     this.hasSucceeded = !this.#isRevoked
-    // The function may have requested a database without awaiting it.
-    if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
+
+    // The function may have requested a database without awaiting it. That branch must be enlisted before the commit.
+    if (this.#hasConnectingBranch) await Promise.allSettled(this.branches.values())
     return result
   }
 
@@ -282,7 +291,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
 
   /** Resolves when all branches are completed and the steps have had their first confirm or cancel. */
   async settled(): Promise<void> {
-    if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
+    if (this.#hasConnectingBranch) await Promise.allSettled(this.branches.values())
     for (const { ended } of this.#begun) await ended
     return this.#steps.settled(this.gid)
   }
@@ -302,15 +311,19 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     return this.#begun.filter(({ isHeuristic }) => isHeuristic).map(({ database }) => database)
   }
 
-  /** The error of a branch that was committed or rolled back past the lent connection. */
+  /** The error of a branch that the application has committed or rolled back itself, bypassing the connection's proxy. */
   get endedWithin(): unknown {
     return this.#begun.find(({ problem }) => isFenbuError(problem, 'TX_ENDED_WITHIN'))?.problem
   }
 
-  /** The last agent of a transaction that has only steps and the database that they name as their pivot. */
+  /**
+   * The last agent, if the transaction has exactly two branches: its saga steps, and the database that they name as their
+   * pivot. That database is not prepared, and its commit is the decision.
+   */
   get pivot(): LastAgent | undefined {
     const { name } = this.#steps.database
     if (this.#begun.length !== 2 || !this.branches.has(name)) return undefined
+
     const [steps, other] = this.#begun[0]!.database === name ? this.#begun : this.#begun.toReversed()
     return callsOf(steps!).agentIn(other!.database)
   }
@@ -326,8 +339,14 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     checkNotHeld(database)
   }
 
+  get #hasConnectingBranch(): boolean {
+    return this.#begun.length < this.branches.size
+  }
+
+  /** Fails if a nested run has failed or is still running, because the commit would include a part of its work. */
   #checkJoined(): void {
     if (this.#failure === undefined && this.#joined === 0) return
+
     const cause = this.#failure?.cause
     const why = this.#failure ? `failed: ${shownError(cause)}` : 'was not awaited'
     const code = isConflict(cause) ? 'TX_CONFLICT' : 'TX_ABORTED'
@@ -338,7 +357,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     this.checkMayBegin(database)
     const branch = Branch.begin(database, this.#name, this, this.#limits, mayDefer)
     this.branches.set(database.name, branch)
-    // If the transaction has ended meanwhile, the coordinator rolls this branch back.
+
+    // If the transaction ends before the branch has begun, `enlist` rolls the branch back.
     branch.then(
       (begun) => {
         this.#begun.push(begun)

@@ -37,29 +37,38 @@ export class Runner {
     const coordinator = this.#host.recovery.current ?? (await this.#host.recovery.own())
     const begun = await coordinator.begin()
     const transaction = this.#host.open(begun.id, coordinator)
+
     let result: Result
     try {
       result = await this.#work(work, transaction, coordinator, begun)
     } catch (error) {
       throw await this.#abandon(transaction, coordinator, error)
     }
+
+    // The coordinator collects the votes and logs its decision.
     coordinator.commit(begun.id, transaction.pivot)
     const end = await this.#endOf(begun, coordinator)
-    if (end.type !== 'committed')
-      throw (
-        (await lossOfSteps(transaction, coordinator)) ??
-        errorOf(begun, end, await Promise.all(transaction.branches.values()), coordinator)
-      )
+    if (end.type !== 'committed') {
+      const lostSteps = await lossOfSteps(transaction, coordinator)
+      if (lostSteps) throw lostSteps
+      const branches = await Promise.all(transaction.branches.values())
+      throw errorOf(begun, end, branches, coordinator)
+    }
+
+    // The decision is final. The changes and the events of a branch become visible only when phase two has committed it.
     if (!transaction.isSettled) await this.#settled(transaction)
     for (const listener of transaction.commitListeners) listener()
     for (const name of transaction.publishedIn)
       this.#host.outboxes.get(name)!.wake(transaction.hasEventOptions)
+
+    // Phase two may have found that a participant has lost its part of the transaction. The caller must learn of that.
     const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, coordinator))
     if (loss) throw loss
     if (transaction.heuristicServices.length > 0)
       throw heuristicRollback(begun.id, transaction.heuristicServices, '--steps-resolved')
     const { heuristicDatabases } = transaction
     if (heuristicDatabases.length > 0) throw heuristicRollback(begun.id, heuristicDatabases)
+
     transaction.dropBranches()
     return result
   }
@@ -78,12 +87,15 @@ export class Runner {
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       let isWorking = true
-      // The error is created only if needed, because that costs more than everything else here.
+
+      // The coordinator can end the transaction while the function runs, as at its time limit. The error is created only
+      // in that case, because creating it costs more than everything else here.
       void begun.ended.then((end) => {
         if (!isWorking) return
         transaction.abortCause = errorOf(begun, end, [], coordinator, transaction.poolWait)
         reject(transaction.abortCause)
       })
+
       enclose(this.#host.owner, transaction, () => transaction.perform(work)).then((result) => {
         isWorking = false
         resolve(result)
@@ -99,14 +111,14 @@ export class Runner {
   ): Promise<unknown> {
     coordinator.abort(transaction.gid)
     transaction.leaveQueues()
-    // After a timeout, the function may still be running.
+
+    // After a timeout, the function may still be running. It is not waited for, but gets no further connection.
     if (transaction.hasReturned) await this.#settled(transaction)
     else transaction.revoke()
-    return (
-      (await lossOfSteps(transaction, coordinator)) ??
-      transaction.endedWithin ??
-      this.#explained(error, transaction)
-    )
+
+    // These two errors say that the rollback may be incomplete, so they take precedence over the function's own error.
+    const lostSteps = await lossOfSteps(transaction, coordinator)
+    return lostSteps ?? transaction.endedWithin ?? this.#explained(error, transaction)
   }
 
   /** Returns the function's error as it is, except that conflicts and disk failures become `TxAborted`. */
@@ -116,7 +128,8 @@ export class Runner {
     if (isFenbuError(error, 'TX_DISK_FULL') || isFenbuError(error, 'TX_FILE_FAILED'))
       return aborted('TX_ABORTED', error)
     if (!isConflict(error)) return error
-    // A retry would not help if an orphaned branch holds the lock.
+
+    // `TX_CONFLICT` invites a retry, which would not help if an orphaned branch holds the lock.
     const orphan = refusedBy && this.#host.recovery.orphanIn(refusedBy)
     return orphan ? aborted('TX_ABORTED', orphan) : aborted('TX_CONFLICT', error)
   }
@@ -131,8 +144,9 @@ export class Runner {
 }
 
 /**
- * Saga steps have no commit marker. A missing step record means a loss only if this process still owns the lease: a new
- * owner deletes the records that it has completed.
+ * Returns the error for saga steps whose records have disappeared from the log. That is a loss only if this process still
+ * owns the lease: a new owner deletes the records of the steps that it has completed, and steps leave no commit marker
+ * that would show this.
  */
 async function lossOfSteps(
   { lossOfSteps: loss }: OpenTransaction,
@@ -141,6 +155,7 @@ async function lossOfSteps(
   return loss && (await coordinator.confirmLease()) ? loss : undefined
 }
 
+/** The caller's error for a transaction that was aborted or whose outcome is unknown. */
 function errorOf(
   { id }: Begun,
   end: TransactionEnd,
@@ -152,10 +167,13 @@ function errorOf(
   const problems = branches.map(({ problem }) => problem).filter((problem) => problem !== undefined)
   const endedWithin = problems.find((problem) => isFenbuError(problem, 'TX_ENDED_WITHIN'))
   if (endedWithin) return endedWithin
+
+  // The protocol only knows that a vote or a write failed. The cause is the error of a branch, or else that of the log.
   const problem = problems[0] ?? coordinator.problem
   const because = problem === undefined ? reason : `${reason}: ${shownError(problem)}`
   if (end.type === 'unknown')
     return new TxOutcomeUnknown(id, `whether ${id} was committed is not known: ${because}`, problem)
+
   const code = isConflict(problem) ? 'TX_CONFLICT' : 'TX_ABORTED'
   const where = branches.map(({ database }) => database).join(', ') || 'its databases'
   const advice = coordinator.isFenced

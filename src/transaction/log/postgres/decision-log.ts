@@ -92,14 +92,14 @@ export class PostgresDecisionLog implements DecisionLog {
 
   async acquire(): Promise<CoordinatorLease> {
     const values = [this.#databases, this.#leaseMs]
-    const [left] = await this.#engine.query<CoordinatorRow>(statements.ACQUIRE_ANY, values)
-    const [row] = left
-      ? [left]
-      : await this.#engine.query<CoordinatorRow>(statements.CREATE_COORDINATOR, [
-          ...values,
-          newCoordinatorId(),
-        ])
-    return this.#leaseOf(row!)
+    const [reused] = await this.#engine.query<CoordinatorRow>(statements.ACQUIRE_ANY, values)
+    if (reused) return this.#leaseOf(reused)
+
+    const [created] = await this.#engine.query<CoordinatorRow>(statements.CREATE_COORDINATOR, [
+      ...values,
+      newCoordinatorId(),
+    ])
+    return this.#leaseOf(created!)
   }
 
   async acquireExpired(
@@ -284,19 +284,28 @@ class PostgresLease implements CoordinatorLease {
   async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
     const commits = records.filter((record) => record.type === 'commit')
     const ends = records.filter((record) => record.type === 'end')
-    // The epoch record needs no write: acquiring the lease stored it.
-    if (commits.length > 0 && (await this.#decide(commits)).length === 0) return false
+
+    // Only decisions are written now. An epoch record needs no write, because acquiring the lease has stored the epoch.
+    if (commits.length > 0) {
+      const rows = await this.#decide(commits)
+      if (rows.length === 0) return false
+    }
+
+    // Completed decisions are deleted later, in batches. After a deletion has failed, only the lease renewals retry it.
     this.#ended.push(...ends.map(({ transaction }) => transaction))
-    // After a failure, only the renewals retry it.
     if (this.#ended.length >= ENDED_MAX && this.#failures === 0) this.#startForgetting()
     return true
   }
 
+  /** Inserts the decisions if this lease's epoch is still the current one. Returns no row if it is not. */
   #decide(commits: readonly CommitRecord[]): Promise<readonly unknown[]> {
     const transactions = commits.map(({ transaction }) => transaction).join(' ')
     const databases = commits.map(({ participants }) => participants.join()).join(' ')
     const values = [this.name, this.#epoch, transactions, databases]
+
+    // A retry needs another statement, because the failed attempt may have inserted the rows.
     if (transactions === this.#lastDecided) return this.#engine.query(statements.DECIDE_AGAIN, values)
+
     this.#lastDecided = transactions
     return this.#engine.repeat('fenbu_decide', statements.DECIDE, values)
   }

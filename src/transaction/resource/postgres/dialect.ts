@@ -108,8 +108,13 @@ export const postgresDialect: Dialect = {
     const begin = limits.isolation ? `begin isolation level ${limits.isolation}` : 'begin'
     const { plain, identifying } = startOf(limits)
     if (!session.deferBegin) return session.query(`${begin}; ${plain}`)
+
+    // This session can send `begin` together with the next statement, which is the one that sets the limits.
     const ready = session.deferBegin(begin, mayDefer ? identifying : plain)
     if (!mayDefer) return ready ? ready.then(() => session.repeat!(plain)) : session.repeat!(plain)
+
+    // One of fenbu's own statements follows and carries both. The start also returns the transaction id, so that a one-phase
+    // commit needs no `inspect`.
     session.defer!(identifying, [], ([row]) => {
       const { xid, server } = row as PostgresChanges
       identified.set(session, { xid, server, hasChanged: true })
@@ -122,7 +127,8 @@ export const postgresDialect: Dialect = {
   },
 
   async inspect(session: Session, branchId: BranchId): Promise<PostgresChanges> {
-    const changes = changesOf((await (session.repeat?.(SELECT_CHANGES) ?? session.query(SELECT_CHANGES)))[0])
+    const [row] = await (session.repeat?.(SELECT_CHANGES) ?? session.query(SELECT_CHANGES))
+    const changes = changesOf(row)
     if (changes) return changes
     throw endedWithin(branchId)
   },
@@ -161,8 +167,8 @@ export const postgresDialect: Dialect = {
   commitAfter: (session, branchId, insert, changes) =>
     commit(session, branchId, [...toOwnRole(changes), checked(insert, ON_DISK)]),
 
-  async hasCommitted(session: Session, look: BranchChanges): Promise<boolean | undefined> {
-    const { xid, server } = look as PostgresChanges
+  async hasCommitted(session: Session, changes: BranchChanges): Promise<boolean | undefined> {
+    const { xid, server } = changes as PostgresChanges
     try {
       const [now] = await selectOnPrimary<{ status: string | null; server: string }>(
         session,
