@@ -11,7 +11,8 @@ const SENT_MIN = 1_000
 const RESTART_MS_MAX = 120_000
 
 const BROKERS: Readonly<Record<string, () => Promise<TestBroker>>> = {
-  fenbu: () => startServerProcess({ program: join(import.meta.dirname, '../server/broker/broker-process.mjs') }),
+  fenbu: () =>
+    startServerProcess({ program: join(import.meta.dirname, '../server/broker/broker-process.mjs') }),
   RabbitMQ: () => startRealRabbitMq(),
 }
 
