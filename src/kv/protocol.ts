@@ -1,6 +1,6 @@
 import { type PrefacedProtocol, prefacedProtocol } from '../platform/host/index.ts'
 
-/** The protocol between clients and servers of the map. Its frames are in `core/client-frames.ts`. */
+/** The protocol between clients and servers of the map. Its frames are in `protocols/data-sets/client-frames.ts`. */
 export const mapProtocol: PrefacedProtocol = prefacedProtocol(
   'kv',
   'FNBKVMP',
@@ -8,7 +8,7 @@ export const mapProtocol: PrefacedProtocol = prefacedProtocol(
   'members of a cluster (fenbu server --cluster)',
 )
 
-/** The protocol between clients and servers of data sets. Its frames are in `core/data-frames.ts`. */
+/** The protocol between clients and servers of data sets. Its frames are in `protocols/data-sets/data-frames.ts`. */
 export const dataProtocol: PrefacedProtocol = prefacedProtocol(
   'data set',
   'FNBDATA',
