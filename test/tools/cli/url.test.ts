@@ -146,7 +146,7 @@ describe('--url', () => {
   it('of a database gets the TLS flags as parameters that verify the server', () => {
     const flags = { tlsCa: pathOf('ca.crt') }
     expect(withDatabaseTls('postgres://a/b?x=1', flags)).toBe(
-      'postgres://a/b?x=1&sslmode=verify-full&sslrootcert=test%2Fhost%2Fcertificates%2Fca.crt',
+      'postgres://a/b?x=1&sslmode=verify-full&sslrootcert=test%2Fplatform%2Fhost%2Fcertificates%2Fca.crt',
     )
     expect(parseMysqlUrl(withDatabaseTls('mysql://a/b', flags)).ssl).toMatchObject({
       rejectUnauthorized: true,
