@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { HELP as SHOP_HELP } from '../../examples/shop/src/cli/options.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { type CodeBlock, codeBlocks, pages, withoutComments } from './markdown.ts'
-import { runPrograms } from './run-programs.ts'
+import { PROGRAMS_TIMEOUT_MS, runPrograms } from './run-programs.ts'
 
 // The examples in doc comments are fragments, not programs.
 const blocks = pages()
@@ -54,8 +54,10 @@ describe('every program in the documentation', () => {
   const run = programs
     .map((block, i) => ({ title: name(block), i }))
     .filter(({ i }) => !isRepeated(i) && programs[i]!.page !== 'README.md')
-  // This timeout allows for a busy machine; the programs have their own time limit.
-  it('exits without an error and prints the documented output', { timeout: 150_000 }, () => {
+  // The programs reach their own limit first, and their error then shows how far they came.
+  it('exits without an error and prints the documented output', {
+    timeout: PROGRAMS_TIMEOUT_MS + 30_000,
+  }, () => {
     // The programs write their files into `folder`, which is removed afterwards.
     const outcomes = runPrograms(
       run.map(({ i }) => `block-${i}.mjs`),

@@ -12,6 +12,9 @@ export interface Outcome {
 /** Separates the output of two programs. No documented output contains it. */
 const MARK = '\u0000'
 
+/** The limit for all programs together. They take over half a minute on a slow machine, and several times that beside other tests. */
+export const PROGRAMS_TIMEOUT_MS = 480_000
+
 /** Marks the start of the next program on stdout and stderr. */
 const RUNNER = `
 for (const program of process.argv.slice(1)) {
@@ -35,7 +38,7 @@ export function runPrograms(files: readonly string[], cwd: string): readonly Out
   const { stdout, stderr, status, signal } = spawnSync(process.execPath, args, {
     cwd,
     encoding: 'utf8',
-    timeout: 120_000,
+    timeout: PROGRAMS_TIMEOUT_MS,
   })
   if (status !== 0) throw new Error(`the programs ended with ${signal ?? status}:\n${stdout}\n${stderr}`)
   const [outputs, errors] = [stdout.split(MARK), stderr.split(MARK)]
