@@ -28,5 +28,9 @@ export function describePartitions(name: string, { open, fresh }: ClientScene): 
     await expect.poll(shares, { interval: 300 }).toEqual([1, 1, 2])
     // The command line counts a process once, also while it asks for partitions.
     expect([...counted]).toEqual([3])
+
+    // It also does so during a hand-over, for which the process adds a consumer to the partition.
+    await (await mq.channel()).call('basic.consume', { queue: found.queues[0], consumerTag: 'second' })
+    expect((await measureQueue(mq, found)).consumers).toBe(3)
   })
 }

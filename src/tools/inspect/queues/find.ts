@@ -136,12 +136,15 @@ export async function measureQueue(
     queues.map((one) => channel.call('queue.declare', { queue: one, passive: true })),
   )
   await channel.close()
-  // A process may consume the queue with an ordered queue's own name twice.
-  const counted = typeof queue !== 'string' && queue.isOrdered ? counts.slice(0, -1) : counts
-  return {
-    ready: counts.reduce((sum, { messageCount }) => sum + messageCount, 0),
-    consumers: Math.max(...counted.map(({ consumerCount }) => consumerCount)),
-  }
+
+  const ready = counts.reduce((sum, { messageCount }) => sum + messageCount, 0)
+  const consumerCounts = counts.map(({ consumerCount }) => consumerCount)
+  if (typeof queue === 'string' || !queue.isOrdered) return { ready, consumers: Math.max(...consumerCounts) }
+
+  // Only `<queue>.members` has each process once. A process consumes a partition twice while it hands it over, and the queue
+  // with the plain name while it asks for partitions. Without members, another client may still consume a partition.
+  const partitions = queue.queues.length
+  return { ready, consumers: consumerCounts[partitions] || Math.max(...consumerCounts.slice(0, partitions)) }
 }
 
 /** Rejects with `MQ_RESOURCE_ERROR` for a queue that exists but is unavailable, which RabbitMQ also answers with 404. */
