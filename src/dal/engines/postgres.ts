@@ -267,14 +267,9 @@ export const postgres: BaseEngine = {
     }
   },
 
-  async handshake(url, options) {
-    const pool = await openDriverPool(url, options)
-    try {
-      const client = (await pool.connect()) as Client
-      client.release(true)
-    } finally {
-      void pool.end()
-    }
+  async handshake(url, { connectTimeoutMs }) {
+    const { pingPostgres } = await import('../../platform/engines/postgres/index.ts')
+    await pingPostgres(url, connectTimeoutMs)
   },
 
   beginSql({ isolationLevel, accessMode }) {

@@ -12,8 +12,10 @@ const OVERDUE_MS = 2_000
 const HANDSHAKE_MS = 3_000
 /** Interval at which a close that has not ended tests whether the server is silent, in ms. */
 const CLOSE_PROBE_MS = 1_000
-/** The share of `connectTimeoutMs` that `examine` gives a handshake. It must end while the callers of other sources still wait. */
-const EXAMINE_SHARE = 0.3
+/** Time for which `examine` waits for a check before it tries a new connection, in ms. */
+const EXAMINE_AFTER_MS = 250
+/** Time for which the server must then answer nothing: at least this many ms, and otherwise half of `connectTimeoutMs`. */
+const EXAMINE_MS_MIN = 5_000
 /** Time after a server has proved silent in which its callers are refused at once, so that the queues of all pools empty, in ms. */
 const REFUSAL_MS = 1_000
 
@@ -111,10 +113,18 @@ export class ServerHealth {
     if (this.#hasJustProvedSilent) throw this.#silent()
   }
 
-  /** Tests whether the server is silent as soon as `check` is overdue, and not only at its deadline. */
+  /**
+   * Tests whether the server is silent as soon as `check` is slow, so that the result comes while the callers of other sources
+   * still wait. The slow check itself proves nothing, because a pooler without a free server connection holds it back.
+   */
   examine(check: Promise<void>): void {
-    const limitMs = Math.max(HANDSHAKE_MS, EXAMINE_SHARE * this.poolOptions.connectTimeoutMs)
-    withTimeout<unknown>(peerTimers, OVERDUE_MS, check, () => void this.#disconnectIfSilent(limitMs)).catch(
+    const limitMs = Math.max(EXAMINE_MS_MIN, this.poolOptions.connectTimeoutMs / 2)
+    withTimeout<unknown>(
+      peerTimers,
+      EXAMINE_AFTER_MS,
+      check,
+      () => void this.#disconnectIfSilent(limitMs),
+    ).catch(
       // The statements that need the server report a failed check.
       () => {},
     )
