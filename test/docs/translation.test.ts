@@ -9,7 +9,12 @@ const twins = pages()
 
 const outline = (page: string) =>
   [...readFileSync(page, 'utf8').matchAll(/^(#+) /gm)].map(([, marks]) => marks)
-const code = (page: string) => codeBlocks(page).map((block) => withoutComments(block.code))
+/** The labels of a diagram are translated, so only its kind and its number of lines are compared. */
+const shapeOf = (diagram: string) => `${diagram.split('\n')[0]}, ${diagram.split('\n').length} lines`
+const code = (page: string) =>
+  codeBlocks(page).map(({ language, code }) =>
+    language === 'mermaid' ? shapeOf(code) : withoutComments(code),
+  )
 const tableRows = (page: string) => readFileSync(page, 'utf8').match(/^\|.*\|$/gm)?.length ?? 0
 
 describe.each(twins)('%s and %s', (english, chinese) => {
