@@ -66,7 +66,15 @@ export function report({ figures }) {
     ratios.log,
     `${sides.fenbu.clientCores}${sides.etcd ? ` / ${sides.etcd.clientCores}` : ''}`,
   ])
-  const heading = ['servers', 'in flight', 'changes/s', 'p50', '÷ etcd', '÷ bare log', 'client, cores']
+  const heading = [
+    'servers',
+    'in flight',
+    'changes/s',
+    'p50',
+    'fenbu ÷ etcd',
+    'fenbu ÷ the bare log',
+    'cores of the client, fenbu / etcd',
+  ]
   const protocolRows = figures.flatMap(({ inFlight, sides, againstRaft }) =>
     Object.entries(againstRaft).map(([name, ratio]) => [
       name,
@@ -74,14 +82,14 @@ export function report({ figures }) {
       sides[name].perSecond,
       `${sides[name].p50Ms} ms`,
       ratio,
-      rounded(sides[name].serverUs / sides.fenbu.serverUs),
+      rounded(sides.fenbu.serverUs / sides[name].serverUs),
     ]),
   )
   return `${table(heading, rows)}
 
 The table above is for Raft. The other protocols, on three servers and in the same alternating rounds:
 
-${table(['--consensus', 'in flight', 'changes/s', 'p50', '÷ Raft', 'server CPU per change ÷ Raft'], protocolRows)}
+${table(['--consensus', 'in flight', 'changes/s', 'p50', 'this ÷ Raft', 'the same for each second of server CPU'], protocolRows)}
 
 Writes of ${VALUE.length} bytes, fsynced on a majority before the reply. fenbu's client is connected to the leader, etcd's to its first
 member. All servers share one machine and one disk. etcd is Debian's, called through

@@ -13,7 +13,7 @@ import { DATA_BYTES, OPERATIONS } from './coordination/requests.js'
 import { startFenbu, startZooKeeper } from './coordination/servers.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
-import { median, rounded } from './harness/statistics.js'
+import { median, rounded, speedRatio } from './harness/statistics.js'
 
 export const title = 'Coordination'
 export const help = '--only fenbu   without ZooKeeper and etcd'
@@ -169,7 +169,7 @@ async function compareIdle(result, engines, { rounds, roundMs, sessions }, log) 
   if (engines.length > 1) result.ratios.getIdle1 = rounded(rates[0] / rates[1])
 }
 
-/** Median fail-over times, by the fault of the leader. */
+/** Median failover times, by the fault of the leader. */
 async function strike(name, servers, { strokes }, log) {
   const gaps = {}
   for (const [stroke, signal] of Object.entries(FAULTS)) {
@@ -203,7 +203,7 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
     perSecond.fenbu[key],
     perSecond.zookeeper?.[key] ?? '',
     ratios[key] ?? '',
-    p99Ratios[key] ?? '',
+    speedRatio(p99Ratios[key]),
     etcdRatios[key] ?? '',
   ])
   const gaps = Object.keys(FAULTS).map((stroke) => [
@@ -217,7 +217,14 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
     openedMs,
     kibPerSession,
   ])
-  const head = ['', 'fenbu, per second', 'ZooKeeper', 'fenbu ÷ ZooKeeper', 'p99 ÷ ZooKeeper', 'fenbu ÷ etcd']
+  const head = [
+    '',
+    'fenbu, per second',
+    'ZooKeeper',
+    'fenbu ÷ ZooKeeper',
+    'the same by p99 latency',
+    'fenbu ÷ etcd',
+  ]
   return `${table(head, rows)}
 
 The load is ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, spread over the servers. Rows marked "one at a time" use one
@@ -227,7 +234,7 @@ were warmed up equally. ZooKeeper is Debian's 3.8. etcd is Debian's 3.4 over gRP
 
 ${table(['fault of the leader', 'fenbu, ms without a write', 'ZooKeeper, ms'], gaps)}
 
-Fail-over time: the longest gap between two writes of a client that is connected to the other two servers, median of ${FULL.strokes} rounds.
+The failover time is the longest gap between two writes of a client that is connected to the other two servers, median of ${FULL.strokes} rounds.
 
-${table(['idle sessions of', 'how many', 'opened in ms', 'KiB of memory for each'], idleRows)}`
+${table(['server with idle sessions', 'sessions', 'ms to open them', 'KiB of memory for each'], idleRows)}`
 }

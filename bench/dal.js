@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
-import { median, rounded } from './harness/statistics.js'
+import { median, rounded, speedRatio } from './harness/statistics.js'
 import { startPostgres } from './transaction/postgres.js'
 
 export const title = 'Sharding'
@@ -176,6 +176,7 @@ export function report({ cases, ratios, stream }) {
 
 ${table(['query', 'per second', 'latency, µs', 'CPU in Node, µs'], rows)}
 
-A single route reaches ${ratios.singleRoute} of the throughput of Kysely alone, which does not prepare its statements. The fan-out takes ${ratios.fanOutLatency} times as long as one table.
+A single route reaches ${ratios.singleRoute} times the throughput of Kysely alone. The gain comes from prepared statements, which fenbu uses and Kysely's
+own dialect does not. A query of all four tables runs at ${speedRatio(ratios.fanOutLatency)} of the speed of a query of one.
 A sorted stream of ${stream.rows} rows from all four tables runs at ${stream.rowsPerSecond} rows per second and grows the process by ${stream.extraMb} MB.`
 }

@@ -60,7 +60,7 @@ export function report({ versions, cases }) {
     'calls per second',
     'CPU µs, client + server',
     'bytes, request + reply',
-    'ratio',
+    'this ÷ grpc-js',
   ]
   return (
     `${table(head, rows)}\n\nMethod: each stack's client calls its own echo server in another process, over one connection on ` +

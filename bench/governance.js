@@ -3,7 +3,7 @@
 import { Child } from './harness/child.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
-import { median, rounded } from './harness/statistics.js'
+import { median, rounded, speedRatio } from './harness/statistics.js'
 
 export const title = 'Governance'
 
@@ -56,7 +56,7 @@ export async function run({ log, quick }) {
 }
 
 export function report({ ratios, cpuNs, versions }) {
-  const other = (name) => (name.startsWith('fenbu') ? '' : ratios[name.replace(' ', '-')])
+  const other = (name) => (name.startsWith('fenbu') ? '' : speedRatio(ratios[name.replace(' ', '-')]))
   const rows = Object.entries(GUARDS).map(([name, does]) => [
     name.split(' ')[0],
     does,
@@ -65,10 +65,10 @@ export function report({ ratios, cpuNs, versions }) {
   ])
   return `${table(['', 'for each call', 'CPU, ns', 'fenbu ÷ this'], rows)}
 
-CPU time for each sequential call of an async function that returns at once. A ratio below 1 means that fenbu costs less. Breakers are
-compared with breakers, and full policies with full policies.
+The table gives the CPU time for each sequential call of an async function that returns at once. Breakers are compared with breakers, and
+full policies with full policies.
 
-${Object.entries(versions)
-  .map(([name, version]) => `${name} ${version}`)
-  .join(', ')}`
+Versions: ${Object.entries(versions)
+    .map(([name, version]) => `${name} ${version}`)
+    .join(', ')}.`
 }

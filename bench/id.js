@@ -114,7 +114,7 @@ export function report({ ratios, perSecond, duplicates, versions }) {
 One process, one id for each call, in bursts of a tenth of a second. A snowflake has 4096 numbers for a millisecond: beyond that, fenbu runs
 ahead of the clock by at most a second and then waits, while the other library reuses the millisecond.
 
-${Object.entries(versions)
-  .map((pair) => pair.join(' '))
-  .join(', ')}`
+Versions: ${Object.entries(versions)
+    .map((pair) => pair.join(' '))
+    .join(', ')}.`
 }

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { buildRelease, entryPoints } from '../test/release/released-build.js'
 import { table } from './harness/page.js'
 import { publish } from './harness/published.js'
-import { median } from './harness/statistics.js'
+import { median, rounded } from './harness/statistics.js'
 
 export const title = 'Import'
 
@@ -35,8 +35,12 @@ export async function run({ log, quick }) {
 }
 
 export function report({ ratios, importMs }) {
-  const rows = Object.entries(ratios).map(([name, ratio]) => [`\`${name}\``, importMs[name], ratio])
-  return `${table(['entry point', 'ms', "share of the time of 0.2.0's `fenbu`"], rows)}
+  const rows = Object.keys(ratios).map((name) => [
+    `\`${name}\``,
+    importMs[name],
+    rounded(importMs.baseline / importMs[name]),
+  ])
+  return `${table(['entry point', 'ms', "times as fast as 0.2.0's `fenbu`"], rows)}
 
 The time of one \`import()\` in a new process, with the package as it is published. Importing \`fenbu\` of release 0.2.0 took
 ${importMs.baseline} ms in the same rounds. The client of an engine is loaded later, when a URL names that engine.`

@@ -120,5 +120,12 @@ export function report({ perSecond, ratios, versions }) {
       row(`redlock ${versions.redlock} on the same Redis`, 'redlock'),
     ],
   )
-  return `${figures}\n\nMedian of the ratios of each round: ${ratios.curator1}× and ${ratios.curator64}× against Curator's recipe, ${ratios.redlock1}× and ${ratios.redlock64}× against redlock.`
+  const compared = table(
+    ['compared with', 'fenbu ÷ this, one at a time', `fenbu ÷ this, ${IN_FLIGHT} at a time`],
+    [
+      ["Curator's recipe", ratios.curator1, ratios.curator64],
+      ['redlock', ratios.redlock1, ratios.redlock64],
+    ],
+  )
+  return `${figures}\n\n${compared}`
 }

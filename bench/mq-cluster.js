@@ -162,24 +162,28 @@ export function report({ flows, failover, delayed }) {
   const kills = (one) => (one === undefined ? '' : `${one.medianMs} (${one.allMs.length})`)
   const more = [
     [
-      'fail-over after kill -9 of the leader, median ms (kills)',
+      'failover after kill -9 of the leader, median ms (number of kills)',
       kills(failover.fenbu),
       kills(failover.rabbitmq),
+      failover.fenbu && failover.rabbitmq
+        ? rounded(failover.rabbitmq.medianMs / failover.fenbu.medianMs)
+        : '',
     ],
     [
       `memory for each of ${delayed?.count ?? 'no'} delayed messages, bytes`,
       delayed?.bytesPerMessage ?? '',
       '',
+      '',
     ],
-    ['the same for the second half of them', delayed?.inSecondHalf ?? '', ''],
+    ['the same for the second half of them', delayed?.inSecondHalf ?? '', '', ''],
   ]
   return `${table(['replicated, confirmed messages of 1 KiB', 'fenbu, per second', 'RabbitMQ, per second', 'fenbu ÷ RabbitMQ'], rows)}
 
-${table(['', 'fenbu', 'RabbitMQ'], more)}
+${table(['', 'fenbu', 'RabbitMQ', 'fenbu ÷ RabbitMQ'], more)}
 
 Three fenbu servers and three nodes of RabbitMQ ${RABBITMQ_VERSION} with a quorum queue share one machine and one disk with the clients.
 One connection publishes with up to 2,000 messages in flight, and one consumes and acknowledges. The CPU time of all three servers
-for each message is in brackets. Fail-over is the time until fenbu's client, connected to the other two servers, gets a confirm for
+for each message is in brackets. Failover is the time until fenbu's client, connected to the other two servers, gets a confirm for
 a message that it sent after the kill. Memory is the growth of the resident set from a fresh start, on the member that grows most;
 most of it is buffers of a fixed size, which the first half of the messages fills.`
 }

@@ -257,23 +257,19 @@ function brokerReport({ flows, latency, idle, backlog, readyMs }) {
     ratio ?? '',
   ])
   const figures = [
+    ['median latency at 5,000 messages per second, ms', (one) => one.p50Ms, latency],
+    ['its p99, ms', (one) => one.p99Ms, latency],
+    [`seconds to fill a queue with ${backlog.fenbu.count} messages`, (one) => one.fillS, backlog],
+    ['seconds to empty it', (one) => one.drainS, backlog],
+    // A garbage collection during the run can leave the resident set smaller than it was.
     [
-      'latency at 5 000 messages per second, p50 and p99, ms',
-      ({ p50Ms, p99Ms }) => `${p50Ms}, ${p99Ms}`,
-      latency,
-    ],
-    [
-      'backlog: messages, seconds to fill and to empty',
-      (one) => `${one.count}, ${one.fillS}, ${one.drainS}`,
+      'memory for each of those messages, bytes',
+      (one) => (one.bytesPerMessage > 0 ? one.bytesPerMessage : 'no growth'),
       backlog,
     ],
-    ['memory per message of the backlog, bytes', ({ bytesPerMessage }) => `${bytesPerMessage}`, backlog],
-    [
-      'idle connections, memory for each, KiB, and what they take of one core, %',
-      (one) => `${one.connections}, ${one.connectionKb}, ${one.cpuPercent}`,
-      idle,
-    ],
-    ['started and listening, ms', (ms) => `${ms}`, readyMs],
+    [`memory for each of ${idle.fenbu.connections} idle connections, KiB`, (one) => one.connectionKb, idle],
+    ['CPU use with those connections, % of one core', (one) => one.cpuPercent, idle],
+    ['time from the start until it listens, ms', (ms) => ms, readyMs],
   ]
   const more = figures.map(([name, show, of]) => [name, show(of.fenbu), other(of.rabbitmq, show)])
   return `${table(['messages of one publisher as they reach one consumer', 'fenbu, per second', 'RabbitMQ, per second', 'fenbu ÷ RabbitMQ'], rows)}
@@ -281,5 +277,5 @@ function brokerReport({ flows, latency, idle, backlog, readyMs }) {
 ${table(['', 'fenbu', 'RabbitMQ'], more)}
 
 RabbitMQ is conda-forge's ${RABBITMQ_VERSION} with classic queues and without plugins. The broker's CPU time for each message is in brackets. Durable messages are fsynced before they are confirmed.
-Memory is the change of the resident set. fenbu pages a backlog to disk, so a garbage collection can make its figure negative.`
+Memory is the change of the resident set. fenbu pages a backlog to disk.`
 }

@@ -141,8 +141,8 @@ export function report({ cases }) {
     'writes',
     'plain commits/s',
     'with an event',
-    'ratio',
-    'CPU µs of the application, each',
+    'fenbu ÷ the plain commit',
+    'CPU µs of the application: plain, with an event',
   ]
   return `${table(head, rows)}
 

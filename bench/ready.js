@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { table } from './harness/page.js'
 import { publish } from './harness/published.js'
-import { median } from './harness/statistics.js'
+import { median, speedRatio } from './harness/statistics.js'
 
 export const title = 'Ready'
 
@@ -49,11 +49,11 @@ export function report({ ratios, readyMs }) {
       "`startServer({ only: ['mq'] })` of `fenbu/testing`",
       readyMs.server,
       readyMs.emptyThread,
-      ratios.server,
+      speedRatio(ratios.server),
     ],
-    ['`fenbu server`', readyMs.command, readyMs.emptyProcess, ratios.command],
+    ['`fenbu server`', readyMs.command, readyMs.emptyProcess, speedRatio(ratios.command)],
   ]
-  return `${table(['started', 'ms until its port is open', 'ms of an empty thread or process', 'ratio'], rows)}
+  return `${table(['started', 'ms until its port is open', 'ms of an empty thread or process', 'fenbu ÷ the empty one'], rows)}
 
 A server of the package as it is published, with an empty data folder.`
 }

@@ -70,9 +70,9 @@ export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }
     'orders/s, 1 at a time',
     '16 at a time',
     'fenbu ÷ this, 1 at a time',
-    '16 at a time',
-    'µs of CPU for each of 16, Node',
-    'PostgreSQL',
+    'fenbu ÷ this, 16 at a time',
+    'CPU µs in Node, 16 at a time',
+    'CPU µs in PostgreSQL',
   ]
   const rows = Object.entries(WAYS).map(([way, name]) => [
     name,
@@ -92,5 +92,5 @@ and inserts and deletes the row that detects a half-commit. In Node 20, each of 
 
 An idle process with one database and default options makes ${idle.bare} round trips a second, ${idle.topics} with topics, and ${idle.steps} with topics and steps.
 
-pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}`
+Versions: pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}.`
 }

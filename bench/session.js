@@ -116,7 +116,12 @@ export function report({ versions, perSecond, ratios, bytesPerSession, memory, a
     const row = (what, kind) => [what, perSecond[kind].fenbu, perSecond[kind].connectRedis, ratios[kind]]
     parts.push(
       table(
-        ['requests per second', 'fenbu', `connect-redis ${versions['connect-redis']}`, 'ratio'],
+        [
+          'requests per second',
+          'fenbu',
+          `connect-redis ${versions['connect-redis']}`,
+          'fenbu ÷ connect-redis',
+        ],
         [row('a request that reads its session', 'read'), row('a request that changes one field', 'write')],
       ),
       `Method: express ${versions.express} with express-session ${versions['express-session']} (\`resave: false\`, a cookie ` +

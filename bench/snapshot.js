@@ -74,14 +74,14 @@ export async function run({ log, quick }) {
 
 export function report({ nodes, phases, elections }) {
   const rows = Object.entries(phases).map(([name, rounds]) => {
-    const each = (figure) => rounds.map(figure).join(', ')
+    const worst = (figure) => Math.max(...rounds.map(figure))
     const stopsAt = (_, at) =>
-      `${each(({ stops }) => stops[at].cpuMs)} (${each(({ stops }) => stops[at].wallMs)})`
+      `${worst(({ stops }) => stops[at].cpuMs)} (${worst(({ stops }) => stops[at].wallMs)})`
     return [
       name,
       ...rounds[0].stops.map(stopsAt),
-      each((round) => round.longestWaitMs),
-      each((round) => round.seconds),
+      worst((round) => round.longestWaitMs),
+      worst((round) => round.seconds),
     ]
   })
   const head = [
@@ -90,13 +90,13 @@ export function report({ nodes, phases, elections }) {
     'follower',
     'follower that falls behind',
     'idle process',
-    'longest write',
-    'seconds',
+    'longest write, ms',
+    'longest round, s',
   ]
   return `${table(head, rows)}
 
 Three servers hold ${nodes} znodes. A client sends ${WRITES.small.count} writes of 1 KiB to random znodes, waits ${PAUSE_MS} ms after their replies, and repeats.
-Elections during the run: ${elections}. Each cell gives the longest event-loop delay of each round, in ms. The first figures count
+There were ${elections || 'no'} elections. A process's cell gives its longest event-loop delay in any round, in ms. The first figures count
 only the thread's own CPU time, including garbage collection. Those in brackets are wall-clock time, which includes waiting for a core
 of the shared machine, as the idle process shows. A server on its own machine would lie between the two.
 The follower that installs a snapshot is measured from the first chunk until it has caught up.`

@@ -109,9 +109,9 @@ export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
     'per second, 1 at a time',
     '16 at a time',
     'fenbu ÷ this, 1 at a time',
-    '16 at a time',
-    'µs of CPU for each of 16, Node',
-    'PostgreSQL',
+    'fenbu ÷ this, 16 at a time',
+    'CPU µs in Node, 16 at a time',
+    'CPU µs in PostgreSQL',
   ]
   return `${table(head, rows)}
 
@@ -119,5 +119,5 @@ Each transaction updates two databases of one PostgreSQL with fsync on. The hand
 decisions to a file but has no recovery. Both prepare both databases; fenbu also writes a commit marker in each. Each variant has its own
 process, and they alternate in short rounds, after at least ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, because fenbu has more code to be compiled.
 
-pg ${versions.pg}`
+Versions: pg ${versions.pg}.`
 }

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { table } from './harness/page.js'
-import { rounded } from './harness/statistics.js'
+import { rounded, speedRatio } from './harness/statistics.js'
 import { METHODS, PROGRAMS } from './types/programs.js'
 
 export const title = 'Types'
@@ -47,10 +47,10 @@ export async function run({ log, quick }) {
 
 export function report({ ratios, counts }) {
   const rows = NAMES.map((name) => [name, counts[name].types, counts[name].instantiations])
-  return `A service of ${METHODS} methods with its implementation and ${METHODS} calls, compiled by one thread of \`tsc\`. The fastest of ${ROUNDS} rounds each:
-through \`provide()\` and \`service()\` it takes **${ratios.interface}** times what it takes when the implementation is called
-directly; \`defineService()\` takes **${ratios.schemas}** times what the same schemas take with an interface that is
-written by hand. The counts below are the compiler's own and the same in every run.
+  return `One thread of \`tsc\` compiles a service of ${METHODS} methods, its implementation and ${METHODS} calls. Each time is the fastest of ${ROUNDS} rounds.
+With \`provide()\` and \`service()\`, the program compiles **${speedRatio(ratios.interface)}** times as fast as with direct calls of the implementation.
+With \`defineService()\`, it compiles **${speedRatio(ratios.schemas)}** times as fast as the same schemas with an interface that is written by hand.
+The counts below are the compiler's own and the same in every run.
 
 ${table(['program', 'types', 'instantiations'], rows)}`
 }

@@ -14,3 +14,8 @@ export function quantile(sorted, share) {
 export function rounded(value) {
   return Number(value.toPrecision(3))
 }
+
+/** Turns fenbu's share of another's time into a ratio of speeds, which is how the benchmarks page shows every ratio. */
+export function speedRatio(timeRatio) {
+  return timeRatio === undefined ? '' : rounded(1 / timeRatio)
+}

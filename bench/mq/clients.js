@@ -104,7 +104,7 @@ export function report({ versions, many, one, ratios }) {
   const loaded = `${LOADS.many.inFlight} in flight`
   return `${table(['client', 'server', `messages per second, ${loaded}`, 'one at a time'], rows)}
 
-${table(["fenbu's client ÷", loaded, 'one at a time'], compared)}
+${table(['compared with', `fenbu ÷ this, ${loaded}`, 'fenbu ÷ this, one at a time'], compared)}
 
 ${METHOD}`
 }

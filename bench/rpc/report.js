@@ -7,7 +7,9 @@ export function report({ cases, versions }) {
     payloadTable('text of 1 KiB', cases.text64, cases.text1),
   ]
   const packages = Object.entries(versions).map(([name, version]) => `${name} ${version}`)
-  return [...tables, METHOD, packages.join(', ')].filter(Boolean).join('\n\n')
+  return [...tables, METHOD, packages.length > 0 && `Versions: ${packages.join(', ')}.`]
+    .filter(Boolean)
+    .join('\n\n')
 }
 
 const METHOD = `Except in the last column, 64 calls are in flight, each awaited by its caller. The server returns the argument; the small object is

@@ -42,9 +42,17 @@ export function reportMemory(passes) {
     const shown = [WARM_UP_POINTS - 1, POINTS - 1]
     const rows = Object.entries(processes)
       .sort(([a], [b]) => a.localeCompare(b, 'en'))
-      .map(([name, { heapMiB, rssMiB }]) => [name, ...shown.map((at) => `${heapMiB[at]}, ${rssMiB[at]}`)])
-    const head = [`${database}, ${mode}`, ...shown.map((at) => `${points[at]} orders`)]
-    return `${table(head, rows)}\n\nProcesses that grow: ${growing.join(', ') || 'none'}.`
+      .map(([name, { heapMiB, rssMiB }]) => [
+        name,
+        ...shown.map((at) => `${heapMiB[at]}, ${rssMiB[at]}`),
+        growing.includes(name) ? 'yes' : 'no',
+      ])
+    const head = [
+      `process (${database}, ${mode})`,
+      ...shown.map((at) => `heap, RSS after ${points[at]} orders`),
+      'grows',
+    ]
+    return table(head, rows)
   })
   return `${tables.join('\n\n')}
 

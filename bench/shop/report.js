@@ -28,7 +28,7 @@ function comparison({ ratios, oneItemRatios }) {
   ]
   return {
     caption: 'The example shop in its default mode, `saga`, against the same shop written by hand:',
-    head: ['ratio', ...Object.values(DATABASES)],
+    head: ['ratio of the throughputs', ...Object.values(DATABASES)],
     rows: rows.filter(([, ...cells]) => cells.some((ratio) => ratio !== '-')),
   }
 }

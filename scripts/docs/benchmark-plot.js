@@ -1,4 +1,4 @@
-// node scripts/docs/benchmark-plot.js [FILE]: draws the first table of docs/reference/benchmarks.md as an SVG image.
+// node scripts/docs/benchmark-plot.js [FILE]: draws the summary of docs/reference/benchmarks.md as an SVG image.
 import { readFileSync, writeFileSync } from 'node:fs'
 
 const ROW_HEIGHT = 22
@@ -8,7 +8,7 @@ const COLOURS = { peer: '#0b62a4', limit: '#767676' }
 const [introduction] = readFileSync('docs/reference/benchmarks.md', 'utf8').split('\n## ')
 const rows = [...introduction.matchAll(/^\| \[(.+)\]\(#.+\) \| (.+) \| (peer|limit) \| ([\d.]+) \|$/gm)]
 const height = TOP + rows.length * ROW_HEIGHT + 10
-const xOf = (ratio) => Math.round(640 + 130 * Math.log10(ratio))
+const xOf = (ratio) => Math.round(730 + 130 * Math.log10(ratio))
 
 const axis = [0.1, 1, 10, 100].flatMap((ratio) => [
   `<path d="M${xOf(ratio)} ${TOP - 8}V${height - 8}" stroke="${ratio === 1 ? '#222' : '#ddd'}"/>`,
@@ -25,10 +25,10 @@ const bars = rows.flatMap(([, workload, other, kind, ratio], index) => {
   ]
 })
 const lines = [
-  `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 930 ${height}" font-family="sans-serif" font-size="13">`,
-  '<title>Throughput of fenbu relative to peers and limits</title>',
+  `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1020 ${height}" font-family="sans-serif" font-size="13">`,
+  '<title>Speed of fenbu relative to peers and limits</title>',
   '<rect width="100%" height="100%" fill="#fff"/>',
-  `<text x="10" y="${TOP - 16}" font-weight="bold">Throughput ratio: peers in blue, limits in grey</text>`,
+  `<text x="10" y="${TOP - 16}" font-weight="bold">Ratio of speeds: peers in blue, limits in grey</text>`,
   ...axis,
   ...bars,
   '</svg>',
