@@ -223,6 +223,15 @@ describe('the package, installed into an empty project', () => {
     expect(run('node', ['--input-type=module', '--eval', program], folder)).toContain('all decide alike')
   })
 
+  it('writes the lab as static files, with the same module', () => {
+    const site = join(folder, 'lab-site')
+    expect(fenbu('lab', '--out', site).status).toBe(0)
+    expect(readFileSync(join(site, 'index.html'), 'utf8')).toContain('./web/lab/page/main.js')
+    expect(readFileSync(join(site, 'build/sim/models/lab/index.js'), 'utf8')).toBe(
+      readFileSync(join(project, 'node_modules/fenbu/dist/bundles/lab.js'), 'utf8'),
+    )
+  })
+
   it('passes the flags of fenbu demo to the shop, and its exit code back', () => {
     const { stdout } = fenbu('demo', '--help')
     expect(stdout).toContain('npx fenbu demo --orders 200 --exit')

@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
+import { sep } from 'node:path'
 
 const PAGE = /^\/web\/lab\/page\/[\w-]+\.(?:html|js|css|svg)$/
 /** The compiled simulator, with the protocol cores that it runs. Only a clone of the repository has these files. */
@@ -15,6 +16,18 @@ export function labFile(path: string): URL | undefined {
   if (path === '/') return inPackage('/web/lab/page/index.html')
   if (path === ENTRY && !existsSync(inPackage(ENTRY))) return inPackage('/dist/bundles/lab.js')
   return PAGE.test(path) || SIMULATOR.test(path) ? inPackage(path) : undefined
+}
+
+/** Lists the URL paths for which `labFile` locates a file. */
+export function labPaths(): readonly string[] {
+  const below = (directory: string): string[] =>
+    readdirSync(inPackage(directory), { recursive: true, encoding: 'utf8' }).map(
+      (name) => `${directory}/${name.replaceAll(sep, '/')}`,
+    )
+  const page = below('/web/lab/page').filter((path) => PAGE.test(path) && !path.endsWith('/index.html'))
+  const isBundled = !existsSync(inPackage(ENTRY))
+  const simulator = isBundled ? [ENTRY] : below('/build').filter((path) => SIMULATOR.test(path))
+  return [...page, ...simulator, '/']
 }
 
 /** Locates the file for a URL path of the console; undefined for any path that is no view and no file of its page. */

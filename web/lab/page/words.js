@@ -15,7 +15,7 @@ export function words() {
 export function setLanguage(next) {
   language = next
   // A reload must not return to the language of the link.
-  history.replaceState(null, '', `/${location.hash}`)
+  history.replaceState(null, '', `${location.pathname}${location.hash}`)
   try {
     localStorage.setItem(KEPT, next)
   } catch {

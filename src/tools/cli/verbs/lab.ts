@@ -2,8 +2,9 @@ import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { extname } from 'node:path'
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { labFile } from '../../../platform/installation/index.ts'
+import { writeLabFiles } from '../lab-files.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print } from '../output.ts'
 
@@ -21,20 +22,34 @@ const HEADERS = {
 
 const EXAMPLES = `
 Examples:
-  fenbu lab             serve the lab on http://127.0.0.1:4100 until Ctrl-C
-  fenbu lab --port 0    pick a free port and print it
+  fenbu lab              serve the lab on http://127.0.0.1:4100 until Ctrl-C
+  fenbu lab --port 0     pick a free port and print it
+  fenbu lab --out site   write it as static files, which any web server can host under any path
 
 The protocols run in the browser. The command only serves files, and only to this machine.`
+
+interface LabFlags {
+  readonly port: number
+  readonly out?: string
+}
 
 export function labCommand(): Command {
   return new Command('lab')
     .description('Serve the lab: step through Raft, ZAB, Paxos, 2PC and 3PC in a browser, and inject faults.')
     .option('--port <port>', 'port on 127.0.0.1; 0 picks a free port', wholeNumber(0, 65_535), 4100)
+    .addOption(new Option('--out <directory>', 'write the lab as static files, and exit').conflicts('port'))
     .addHelpText('after', EXAMPLES)
-    .action(serveLab)
+    .action(({ port, out }: LabFlags) => (out === undefined ? serveLab(port) : exportLab(out)))
 }
 
-async function serveLab({ port }: { readonly port: number }): Promise<void> {
+async function exportLab(directory: string): Promise<void> {
+  const count = await writeLabFiles(directory)
+  print(
+    `Wrote ${count} files to ${directory}. Host that directory on a web server: a file: URL cannot load them.`,
+  )
+}
+
+async function serveLab(port: number): Promise<void> {
   const { HttpListener, formatAddress } = await import('../../../platform/host/index.ts')
   const listener = await HttpListener.open({ host: '127.0.0.1', port }, (request, response) => {
     void respond(request, response)
