@@ -12,7 +12,7 @@ const blocks = pages()
   .flatMap((page) => codeBlocks(page))
 const programs = blocks.filter(({ language }) => language === 'ts' || language === 'js')
 /** These samples are compiled but not run, because they need a deployment and do not end. */
-const samples = ['docs/guide/application.md', 'docs/operating/deploying.md']
+const samples = ['docs/guide/application.md', 'docs/operating/deploying.md', 'docs/operating/security.md']
   .flatMap((page) => codeBlocks(page))
   .filter(({ language }) => language === 'typescript')
 /** A translated program is not run again: it has the same code as the original. */
