@@ -6,8 +6,8 @@ import { Program, runShop, shopFolder } from '../shop/shop-process.ts'
 import { codeBlocks, withoutComments } from './markdown.ts'
 
 const CLI = resolve('dist/cli/main.js')
-/** The lab's server runs in test/lab, and the shop on external engines in test/shop. */
-const ELSEWHERE = /^(npm run|npx fenbu) lab$|--engines /
+/** The lab's server runs in test/lab, the shop on external engines in test/shop, and `npm ci` in the gate. */
+const ELSEWHERE = /^(npm run|npx fenbu) lab$|--engines |^npm ci$/
 const STARTS_SERVER = /^(npm start( -- --cluster \d)?|npx fenbu server)$/
 /** These commands demonstrate a failure. All others exit with 0. */
 const FAILURES = [

@@ -73,6 +73,16 @@ describe.each(['docs/concepts', 'docs/zh-CN/concepts'])('%s', (folder) => {
     expect(answers.filter(({ file, anchor }) => !isShown(sectionsOf(file).get(anchor)))).toEqual([])
   })
 
+  test('has a learning path through all its pages, with a page and a command in each step', () => {
+    const path = `${folder}/learning-path.md`
+    const topics = all.filter((page) => !/README|guarantees|learning-path/.test(page))
+    expect(topics.filter((page) => !linkedFiles(path).includes(page))).toEqual([])
+
+    const steps = [...sectionsOf(path)].filter(([anchor]) => /^\d/.test(anchor))
+    expect(steps.length).toBeGreaterThan(10)
+    expect(steps.filter(([, text]) => !text.includes('```sh') || !text.includes('.md'))).toEqual([])
+  })
+
   test('names only scripts, benchmarks and subcommands that exist', () => {
     const { scripts } = JSON.parse(read('package.json'))
     const commands = all
