@@ -58,7 +58,7 @@ it.each([
   RESTART_MS_MAX * 2,
 )
 
-/** Checks the warning below the table of `whenFull` in docs/guide/mq-backlogs.md. */
+/** Checks the warning on classic queues under "Length limits and expiry" in docs/reference/mq.md. */
 it.each([
   ['fenbu', [1, 2, 3, 4]],
   ['RabbitMQ', [3, 4]],

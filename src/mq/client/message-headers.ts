@@ -2,7 +2,7 @@ import { shownError } from '../../platform/base/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
 import { tableOption } from './table-option.ts'
 
-/** Headers that this client adds to messages; `docs/guide/mq-reference.md` lists them. */
+/** Headers that this client adds to messages; `docs/reference/mq.md` lists them. */
 export const HEADER = {
   /** The message was sent before without a confirm, so it may be a duplicate. */
   RESENT: 'fenbu-resent',
