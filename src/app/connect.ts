@@ -2,6 +2,7 @@ import type { FencedLease, Lease, Locks, LocksTarget } from '../lock/index.ts'
 import type { MqClientOptions } from '../mq/client/index.ts'
 import { isFenbuError, withoutCredentials } from '../platform/base/index.ts'
 import { openCoordinationEngine, openMqEngine, type TlsOptions } from '../platform/engines/index.ts'
+import { causesOf } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
 import { cacheTimeoutName } from '../registry/internal.ts'
@@ -165,7 +166,7 @@ async function openLocks(
   return { locks, createIdSources: () => IdSources.on(target, () => locks, options.createTables, tls) }
 }
 
-/** True if the locks are in the application's Redis or etcd registry, which may start from its cache. */
+/** True if the locks are in the application's Redis, etcd or PostgreSQL registry, which may start from its cache. */
 function locksInRegistry({ lock, registry }: ResolvedTargets): boolean {
   return lock === registry && isOutsideTree(registry)
 }
@@ -218,7 +219,8 @@ async function waitForEngine(
     await answer
   } catch (cause) {
     signal?.throwIfAborted()
-    if (isFenbuError(cause, 'ENGINE_TABLE_MISSING')) throw cause
+    const missingTable = causesOf(cause).find((error) => isFenbuError(error, 'ENGINE_TABLE_MISSING'))
+    if (missingTable) throw missingTable
     throw appError('APP_ENGINE_UNREACHABLE', `connect: ${engine} ${whyUnreachable(url, cause)}`, { cause })
   }
 }

@@ -54,7 +54,7 @@ export interface ConnectOptions {
   readonly governance?: {
     /**
      * Source of the rules. Default `tree`: where `fenbu rules set` stores them, which is the coordination tree, or else a
-     * registry on Redis, etcd or Consul, or the first of several. `none` turns them off.
+     * registry on Redis, etcd or Consul, or the first of several. PostgreSQL stores no rules. `none` turns them off.
      * A source that you pass in is not closed with the application.
      */
     readonly rules?: RuleSource | 'tree' | 'none'
@@ -64,8 +64,8 @@ export interface ConnectOptions {
   /** The decision log and the databases of `app.transaction`. The databases stay open when the application closes. */
   readonly transactions?: AppTransactionsOptions
   /**
-   * Whether missing SQL tables of transactions, locks, ids and sessions are created. Default true. If false, they are
-   * reported with `ENGINE_TABLE_MISSING`; `fenbu schema` creates them.
+   * Whether missing SQL tables of the registry, transactions, locks, ids and sessions are created. Default true. If false,
+   * they are reported with `ENGINE_TABLE_MISSING`; `fenbu schema` creates them.
    */
   readonly createTables?: boolean
   /** Options of the store of cluster-wide rate limits. */

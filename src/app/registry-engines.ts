@@ -22,6 +22,7 @@ export async function openAppRegistry(
     const isCached = !embedded.any || isOutsideTree(target)
     const own = {
       sessionTimeoutMs: options.sessionTimeoutMs,
+      createTables: options.createTables,
       ...(options.name !== undefined && { app: options.name }),
       ...(!isCached && { cacheFolder: false as const }),
       ...options.registry,

@@ -12,9 +12,9 @@ export interface ConnectTargets {
   /** `zookeeper://zk1,zk2/path`, `fenbu://host`, `embedded:` or `embedded:./data`. */
   readonly coordination?: string | URL
   /**
-   * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, or `static:service=host:port,host:port`. With a
-   * list, services register in all and the instance lists are merged. Default: the engine of `coordination`, or an empty
-   * registry.
+   * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, `postgres://host/database`, or
+   * `static:service=host:port,host:port`. With a list, services register in all and the instance lists are merged.
+   * Default: the engine of `coordination`, or an empty registry.
    */
   readonly registry?: string | URL | readonly (string | URL)[]
   /**
@@ -24,7 +24,7 @@ export interface ConnectTargets {
   readonly limits?: string | URL
   /**
    * The lock engine: as `coordination`, `etcd://host`, `postgres://host/database`, `redis://host`, or an existing
-   * client such as `{ redis: client }`. Default: the engine of `coordination`, or else a registry on Redis or etcd.
+   * client such as `{ redis: client }`. Default: the engine of `coordination`, or else a registry on Redis, etcd or PostgreSQL.
    */
   readonly lock?: LocksTarget
   /** A message broker: `amqp://user:password@rabbit/shop`, `amqps://…`, `fenbu://host`, `embedded:`. */
@@ -36,7 +36,7 @@ export interface ConnectTargets {
   readonly kv?: string | URL
   /**
    * The store of `app.sessions`: `fenbu://host`, `embedded:`, a Redis or SQL URL, or `{ redis: client }`. Default: the
-   * first of `kv`, `coordination` and `registry` that is a fenbu server, or else a registry on Redis.
+   * first of `kv`, `coordination` and `registry` that is a fenbu server, or else a registry on Redis or PostgreSQL.
    */
   readonly session?: SessionsTarget
 }

@@ -1,17 +1,18 @@
 import { invalidOption, normalizeUrl, withoutCredentials } from '../platform/base/index.ts'
 import {
   checkRedisClient,
+  checkSchemaName,
   engineError,
   engineUrl,
   type PostgresClient,
   parseEtcdUrl,
   type RedisClient,
   type Scheme,
+  schemaParameterOf,
   schemeOf,
   type TlsOptions,
 } from '../platform/engines/index.ts'
 import { LazyEngine } from './engines/lazy-engine.ts'
-import { checkSchemaName, schemaParameterOf } from './engines/postgres/schema-name.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'
 import { type LocksOptions, resolveLocksOptions } from './options.ts'
@@ -123,7 +124,7 @@ function postgresEngine(
   givenSchema: string | undefined,
   createTables: boolean,
 ): LockEngine {
-  const schema = checkSchemaName(givenSchema === undefined ? schemaParameterOf(to) : givenSchema)
+  const schema = checkSchemaName('lock', givenSchema === undefined ? schemaParameterOf(to) : givenSchema)
   return new LazyEngine(shownTarget('postgres', to), async () => {
     const { PostgresLocks } = await import('./engines/postgres/postgres-locks.ts')
     return new PostgresLocks(to, schema, createTables)

@@ -10,6 +10,8 @@ export interface RegistryDriver {
   readonly session: bigint | undefined
   /** Longest interval between two calls of `OwnRecord.repair`, in ms. */
   readonly repairIntervalMs: number
+  /** Time between two polls of a consumer, in ms. Undefined if the engine notifies consumers of changes. */
+  readonly pollMs?: number | undefined
   /** The error of the connection, while the driver keeps trying. */
   readonly problem?: Error | undefined
   /** Calls the listener after each change of `state`. Returns a function that unsubscribes. */

@@ -1,4 +1,5 @@
 import {
+  booleanOption,
   checkKnownOptions,
   invalidOption,
   stringOption,
@@ -40,6 +41,11 @@ export interface RegistryOptions {
    * servers; `cert` and `key` identify this client.
    */
   readonly tls?: TlsOptions
+  /**
+   * Whether a missing table of a PostgreSQL registry is created. Default true. If false, the registry is refused with the
+   * cause `ENGINE_TABLE_MISSING`; `fenbu schema` creates the table.
+   */
+  readonly createTables?: boolean
   /** An existing client for `zookeeper:` and `fenbu:`, used instead of a new connection. The registry does not close it. */
   readonly coordination?: CoordinationClient
 }
@@ -58,6 +64,7 @@ export interface ResolvedRegistryOptions {
   readonly changeTimeoutMs: number
   readonly sessionTimeoutMs: number
   readonly tls: TlsOptions | undefined
+  readonly createTables: boolean
   readonly coordination: CoordinationClient | undefined
 }
 
@@ -74,6 +81,7 @@ export const REGISTRY_DEFAULTS: ResolvedRegistryOptions = {
   changeTimeoutMs: 3_000,
   sessionTimeoutMs: 10_000,
   tls: undefined,
+  createTables: true,
   coordination: undefined,
 }
 
@@ -110,6 +118,7 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
     changeTimeoutMs: duration('changeTimeoutMs', 1),
     sessionTimeoutMs: duration('sessionTimeoutMs', 1),
     tls,
+    createTables: booleanOption(where, 'createTables', options.createTables, d.createTables),
     coordination,
   }
 }

@@ -1,4 +1,11 @@
-import { type BackgroundTask, backoffMs, boundedWait, runWithTimeout, sleep } from '../platform/base/index.ts'
+import {
+  type BackgroundTask,
+  backoffMs,
+  boundedWait,
+  runWithTimeout,
+  sleep,
+  TIMER_MS_MAX,
+} from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import type { Instance, InstanceChange } from './core/index.ts'
 import type { OwnRecord } from './driver.ts'
@@ -82,6 +89,10 @@ export class OwnRegistration implements RegistrationHandle {
     this.#generation++
     this.#task.wake()
     await this.#confirmedInTime(options)
+
+    // The caller stops serving next. Consumers that poll would go on calling it, and might not know its replacement yet.
+    if (change.state === 'draining' && this.#context.driver.pollMs !== undefined)
+      await sleep(nodeTimers, this.#noticeMs, options.signal)
   }
 
   deregister(): Promise<void> {
@@ -95,6 +106,12 @@ export class OwnRegistration implements RegistrationHandle {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** Time for consumers to see a change, in ms. */
+  get #noticeMs(): number {
+    const { driver, options } = this.#context
+    return (driver.pollMs ?? 0) + options.coalesceMs * DRAIN_READS
   }
 
   async #confirmedInTime({ signal, timeoutMs }: WaitOptions): Promise<void> {
@@ -148,7 +165,7 @@ export class OwnRegistration implements RegistrationHandle {
     const { driver, options, url } = this.#context
     // Without a session there is no record.
     if (driver.session === undefined) return
-    const timeoutMs = options.changeTimeoutMs
+    const timeoutMs = Math.min(options.changeTimeoutMs + (driver.pollMs ?? 0), TIMER_MS_MAX)
     const timedOut = (): Error => new Error(`no answer within ${timeoutMs} ms`)
     try {
       await runWithTimeout(nodeTimers, { timeoutMs, timedOut }, (signal) => this.#drainAndRemove(signal))
@@ -186,7 +203,7 @@ export class OwnRegistration implements RegistrationHandle {
       this.#context.report(this, error)
       return
     }
-    await sleep(nodeTimers, this.#context.options.coalesceMs * DRAIN_READS, signal)
+    await sleep(nodeTimers, this.#noticeMs, signal)
   }
 
   #refuseWaiters(error: unknown): void {

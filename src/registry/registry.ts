@@ -32,12 +32,13 @@ export interface Registration {
   /**
    * Changes the weight or state, and resolves once the change was read back. Fails with `REGISTRY_DEREGISTERED`, or
    * with `REGISTRY_UNREACHABLE` after the timeout (default `changeTimeoutMs`); the change is then still applied when
-   * the registry is back.
+   * the registry is back. On PostgreSQL, a change to `draining` also waits until consumers have polled it.
    */
   update(change: InstanceChange, options?: WaitOptions): Promise<void>
   /**
-   * Removes the registration; idempotent. An instance that is up is first shown as draining for twice `coalesceMs`, so
-   * that consumers do not mistake its removal for registry data loss. Fails with `REGISTRY_UNREACHABLE` if the registry
+   * Removes the registration; idempotent. An instance that is up is first shown as draining for twice `coalesceMs`, and
+   * on PostgreSQL for one poll more, so that consumers do not mistake its removal for registry data loss.
+   * Fails with `REGISTRY_UNREACHABLE` if the registry
    * does not answer; the registration is then removed later, or expires with the session.
    */
   deregister(): Promise<void>

@@ -307,7 +307,6 @@ describe('an application', () => {
   it.each<[string | ConnectTargets, string]>([
     ['localhost', 'ENGINE_URL_INVALID'],
     ['zookeper://zk', 'ENGINE_SCHEME_UNKNOWN'],
-    ['postgres://db/shop', 'ENGINE_WRONG_ROLE'],
     [{ coordination: 'static:a=b:1' }, 'ENGINE_WRONG_ROLE'],
     [{ mq: 'zookeeper://zk' }, 'ENGINE_WRONG_ROLE'],
     [{ coordinator: 'fenbu://x' } as ConnectTargets, 'OPTION_UNKNOWN'],

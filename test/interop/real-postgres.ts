@@ -1,5 +1,5 @@
 import { execFile, execFileSync } from 'node:child_process'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { chown, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -21,6 +21,10 @@ export interface RealPostgres {
   restart(): Promise<void>
   kill(): Promise<void>
   start(): Promise<void>
+  /** Replaces the data of a killed server with that of a new cluster. */
+  wipe(): Promise<void>
+  /** The ids of the server's processes: the main one, and one for each connection and background task. */
+  pids(): number[]
   /** Shuts it down, moves its data to a new cluster with `pg_upgrade`, and starts that on the same port. */
   upgrade(): Promise<void>
   stop(): Promise<void>
@@ -77,6 +81,14 @@ async function startFrom(
     restart: () => running.end().then(startAgain),
     kill: () => running.end(),
     start: startAgain,
+    async wipe() {
+      for (const name of readdirSync(folder)) await rm(join(folder, name), { recursive: true })
+      await run('initdb', '--pgdata', folder, ...INITDB)
+    },
+    pids() {
+      const children = readFileSync(`/proc/${running.pid}/task/${running.pid}/children`, 'utf8')
+      return [running.pid, ...(children.match(/\d+/g) ?? []).map(Number)]
+    },
     async upgrade() {
       const next = await engineFolder('postgres')
       if (user) await chown(next, user.uid, user.gid)

@@ -1,4 +1,4 @@
-// The contract of an application that has nothing but a registry URL. Its results are the table of the registry guide:
+// The contract of an application that has nothing but a registry URL. Its results are the table of the registry reference:
 // run this file with FENBU_WRITE_DOCS=1 to regenerate that.
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -8,9 +8,10 @@ import { govern, openRuleStore } from '../../src/governance/index.ts'
 import { connect } from '../../src/index.ts'
 import { fenced } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { firstValue } from '../interop/postgres-failover.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
-import { sharedConsul, sharedEtcd, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { sharedConsul, sharedEtcd, sharedPostgres, sharedZooKeeper } from '../interop/shared-engines.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { until } from './outage.ts'
 
@@ -41,6 +42,11 @@ const ENGINES = {
     const { url } = await sharedConsul()
     return (namespace) => `${url}/${namespace}`
   },
+  async PostgreSQL() {
+    const { url } = await sharedPostgres()
+    await firstValue(url, 'create schema one; create schema other')
+    return (namespace) => `${url}?fenbu_schema=${namespace}`
+  },
 }
 
 /** A check either passes, or fenbu refuses it with a typed error. */
@@ -59,6 +65,7 @@ const CAPABILITIES = [
     en: 'live rules, `fenbu rules`',
     zh: '动态规则、`fenbu rules`',
     async check({ peer, url }) {
+      await (await openRuleStore(url)).close()
       const folder = await mkdtemp(join(tmpdir(), 'fenbu-rules-'))
       onTestFinished(() => rm(folder, { recursive: true }))
       const file = join(folder, 'rules.json')
@@ -77,12 +84,15 @@ const CAPABILITIES = [
   {
     en: 'namespaces',
     zh: '命名空间',
-    async check({ app, otherUrl }) {
+    async check({ app, otherUrl, name }) {
       await app.registry.register({ service: 'private', host: '127.0.0.1', port: 7001 })
-      const [other, rules] = [await open(otherUrl), await openRuleStore(otherUrl)]
-      onTestFinished(() => Promise.all([other.close(), rules.close()]))
+      const other = await open(otherUrl)
+      onTestFinished(() => other.close())
       expect((await other.registry.watch('private').ready()).instances).toEqual([])
       expect(await other.registry.services()).toEqual([])
+      if (name === 'PostgreSQL') return
+      const rules = await openRuleStore(otherUrl)
+      onTestFinished(() => rules.close())
       expect(await rules.versions()).toEqual([])
     },
   },
@@ -151,10 +161,10 @@ const CAPABILITIES = [
 ]
 
 /** The errors that state a missing capability. Any other is a failure. */
-const REFUSALS = ['APP_NOT_CONNECTED', 'LOCK_NOT_FENCED', 'REGISTRY_REFUSED']
+const REFUSALS = ['APP_NOT_CONNECTED', 'ENGINE_WRONG_ROLE', 'LOCK_NOT_FENCED', 'REGISTRY_REFUSED']
 const PAGES = {
-  en: { path: 'docs/guide/registry.md', head: 'capability', yes: 'yes' },
-  zh: { path: 'docs/zh-CN/guide/registry.md', head: '能力', yes: '支持' },
+  en: { path: 'docs/reference/registry.md', head: 'capability', yes: 'yes' },
+  zh: { path: 'docs/zh-CN/reference/registry.md', head: '能力', yes: '支持' },
 }
 const results = new Map(CAPABILITIES.map(({ en }) => [en, []]))
 
@@ -183,7 +193,7 @@ describe.each(Object.keys(ENGINES))('an application with only the URL of %s', (n
   })
 })
 
-it.each(Object.keys(PAGES))('the table in the %s guide has these results', async (language) => {
+it.each(Object.keys(PAGES))('the table in the %s reference has these results', async (language) => {
   const { path, head, yes } = PAGES[language]
   const row = (cells) => `| ${cells.join(' | ')} |\n`
   const names = Object.keys(ENGINES)

@@ -75,7 +75,7 @@ export function describeRegistry(
       opened.push(registry)
       return registry
     }
-    const shakyUrl = (): string => engine.url.replace(/\d+$/, String(proxy.address.port))
+    const shakyUrl = (): string => engine.url.replace(/(?<=:)\d+(?=\/|$)/, String(proxy.address.port))
     const rawClient = (): CoordinationClient => {
       const client = connect(engine.url)
       opened.push(client)

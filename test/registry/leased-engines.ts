@@ -2,8 +2,11 @@
 
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
 import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
+import { openPostgres } from '../../src/platform/engines/postgres/index.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
 import { startRealEtcd } from '../interop/real-etcd.ts'
+import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
+import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
 
@@ -60,4 +63,35 @@ async function startConsul() {
   }
 }
 
-export const LEASED_ENGINES = { Redis: startRedis, etcd: startEtcd, Consul: startConsul }
+async function startPostgres() {
+  const server = await startRealPostgres(['fsync=off', 'shared_buffers=16MB'])
+  return { ...server, ...postgresRecords(server.url) }
+}
+
+export async function startPostgresBehindPgBouncer() {
+  const server = await startPostgres()
+  const pooler = await startRealPgBouncer(server.url, ['default_pool_size = 2', 'server_login_retry = 1'])
+  return { ...server, url: pooler.url, stop: () => pooler.stop().then(server.stop) }
+}
+
+function postgresRecords(url) {
+  const query = async (text, service, ...values) => {
+    const engine = await openPostgres(url)
+    return await engine.query(text, [encodeURIComponent(service), ...values]).finally(() => engine.close())
+  }
+  const row = `fenbu_registry where root = 'fenbu' and service = $1 and id = $2`
+  const upsert = `insert into fenbu_registry values ('fenbu', $1, $2, $3, random() * 1e15, 'infinity')
+    on conflict (root, service, id) do update set record = excluded.record, digest = excluded.digest`
+  return {
+    plant: (service, name, data) => query(upsert, service, name, Buffer.from(data)),
+    erase: (service, id) => query(`delete from ${row}`, service, id),
+    has: async (service, id) => (await query(`select from ${row}`, service, id)).length > 0,
+  }
+}
+
+export const LEASED_ENGINES = {
+  Redis: startRedis,
+  etcd: startEtcd,
+  Consul: startConsul,
+  PostgreSQL: startPostgres,
+}

@@ -16,8 +16,13 @@ export const FAULTS = {
     return () => server.start()
   },
   async frozen(server) {
-    process.kill(server.pid(), 'SIGSTOP')
-    return () => process.kill(server.pid(), 'SIGCONT')
+    // Once its main process has stopped, the other processes of a server remain the same.
+    const pids = () => server.pids?.() ?? [server.pid()]
+    process.kill(pids()[0], 'SIGSTOP')
+    for (const pid of pids()) process.kill(pid, 'SIGSTOP')
+    return () => {
+      for (const pid of pids().toReversed()) process.kill(pid, 'SIGCONT')
+    }
   },
   async 'restarted empty'(server) {
     await server.kill()

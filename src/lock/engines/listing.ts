@@ -1,13 +1,19 @@
 // Reads all lock queues of an engine, for operators. It needs no session, and writes nothing.
 import { unlessCode } from '../../platform/base/index.ts'
 import { etcdKeysBelow, etcdNameBelow, openEtcd } from '../../platform/engines/etcd/index.ts'
-import { engineUrl, schemeOf, type TlsOptions, type ZooKeeperEngine } from '../../platform/engines/index.ts'
+import {
+  checkSchemaName,
+  engineUrl,
+  schemaParameterOf,
+  schemeOf,
+  type TlsOptions,
+  type ZooKeeperEngine,
+} from '../../platform/engines/index.ts'
 import { openPostgres } from '../../platform/engines/postgres/index.ts'
 import { openRedis, redisScript } from '../../platform/engines/redis/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
 import { lockSchemaOf } from './postgres/lock-tables.ts'
-import { checkSchemaName, schemaParameterOf } from './postgres/schema-name.ts'
 import { lockStatements } from './postgres/statements.ts'
 import { keysOf, entriesOf as redisEntriesOf } from './redis/redis-session.ts'
 import { entriesOf, ROOT } from './zookeeper/layout.ts'
@@ -101,7 +107,7 @@ function etcdListing(url: string, tls: TlsOptions | undefined, timeoutMs: number
 }
 
 async function postgresListing(url: string, timeoutMs: number): Promise<LockListing> {
-  const named = checkSchemaName(schemaParameterOf(url))
+  const named = checkSchemaName('lock', schemaParameterOf(url))
   const engine = await openPostgres(url)
   return {
     async queues() {

@@ -27,10 +27,13 @@ export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
+export { POSTGRES_NOT_ON_STANDBY } from './postgres/not-on-standby.ts'
 export { POSTGRES_ON_DISK } from './postgres/on-disk.ts'
 export type { PostgresClient } from './postgres/postgres.ts'
+export { checkSchemaName, schemaParameterOf } from './postgres/schema-name.ts'
+export { findOrCreateTables } from './postgres/shared-tables.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
-export { canServeAs, isSecureRedis, type Scheme, schemeOf } from './schemes.ts'
+export { canServeAs, isPostgres, isSecureRedis, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,
   isMysqlNowait,

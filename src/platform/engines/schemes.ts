@@ -2,13 +2,22 @@ import { shown, withoutCredentials } from '../base/index.ts'
 import type { EngineRole } from './engine.ts'
 import { engineError } from './errors.ts'
 
+type PostgresScheme = 'postgres' | 'postgresql'
 type RedisScheme = 'redis' | 'rediss' | 'valkey' | 'valkeys'
 
 /** The URL schemes that support each role. */
 interface SchemesByRole {
   readonly coordination: 'zookeeper' | 'fenbu' | 'embedded'
-  readonly registry: 'zookeeper' | 'fenbu' | 'embedded' | 'static' | 'etcd' | 'consul' | RedisScheme
-  readonly lock: 'zookeeper' | 'fenbu' | 'embedded' | 'etcd' | 'postgres' | 'postgresql' | RedisScheme
+  readonly registry:
+    | 'zookeeper'
+    | 'fenbu'
+    | 'embedded'
+    | 'static'
+    | 'etcd'
+    | 'consul'
+    | PostgresScheme
+    | RedisScheme
+  readonly lock: 'zookeeper' | 'fenbu' | 'embedded' | 'etcd' | PostgresScheme | RedisScheme
   readonly limits: 'fenbu' | 'embedded' | RedisScheme
   readonly mq: 'amqp' | 'amqps' | 'fenbu' | 'embedded'
 }
@@ -30,8 +39,8 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   amqps: { roles: ['mq'], example: 'amqps://user:password@rabbit/shop' },
   etcd: { roles: ['registry', 'lock'], example: 'etcd://etcd1:2379,etcd2:2379' },
   consul: { roles: ['registry'], example: 'consul://localhost:8500' },
-  postgres: { roles: ['lock'], example: 'postgres://user@host/database' },
-  postgresql: { roles: ['lock'], example: 'postgresql://user@host/database' },
+  postgres: { roles: ['registry', 'lock'], example: 'postgres://user@host/database' },
+  postgresql: { roles: ['registry', 'lock'], example: 'postgresql://user@host/database' },
   redis: { roles: ['registry', 'lock', 'limits'], example: 'redis://cache:6379' },
   rediss: { roles: ['registry', 'lock', 'limits'], example: 'rediss://cache:6380' },
   valkey: { roles: ['registry', 'lock', 'limits'], example: 'valkey://cache:6379' },
@@ -91,6 +100,10 @@ function examples(role: EngineRole): string {
 
 function shownUrl(url: unknown): string {
   return typeof url === 'string' ? JSON.stringify(withoutCredentials(url)) : shown(url)
+}
+
+export function isPostgres(url: string): boolean {
+  return /^\s*postgres(?:ql)?:/i.test(url)
 }
 
 /** True for the URLs of Redis and Valkey that use TLS. */

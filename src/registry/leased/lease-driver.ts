@@ -23,6 +23,7 @@ const TIMEOUT_MS_MAX = 5_000
 export class LeaseDriver implements RegistryDriver {
   readonly url: string
   readonly repairIntervalMs: number
+  readonly pollMs: number | undefined
   state: RegistryStatus['state'] = 'down'
   problem: Error | undefined
   readonly #store: LeaseStore
@@ -47,6 +48,7 @@ export class LeaseDriver implements RegistryDriver {
     const renewMs = Math.ceil(options.sessionTimeoutMs / RENEWALS_PER_LEASE)
     this.url = store.url
     this.repairIntervalMs = Math.min(renewMs, options.verifyMs)
+    this.pollMs = store.pollMs
     this.#store = store
     this.#options = options
     this.#decodeRecord = decodeRecord
@@ -126,7 +128,7 @@ export class LeaseDriver implements RegistryDriver {
   }
 
   isRefusal(error: unknown): boolean {
-    if (isFenbuError(error, 'REGISTRY_REFUSED')) return true
+    if (isFenbuError(error, 'REGISTRY_REFUSED') || isFenbuError(error, 'ENGINE_TABLE_MISSING')) return true
     return isFenbuError(error, 'ENGINE_REFUSED') && !this.#store.isTransient?.(error)
   }
 

@@ -8,6 +8,8 @@ import type { Instance } from '../core/index.ts'
 export interface LeaseStore {
   /** Without credentials. */
   readonly url: string
+  /** Time between two polls, in ms, if the store gets no notifications of changes. */
+  readonly pollMs?: number
   /** Sends a cheap request that needs valid credentials and a server that can take writes. */
   probe(call: EngineCallOptions): Promise<void>
   /** Creates or replaces the record, and starts its lease. */

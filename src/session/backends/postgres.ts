@@ -1,4 +1,5 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
+import { POSTGRES_NOT_ON_STANDBY } from '../../platform/engines/index.ts'
 import { openTimedPostgresPool } from '../../platform/engines/postgres/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
@@ -6,11 +7,6 @@ import { createTableSql } from './tables.ts'
 
 /** `now()` is stable within a statement, so a sweep can use the index. */
 const NOW_MS = '(extract(epoch from now()) * 1000)::bigint'
-/**
- * During recovery, `txid_current()` fails with the error of a refused write, so the pool reconnects to find the primary. The
- * subquery runs once, also if no row matches. It is part of each read, because a pooler may send each to another server.
- */
-const NOT_ON_STANDBY = 'and (select case when pg_is_in_recovery() then txid_current() > 0 else true end)'
 /** Concurrent `create table if not exists` statements collide in the catalog. */
 const LOCK = `select pg_advisory_xact_lock(hashtext('fenbu_session'))`
 
@@ -26,7 +22,7 @@ export async function openPostgresBackend(
     dialect: 'postgres',
     conflicts: ['serialization', 'deadlock'],
     nowMs: NOW_MS,
-    notOnStandby: NOT_ON_STANDBY,
+    notOnStandby: `and ${POSTGRES_NOT_ON_STANDBY}`,
     onDuplicate: 'on conflict do nothing',
     // Without the order and the array, the planner may scan the whole table for each batch.
     sweep: `delete from fenbu_session where id = any(array(

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import type { TlsOptions } from '../../platform/host/index.ts'
 import type { Registry } from '../../registry/index.ts'
-import { withTlsFlags } from './tls.ts'
+import { isDatabaseServer, withDatabaseTls } from './database-tls.ts'
+import { readTls, type TlsFlags, withTlsFlags } from './tls.ts'
 import { withUrlFlag } from './url-flag.ts'
 
 /** Adds the flags that name a registry and its certificates. */
@@ -10,18 +10,24 @@ export function withRegistryFlags(verb: Command): Command {
   return withTlsFlags(verb, 'verifies the registry and enables TLS')
 }
 
-/** Opens a registry for one command. The cache is disabled so that the output is never stale. */
+/** Opens a registry for one command. The cache is disabled so that the output is never stale, and no table is created. */
 export async function withRegistry(
   url: string,
   timeoutMs: number,
-  tls: TlsOptions | undefined,
+  flags: TlsFlags,
   use: (registry: Registry) => Promise<void>,
   isDubbo = false,
 ): Promise<void> {
-  const open = isDubbo
-    ? (await import('../../dubbo/index.ts')).openDubboRegistry
-    : (await import('../../registry/index.ts')).openRegistry
-  const registry = await open(url, { cacheFolder: false, ...(tls && { tls }) })
+  const { openRegistries, registryUrls } = await import('../../registry/internal.ts')
+  const tls = readTls(flags)
+  const options = { cacheFolder: false as const, createTables: false }
+  const secure = { ...options, ...(tls && { tls }) }
+  const partOf = (one: string) =>
+    isDatabaseServer(one) ? { url: withDatabaseTls(one, flags), options } : { url: one, options: secure }
+
+  const registry = isDubbo
+    ? await (await import('../../dubbo/index.ts')).openDubboRegistry(url, secure)
+    : await openRegistries(registryUrls(url).map(partOf))
   try {
     await registry.ready({ timeoutMs })
     await use(registry)

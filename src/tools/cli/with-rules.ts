@@ -27,7 +27,7 @@ export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Pr
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
   const url = registryUrls(flags.url)[0]!
   const root = flags.root === undefined ? {} : { root: flags.root }
-  if (!/^\s*(?:rediss?|valkeys?|etcd|consul):/i.test(url))
+  if (!/^\s*(?:rediss?|valkeys?|etcd|consul|postgres(?:ql)?):/i.test(url))
     return await withCoordination({ ...flags, url }, (client) => use(ruleStore(client, root)))
   if (flags.credentialsFile !== undefined)
     throw cliError(

@@ -5,7 +5,8 @@ import type { MqClient } from '../../mq/index.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import type { CoordinationClient } from '../../platform/engines/index.ts'
 import { nodeTimers } from '../../platform/host/index.ts'
-import { openRegistry, type Registry } from '../../registry/index.ts'
+import type { Registry } from '../../registry/index.ts'
+import { openRegistries } from '../../registry/internal.ts'
 import { databasesLeftOut, listInDoubt } from '../../transaction/index.ts'
 import { cliError } from './cli-errors.ts'
 import { ClusterMonitor } from './cluster/index.ts'
@@ -355,10 +356,14 @@ export class Inspector {
     // One of several registries may be down.
     const tolerated = urls.length > 1 ? ['COORDINATION_REQUEST_TIMEOUT'] : []
     await Promise.all(urls.map((url) => unlessCode(checkChroot(this.settings, url), ...tolerated)))
-    const open = this.settings.isDubbo
-      ? (await import('../../dubbo/index.ts')).openDubboRegistry
-      : openRegistry
-    return await open(urls.join(), { cacheFolder: false, ...tlsFor(this.settings, urls[0]) })
+    const optionsFor = (url: string) => ({
+      cacheFolder: false as const,
+      createTables: false,
+      ...tlsFor(this.settings, url),
+    })
+    if (!this.settings.isDubbo)
+      return await openRegistries(urls.map((url) => ({ url, options: optionsFor(url) })))
+    return await (await import('../../dubbo/index.ts')).openDubboRegistry(urls.join(), optionsFor(urls[0]))
   }
 
   async #rules(signal: Signal): Promise<{ readonly version: number; readonly rules: readonly Rule[] }> {

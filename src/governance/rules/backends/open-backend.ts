@@ -19,6 +19,12 @@ export async function openBackend(
   switch (scheme) {
     case 'static':
       throw engineError('ENGINE_WRONG_ROLE', `${scheme}: cannot store rules; name a server`)
+    case 'postgres':
+    case 'postgresql':
+      throw engineError(
+        'ENGINE_WRONG_ROLE',
+        `${scheme}: cannot store rules; keep them in a file with rulesFromFile, or on fenbu, ZooKeeper, Redis, etcd or Consul`,
+      )
     case 'etcd': {
       const { openEtcd } = await import('../../../platform/engines/etcd/index.ts')
       const { etcdBackend } = await import('./etcd.ts')

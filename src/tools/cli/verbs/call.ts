@@ -102,7 +102,7 @@ async function call(
       await client.close()
     }
   }
-  await withRegistry(flags.url, timeoutMs, tls, invoke, dubbo)
+  await withRegistry(flags.url, timeoutMs, flags, invoke, dubbo)
 }
 
 /** Prints a single result as indented JSON, or a stream as one message per line. */

@@ -42,7 +42,7 @@ export function describeCommand(): Command {
 
 async function describe(service: string, flags: DescribeFlags): Promise<void> {
   const tls = readTls(flags)
-  await withRegistry(flags.url, flags.timeoutMs, tls, async (registry) => {
+  await withRegistry(flags.url, flags.timeoutMs, flags, async (registry) => {
     const instances = oneOfEach(await instancesOf(registry, [service], flags.timeoutMs))
     if (instances.length === 0)
       throw cliError(

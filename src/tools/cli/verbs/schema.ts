@@ -25,6 +25,7 @@ const MODULES: Readonly<Record<string, () => Promise<ModuleTables>>> = {
   fence: async () => (await import('../../../lock/internal.ts')).FENCE_TABLES,
   id: async () => (await import('../../../id/internal.ts')).ID_TABLES,
   session: async () => (await import('../../../session/internal.ts')).SESSION_TABLES,
+  registry: async () => (await import('../../../registry/internal.ts')).REGISTRY_TABLES,
   dal: async () => (await import('../../../dal/core/index.ts')).DAL_TABLES,
 }
 
@@ -94,9 +95,14 @@ async function printSql(target: string, flags: Flags): Promise<void> {
 }
 
 async function showStatus(url: string | undefined, flags: Flags): Promise<void> {
-  const found = await forEachTable(url, flags, (database, table) => database.statusOf(table))
+  const lacking: string[] = []
+  const found = await forEachTable(url, flags, async (database, table) => {
+    const status = await database.statusOf(table)
+    const isUnused = table.isOptional && flags.for === undefined && status.state === 'missing'
+    if (status.state !== 'current' && !isUnused) lacking.push(table.name)
+    return status
+  })
   show(found, flags)
-  const lacking = found.filter(({ state }) => state !== 'current').map(({ table }) => table)
   if (lacking.length > 0) throw cliError('CLI_SCHEMA_OUTDATED', `missing or outdated: ${lacking.join(', ')}`)
 }
 

@@ -7,7 +7,7 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printMessage, printTable } from '../output.ts'
 import { duration } from '../quantities.ts'
-import { readTls, type TlsFlags } from '../tls.ts'
+import type { TlsFlags } from '../tls.ts'
 import { withRegistry, withRegistryFlags } from '../with-registry.ts'
 
 interface ServicesFlags extends TlsFlags {
@@ -75,7 +75,7 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
         `${registry.status().url} lists no instance of ${JSON.stringify(service)}`,
       )
   }
-  await withRegistry(flags.url, flags.timeoutMs, readTls(flags), print, flags.dubbo)
+  await withRegistry(flags.url, flags.timeoutMs, flags, print, flags.dubbo)
 }
 
 /** The token of a Dubbo provider is a secret. */

@@ -14,12 +14,13 @@ const PREPARED = ['max_prepared_transactions=20']
 
 export const POSTGRES: EngineTable = {
   name: 'PostgreSQL',
-  modules: ['sessions', 'locks', 'ids'],
+  modules: ['sessions', 'locks', 'ids', 'registry'],
   conditions: {
     ...commonConditions(start),
     'full store': 'It has no quota. With a full disk it stops, or its operator makes it read-only.',
     'read-only store': {
       reason: /read-only transaction/,
+      reports: ['registry'],
       async start(own) {
         const { url } = await start(own)
         return { url, begin: () => setReadOnly(url, 'on'), end: () => setReadOnly(url, 'off') }
@@ -53,7 +54,8 @@ export const POSTGRES: EngineTable = {
         const { url } = await start(own)
         return {
           url,
-          compact: () => firstValue(url, 'vacuum full fenbu_session, fenbu_lock, fenbu_lock_record'),
+          compact: () =>
+            firstValue(url, 'vacuum full fenbu_session, fenbu_lock, fenbu_lock_record, fenbu_registry'),
         }
       },
     },
