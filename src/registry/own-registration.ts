@@ -17,7 +17,7 @@ import type { RegistrationHandle, WaitOptions } from './registry.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { BACKOFF_MS, BACKOFF_MS_MAX, registryTask } from './registry-task.ts'
 
-/** Time for consumers to see the draining state, in multiples of `coalesceMs`. */
+/** Time for consumers to see the draining state, in multiples of the time between their reads. */
 const DRAIN_READS = 2
 
 /** A caller that waits until the change with this generation was read back. */
@@ -111,7 +111,7 @@ export class OwnRegistration implements RegistrationHandle {
   /** Time for consumers to see a change, in ms. */
   get #noticeMs(): number {
     const { driver, options } = this.#context
-    return (driver.pollMs ?? 0) + options.coalesceMs * DRAIN_READS
+    return DRAIN_READS * Math.max(options.coalesceMs, driver.pollMs ?? 0)
   }
 
   async #confirmedInTime({ signal, timeoutMs }: WaitOptions): Promise<void> {
@@ -165,7 +165,7 @@ export class OwnRegistration implements RegistrationHandle {
     const { driver, options, url } = this.#context
     // Without a session there is no record.
     if (driver.session === undefined) return
-    const timeoutMs = Math.min(options.changeTimeoutMs + (driver.pollMs ?? 0), TIMER_MS_MAX)
+    const timeoutMs = Math.min(options.changeTimeoutMs + DRAIN_READS * (driver.pollMs ?? 0), TIMER_MS_MAX)
     const timedOut = (): Error => new Error(`no answer within ${timeoutMs} ms`)
     try {
       await runWithTimeout(nodeTimers, { timeoutMs, timedOut }, (signal) => this.#drainAndRemove(signal))

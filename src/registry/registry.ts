@@ -37,7 +37,7 @@ export interface Registration {
   update(change: InstanceChange, options?: WaitOptions): Promise<void>
   /**
    * Removes the registration; idempotent. An instance that is up is first shown as draining for twice `coalesceMs`, and
-   * on PostgreSQL for one poll more, so that consumers do not mistake its removal for registry data loss.
+   * on PostgreSQL for at least 1 s, so that consumers do not mistake its removal for registry data loss.
    * Fails with `REGISTRY_UNREACHABLE` if the registry
    * does not answer; the registration is then removed later, or expires with the session.
    */

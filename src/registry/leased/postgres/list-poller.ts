@@ -3,8 +3,8 @@ import { registryTask } from '../../registry-task.ts'
 import { EMPTY_FINGERPRINT } from './statements.ts'
 
 /**
- * Time between two polls, in ms. A provider that stops keeps serving for this time and two `coalesceMs`, which together have
- * to fit into the second for which an RPC server waits for its registry.
+ * Time between two polls, in ms. A provider that stops keeps serving for two polls, which have to fit into
+ * the second for which an RPC server waits for its registry.
  */
 export const POLL_MS = 500
 
