@@ -307,6 +307,7 @@ describe('an application', () => {
   it.each<[string | ConnectTargets, string]>([
     ['localhost', 'ENGINE_URL_INVALID'],
     ['zookeper://zk', 'ENGINE_SCHEME_UNKNOWN'],
+    [{ coordination: 'postgres://db/shop' }, 'ENGINE_WRONG_ROLE'],
     [{ coordination: 'static:a=b:1' }, 'ENGINE_WRONG_ROLE'],
     [{ mq: 'zookeeper://zk' }, 'ENGINE_WRONG_ROLE'],
     [{ coordinator: 'fenbu://x' } as ConnectTargets, 'OPTION_UNKNOWN'],

@@ -48,7 +48,7 @@ describe('fenbu', () => {
     [['server', '--tls-ca', 'package.json'], 'needs --tls-cert and --tls-key'],
     [['call', 'order', '--registry', 'static:'], "missing required argument 'method'"],
     [['call', 'order', 'buy', 'HHKB', '--registry', 'static:'], `write '"HHKB"'`],
-    [['services', '--registry', 'postgres://db/shop'], 'ENGINE_WRONG_ROLE'],
+    [['services', '--registry', 'amqp://rabbit/shop'], 'ENGINE_WRONG_ROLE'],
     [['services', '--registry', 'localhost'], 'write for example fenbu://localhost'],
     [['services', '--registry', 'static:order'], 'REGISTRY_URL_INVALID'],
     [['services', '--registry', 'fenbu://localhost:99999'], 'HOST_ADDRESS_INVALID'],
