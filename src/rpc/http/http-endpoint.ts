@@ -23,7 +23,7 @@ export interface SharedLimits extends ResponseLimits {
   readonly streamStallMs: number
 }
 
-/** Serves a provider's services as JSON over HTTP/1.1. `docs/guide/http.md` describes the requests. */
+/** Serves a provider's services as JSON over HTTP/1.1. `docs/reference/rpc.md` describes the requests. */
 export class HttpEndpoint {
   readonly #options: ResolvedHttpOptions
   readonly #backend: Backend

@@ -1,6 +1,6 @@
 import type { Outcome } from '../../platform/base/index.ts'
 
-/** HTTP statuses of error codes. `docs/guide/http.md` shows this table. */
+/** HTTP statuses of error codes. `docs/reference/rpc.md` shows this table. */
 const STATUSES: Readonly<Record<string, number>> = {
   RPC_REQUEST_INVALID: 400,
   RPC_BODY_INVALID: 400,
