@@ -13,7 +13,9 @@ const WAIT = { timeout: 120_000, interval: 20 }
  */
 export async function startFailoverPair(own, replication: 'synchronous' | 'asynchronous') {
   const primary = own(await startRealPostgres(SETTINGS))
-  const standby = own(await startRealPostgresReplica(primary, SETTINGS))
+  const standby = own(
+    await startRealPostgresReplica(primary, [...SETTINGS, 'max_standby_streaming_delay=-1']),
+  )
   const relay = own(await startRelay(primary.url))
   const setOn = async (server, setting: string): Promise<void> => {
     await firstValue(server.url, `alter system set ${setting}`)
@@ -53,7 +55,9 @@ export async function startFailoverPair(own, replication: 'synchronous' | 'async
     },
     /** The standby replays what it has received, and becomes the primary. */
     async promote(): Promise<void> {
-      await firstValue(standby.url, 'select pg_promote(true, 120)')
+      // A statement that waited for the promotion would hold a snapshot, which conflicts with the replay of a page cleanup.
+      await firstValue(standby.url, 'select pg_promote(false)')
+      await until(standby.url, 'select not pg_is_in_recovery()')
     },
   }
 }

@@ -9,9 +9,10 @@ import { connect } from '../../src/index.ts'
 import { fenced } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { firstValue } from '../interop/postgres-failover.ts'
+import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
-import { sharedConsul, sharedEtcd, sharedPostgres, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { sharedConsul, sharedEtcd, sharedZooKeeper } from '../interop/shared-engines.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { until } from './outage.ts'
 
@@ -42,8 +43,10 @@ const ENGINES = {
     const { url } = await sharedConsul()
     return (namespace) => `${url}/${namespace}`
   },
-  async PostgreSQL() {
-    const { url } = await sharedPostgres()
+  async PostgreSQL(stops) {
+    // The shared server runs without fsync, which `fenbu doctor` reports as unsafe.
+    const { url, stop } = await startRealPostgres(['max_prepared_transactions=100', 'shared_buffers=16MB'])
+    stops.push(stop)
     await firstValue(url, 'create schema one; create schema other')
     return (namespace) => `${url}?fenbu_schema=${namespace}`
   },
