@@ -24,6 +24,12 @@ export interface RealRabbitMq {
   setConsumerTimeout(ms: number): Promise<void>
   /** A limit above the free space raises the disk alarm. */
   setDiskFreeLimit(bytes: number): Promise<void>
+  /** Adds a user with these permissions in the virtual host `/`. */
+  addUser(
+    name: string,
+    password: string,
+    permissions: Record<'configure' | 'write' | 'read', string>,
+  ): Promise<void>
   kill(): Promise<void>
   start(): Promise<void>
   stop(): Promise<void>
@@ -109,6 +115,11 @@ export async function startRealRabbitMq(
     },
     async setDiskFreeLimit(bytes) {
       await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['set_disk_free_limit', `${bytes}`], { env })
+    },
+    async addUser(name, password, { configure, write, read }) {
+      const control = join(scripts, 'rabbitmqctl')
+      await promisify(execFile)(control, ['add_user', name, password], { env })
+      await promisify(execFile)(control, ['set_permissions', name, configure, write, read], { env })
     },
     kill: () => end(running),
     async start() {

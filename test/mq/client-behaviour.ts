@@ -2,6 +2,7 @@ import type { ConfigurableBroker } from '../server/broker/embedded-broker.ts'
 import { describeAttempts } from './client-behaviour/attempts.ts'
 import { describeConnections } from './client-behaviour/connections.ts'
 import { describeConsumerTimeout } from './client-behaviour/consumer-timeout.ts'
+import { describeExistingTopology } from './client-behaviour/existing-topology.ts'
 import { describeFailedMessages } from './client-behaviour/failed-messages.ts'
 import { describeLostConnections } from './client-behaviour/lost-connections.ts'
 import { describePartitions } from './client-behaviour/partitions.ts'
@@ -24,6 +25,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   describeLostConnections(name, scene)
   describeTopics(name, scene)
   describeSubscriptions(name, scene)
+  describeExistingTopology(name, scene)
   describePartitions(name, scene)
   describeRequests(name, scene)
   describeConnections(name, scene)

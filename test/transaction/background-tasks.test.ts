@@ -164,7 +164,7 @@ it('the events of a key are published once on a broker that is too slow for all 
   const [session, events] = [await database.open(), Array.from({ length: 50 }, (_, at) => at)]
   for (const event of events) {
     const row = { message_id: `g/${event}`, topic: 'steps', event: String(event) }
-    for (const statement of storeEventStatements(database, row, { key: 'k' }))
+    for (const statement of storeEventStatements(database, { name: row.topic }, row, { key: 'k' }))
       await session.query(...statement)
   }
   relay.startPolling()

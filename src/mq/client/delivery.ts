@@ -28,7 +28,7 @@ export interface MessageContext {
   /** Name of the sending application (`app-id`); the broker does not verify it. */
   readonly application: string | undefined
   readonly type: string | undefined
-  /** The original routing key: the name of the queue, partition or topic. */
+  /** The routing key that the message was sent with: by default the name of the queue, partition or topic. */
   readonly routingKey: string
   /** The ordering key, if the message was sent with one. */
   readonly key?: string | undefined

@@ -8,6 +8,7 @@ import {
 } from '../../platform/base/index.ts'
 import { EMPTY_TABLE, type FieldTable, type FieldValue, mqError } from '../../protocols/amqp/index.ts'
 import { mqClientError } from './errors.ts'
+import type { Binding } from './exchanges.ts'
 import { HEADER } from './message-headers.ts'
 import { membersName, partitionName, SLOTS } from './partitions.ts'
 import {
@@ -126,11 +127,25 @@ export class QueueLayout {
     }
   }
 
-  /** The steps that bind a subscription to its topic. */
-  bindings(exchange: string, routingKey: string): readonly Step[] {
+  /** The steps that declare or check the exchanges of `bindings`, and bind the queue or its partitions to them. */
+  bindSteps(bindings: readonly Binding[]): readonly Step[] {
     const { name, partitions } = this
-    if (partitions.length === 0)
-      return [{ name: 'queue.bind', fields: { queue: name, exchange, routingKey } }]
+    const isUnordered = partitions.length === 0
+    const own = bindings.flatMap(({ exchange, routingKey, arguments: args, steps }): Step[] => [
+      ...steps,
+      isUnordered
+        ? { name: 'queue.bind', fields: { queue: name, exchange, routingKey, arguments: args } }
+        : {
+            name: 'exchange.bind',
+            fields: { destination: `${name}.slots`, source: exchange, routingKey, arguments: args },
+          },
+    ])
+    return isUnordered || bindings.length === 0 ? own : [...this.#slotSteps(), ...own]
+  }
+
+  /** Declares the exchange `<name>.slots`, which routes a message to the partition of its key. */
+  #slotSteps(): readonly Step[] {
+    const { name, partitions } = this
     const [bySlot, keyless] = [`${name}.slots`, `${name}.keyless`]
     const slots = Array.from({ length: SLOTS }, (_, slot): Step => {
       const queue = partitions[slot % partitions.length]!
@@ -145,7 +160,6 @@ export class QueueLayout {
       { name: 'queue.bind', fields: { queue: partitions[0]!, exchange: keyless } },
       durableExchange(bySlot, 'headers', new Map([['alternate-exchange', keyless]])),
       ...slots,
-      { name: 'exchange.bind', fields: { destination: bySlot, source: exchange, routingKey } },
     ]
   }
 }

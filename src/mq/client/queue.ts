@@ -5,6 +5,7 @@ import { checkedHandler } from './checked-handler.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import { DelayLadder } from './delay-ladder.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
+import { type QueueBinding, resolveBindings } from './exchanges.ts'
 import { type DeliveryHandler, MessageFormat } from './message-format.ts'
 import {
   type ConsumeOptions,
@@ -41,6 +42,11 @@ export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, Layo
   readonly arguments?: Readonly<Record<string, FieldValue | undefined>>
   /** Default true: creates the queue if it does not exist. With false the queue must exist, with any arguments. */
   readonly declare?: boolean
+  /**
+   * Bindings to exchanges. A consumer makes them when it starts and after each reconnect; a sender does not. None is ever
+   * removed. Default none.
+   */
+  readonly bindings?: readonly QueueBinding[]
 }
 
 /** A point-to-point queue: one consumer handles each message, and messages wait while there is no consumer. */
@@ -74,6 +80,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   readonly #requests: Requests
   readonly #format: MessageFormat
   readonly #layout: QueueLayout
+  /** The queue with its bindings, as consumers declare it. */
   readonly #declaration: Declaration
   readonly #target: Target
 
@@ -85,6 +92,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       'ordered',
       'arguments',
       'declare',
+      'bindings',
     ])
     this.name = shortText('the name of a queue', name, SUFFIX_BYTES_MAX)
     this.#core = core
@@ -99,11 +107,13 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       { where, name, isOrdered, arguments: args, whenFull: WHEN_FULL, onReplicated },
       options,
     )
-    this.#declaration = booleanOption(where, 'declare', options.declare, true)
+    const declaration = booleanOption(where, 'declare', options.declare, true)
       ? this.#layout.declaration
       : existing(where, name, options)
+    const bindSteps = this.#layout.bindSteps(resolveBindings(where, options.bindings))
+    this.#declaration = { ...declaration, steps: [...declaration.steps, ...bindSteps] }
     const plain = {
-      ...this.#declaration,
+      ...declaration,
       name: where,
       exchange: '',
       routingKey: name,

@@ -8,6 +8,8 @@ import type { RunStep, Step } from './topology.ts'
 interface Subscription {
   readonly exchange: string
   readonly topic: string
+  /** See `TopicRoute.selector`. */
+  readonly selector: string | undefined
   readonly subscriber: string
   readonly queue: string
   readonly isOrdered: boolean
@@ -27,15 +29,15 @@ const HASH_CHARS = 12
  */
 export class SubscriptionClaim {
   readonly #subscription: Subscription
-  /** Hash of the exchange, topic and subscriber. */
+  /** Hash of the exchange, topic, subscriber and selector. */
   readonly #identity: string
   #hasWarned = false
 
   constructor(subscription: Subscription) {
-    const { exchange, topic, subscriber } = subscription
+    const { exchange, topic, subscriber, selector } = subscription
     this.#subscription = subscription
     this.#identity = createHash('sha256')
-      .update(JSON.stringify([exchange, topic, subscriber]))
+      .update(JSON.stringify([exchange, topic, subscriber, ...(selector === undefined ? [] : [selector])]))
       .digest('hex')
       .slice(0, HASH_CHARS)
   }
@@ -78,7 +80,7 @@ export class SubscriptionClaim {
       } catch (error) {
         if (isFenbuError(error, 'MQ_PRECONDITION_FAILED'))
           this.#warnOnce(
-            `a subscription with another exchange, topic or subscriber uses the queue ${JSON.stringify(name)}, so each handler can get events of the other; choose another subscriber name, or, if that subscription is gone, delete its binding and the exchange ${JSON.stringify(exchange)}`,
+            `a subscription with another exchange, topic or subscriber, or other routing options, uses the queue ${JSON.stringify(name)}, so each handler can get events of the other; choose another subscriber name, or, if that subscription is gone, delete its binding and the exchange ${JSON.stringify(exchange)}`,
           )
         else if (isFenbuError(error, 'MQ_ACCESS_REFUSED'))
           this.#warnOnce(

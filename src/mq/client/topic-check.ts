@@ -1,4 +1,5 @@
 import type { KeyAndDelay } from './key-and-delay.ts'
+import type { SendOptions } from './message-options.ts'
 
 /** The property of a topic that holds its `TopicCheck`. Registered, because a topic may come from another copy of fenbu. */
 export const TOPIC_CHECK: unique symbol = Symbol.for('fenbu.mq.topicCheck')
@@ -6,8 +7,17 @@ export const TOPIC_CHECK: unique symbol = Symbol.for('fenbu.mq.topicCheck')
 /** Validates an event that is stored as JSON and published later. It needs no connection. */
 export interface TopicCheck {
   /**
+   * Identifies the exchange, routing key and routing headers of a topic with a custom route. Undefined for a topic that publishes
+   * under its own name to a topic exchange that it declares.
+   */
+  readonly customRoute?: string | undefined
+  /**
    * Fails as `publish` would for the parsed text, and returns the size of the body in bytes. The result is a promise only if
    * the schema is asynchronous.
    */
-  bodyBytes(json: string, keyAndDelay: KeyAndDelay): number | Promise<number>
+  bodyBytes(
+    json: string,
+    keyAndDelay: KeyAndDelay,
+    headers?: SendOptions['headers'],
+  ): number | Promise<number>
 }

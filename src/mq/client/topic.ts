@@ -10,6 +10,7 @@ import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
 import { checkedHandler } from './checked-handler.ts'
 import type { ClientCore, Consumer } from './client-core.ts'
 import { DelayLadder } from './delay-ladder.ts'
+import { type QueueBinding, resolveBindings } from './exchanges.ts'
 import { type DeliveryHandler, MessageFormat } from './message-format.ts'
 import {
   type ConsumeOptions,
@@ -25,11 +26,9 @@ import { type LayoutOptions, partitionCount, QueueLayout, type WhenFull } from '
 import { SubscriptionClaim } from './subscription-claim.ts'
 import { GRACE_MS_MIN, type Lifetime, temporaryDeadQueue } from './temporary-queues.ts'
 import { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
-import { durableExchange } from './topology.ts'
+import { ROUTE_OPTIONS, type RouteOptions, TopicRoute } from './topic-route.ts'
 
-export interface TopicOptions<Event = unknown> extends MessageOptions<Event> {
-  /** The topic exchange to use; created if it does not exist. Default `amq.topic`, which every broker has. */
-  readonly exchange?: string
+export interface TopicOptions<Event = unknown> extends MessageOptions<Event>, RouteOptions {
   /**
    * Each event needs a `key`, and each subscription that is made through this handle handles the events of one key in order.
    * Default false.
@@ -61,12 +60,14 @@ export interface SubscribeOptions extends ConsumeOptions, LayoutOptions {
    * Default: never.
    */
   readonly deadExpiresMs?: number
+  /** Bindings beside the topic's own. They are made again after each reconnect, and never removed. Default none. */
+  readonly bindings?: readonly QueueBinding[]
 }
 
 /** A publish/subscribe topic: each subscriber gets a copy of each message. */
 export interface Topic<Event> {
   /**
-   * Dot-separated words, such as `order.created`. For subscribers, `*` matches one word and `#` any number of words.
+   * Dot-separated words, such as `order.created`. For subscribers on a topic exchange, `*` matches one word and `#` any number of words.
    */
   readonly name: string
   readonly ordered?: boolean
@@ -90,13 +91,11 @@ export interface Topic<Event> {
   ): Promise<Consumer>
 }
 
-const EXCHANGE_DEFAULT = 'amq.topic'
-const WILDCARD = /(?:^|\.)[*#](?:\.|$)/
 /** Bytes reserved for `:` and for the suffix of a derived queue name. */
 const SUFFIX_BYTES_MAX = 18
 const WHEN_FULL: readonly WhenFull[] = ['dead-letter', 'drop-oldest']
 
-/** Implements `Topic` on a topic exchange, with one bound queue per subscriber. */
+/** Implements `Topic` on an exchange, with one bound queue per subscriber. */
 export class TopicHandle<Event> implements Topic<Event> {
   readonly name: string
   readonly ordered: boolean
@@ -107,13 +106,13 @@ export class TopicHandle<Event> implements Topic<Event> {
   readonly #format: MessageFormat
   readonly #destination: Destination
   readonly #where: string
-  readonly #hasWildcard: boolean
+  readonly #route: TopicRoute
 
   constructor(core: ClientCore, name: string, options: TopicOptions<Event>) {
     this.#where = `topic ${JSON.stringify(name)}`
     checkKnownOptions(this.#where, options, [
       ...MESSAGE_OPTIONS,
-      'exchange',
+      ...ROUTE_OPTIONS,
       'ordered',
       'requireSubscriber',
       'replicated',
@@ -123,33 +122,35 @@ export class TopicHandle<Event> implements Topic<Event> {
     this.#isReplicated = booleanOption(this.#where, 'replicated', options.replicated, false)
     this.#partitions = partitionCount(this.#where, options.partitions, this.ordered)
     this.name = shortText('the name of a topic', name, SUFFIX_BYTES_MAX)
-    this.#hasWildcard = WILDCARD.test(name)
     this.#core = core
     const resolved = resolveMessageOptions(this.#where, options, name)
     this.#format = new MessageFormat(this.#where, resolved, core.stamp)
-    const exchange = shortText('exchange', options.exchange ?? EXCHANGE_DEFAULT)
+    this.#route = new TopicRoute(this.#where, name, options)
+    const { exchange, routingKey, steps } = this.#route
     this.#destination = {
       name: this.#where,
       exchange,
-      routingKey: name,
+      routingKey,
       mandatory: booleanOption(
         this.#where,
         'requireSubscriber',
         options.requireSubscriber,
         resolved.isReliable,
       ),
-      // Exchanges named `amq.*` are predeclared, and clients may not declare them.
-      steps: exchange.startsWith('amq.') ? [] : [durableExchange(exchange, 'topic')],
+      steps,
     }
-    const ladder = new DelayLadder(`${name}@${exchange}`, this.#destination)
+    const ladder = new DelayLadder(`${routingKey}@${exchange}`, this.#destination)
     this.#target = {
       name: this.#where,
       isOrdered: this.ordered,
       destination: ({ delayMs }) => (delayMs > 0 ? ladder.entry(delayMs) : this.#destination),
     }
     const check: TopicCheck = {
-      bodyBytes: (json, keyAndDelay) => {
-        if (this.#hasWildcard) throw this.#wildcardError()
+      customRoute: this.#route.custom,
+      bodyBytes: (json, keyAndDelay, headers) => {
+        if (this.#route.hasWildcard) throw this.#wildcardError()
+        // Refuses headers that contradict the routing headers.
+        this.#route.withRoutingHeaders(headers)
         // Refuses a name that is too long for the queues of a delay.
         this.#target.destination(keyAndDelay)
         return this.#format.bodyBytes(json)
@@ -160,13 +161,20 @@ export class TopicHandle<Event> implements Topic<Event> {
   }
 
   publish(event: Event, options?: SendOptions): Promise<void> {
-    if (!this.#hasWildcard) return this.#core.send(this.#target, this.#format, event, options)
-    return Promise.reject(this.#wildcardError())
+    if (this.#route.hasWildcard) return Promise.reject(this.#wildcardError())
+    if (this.#route.arguments.size > 0) return this.#publishWithRoutingHeaders(event, options)
+    return this.#core.send(this.#target, this.#format, event, options)
+  }
+
+  async #publishWithRoutingHeaders(event: Event, options: SendOptions = {}): Promise<void> {
+    checkOptions(this.#where, options)
+    const headers = this.#route.withRoutingHeaders(options.headers)
+    await this.#core.send(this.#target, this.#format, event, { ...options, headers })
   }
 
   #wildcardError(): Error {
     const allowed = 'a topic without the wildcards * and #, which only subscribers may use'
-    return invalidOption(this.#where, 'publish', this.name, allowed)
+    return invalidOption(this.#where, 'publish', this.#route.routingKey, allowed)
   }
 
   async subscribe(
@@ -195,8 +203,17 @@ export class TopicHandle<Event> implements Topic<Event> {
   ): Promise<Consumer> {
     const where = this.#where
     checkOptions(where, given)
-    const { expiresMs, deadExpiresMs, replicated, partitions, maxLength, whenFull, keepExpired, ...options } =
-      given
+    const {
+      expiresMs,
+      deadExpiresMs,
+      replicated,
+      partitions,
+      maxLength,
+      whenFull,
+      keepExpired,
+      bindings,
+      ...options
+    } = given
     const name = shortText(
       'topic and subscriber together',
       `${this.name}:${shortText('subscriber', subscriber)}`,
@@ -220,11 +237,14 @@ export class TopicHandle<Event> implements Topic<Event> {
         ...(partitions === undefined && this.ordered && { partitions: this.#partitions }),
       },
     )
-    const { exchange, routingKey, steps } = this.#destination
+    const route = this.#route
+    // The topic's exchange comes first, so that its refusal leaves no queue behind.
+    const bindSteps = layout.bindSteps([{ ...route, steps: [] }, ...resolveBindings(where, bindings)])
     const { declaration } = layout
     const claim = new SubscriptionClaim({
-      exchange,
+      exchange: route.exchange,
       topic: this.name,
+      selector: route.selector,
       subscriber,
       queue: name,
       isOrdered: this.ordered,
@@ -238,7 +258,7 @@ export class TopicHandle<Event> implements Topic<Event> {
         queue: name,
         declaration: {
           ...declaration,
-          steps: [...steps, ...deadSteps, ...declaration.steps, ...layout.bindings(exchange, routingKey)],
+          steps: [...route.steps, ...deadSteps, ...declaration.steps, ...bindSteps],
           after: claim.record,
         },
         claim,

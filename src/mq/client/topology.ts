@@ -6,7 +6,10 @@ import type { CallableMethod, GivenFields } from './methods.ts'
 /** One idempotent declare or bind method. */
 export type Step = {
   [Name in CallableMethod]: { readonly name: Name; readonly fields: GivenFields<Name> }
-}['queue.declare' | 'exchange.declare' | 'queue.bind' | 'exchange.bind']
+}['queue.declare' | 'exchange.declare' | 'queue.bind' | 'exchange.bind'] & {
+  /** Translates the broker's refusal of this step. */
+  readonly explain?: (error: FenbuError) => FenbuError
+}
 
 /** Sends one step to the broker. Rejects with its refusal, after which further steps can run. */
 export type RunStep = (step: Step) => Promise<void>
@@ -160,6 +163,7 @@ export class Topology {
   async #call({ steps, explain }: Declaration): Promise<void> {
     for (const step of steps)
       await this.#runStep(step).catch((error: FenbuError) => {
+        if (step.explain) throw step.explain(error)
         throw step.name === 'queue.declare' ? (explain?.(error, step.fields.queue!) ?? error) : error
       })
   }

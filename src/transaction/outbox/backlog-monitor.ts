@@ -3,7 +3,9 @@ import { txError } from '../errors.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { EventStore, EventTableName, TopicBacklog } from './event-store.ts'
+import type { EventTopic } from './event-topic.ts'
 import type { FailedEvents } from './failed-events.ts'
+import { relayedTopicsOf, topicNameOf, withTopicName } from './stored-topic.ts'
 
 /** Interval of the measurement, in ms. */
 const MEASURE_MS = 10_000
@@ -17,17 +19,19 @@ export class BacklogMonitor {
   readonly #store: EventStore
   readonly #failures: FailedEvents
   readonly #tables: () => readonly EventTableName[]
-  readonly #topics: readonly string[]
+  readonly #topics: readonly EventTopic[]
   readonly #world: TransactionWorld
   readonly #task: BackgroundTask
   #measured: readonly TopicBacklog[] = []
+  /** Names of the topics with overdue events that this process does not relay. */
+  #overdue: ReadonlySet<string> = new Set()
 
   /** `tables` returns those that exist. */
   constructor(
     store: EventStore,
     failures: FailedEvents,
     tables: () => readonly EventTableName[],
-    topics: readonly string[],
+    topics: readonly EventTopic[],
     world: TransactionWorld,
   ) {
     this.#store = store
@@ -49,14 +53,10 @@ export class BacklogMonitor {
   get problem(): unknown {
     if (this.#task.problem !== undefined) return this.#task.problem
 
-    // The relay reports the failures of this process's own topics.
-    const overdue = this.#measured.filter(
-      ({ topic, ageMs }) => ageMs > OVERDUE_MS && !this.#topics.includes(topic),
-    )
-    if (overdue.length === 0) return undefined
+    if (this.#overdue.size === 0) return undefined
 
-    const names = overdue.map(({ topic }) => shown(topic)).join(', ')
-    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay them: add the name to the option topics of a process, or see fenbu outbox list`
+    const names = [...this.#overdue].map((topic) => shown(topic)).join(', ')
+    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay them: add the name to the option topics of a process, with the routing options of its publisher, or see fenbu outbox list`
     return txError('TX_UNAVAILABLE', text)
   }
 
@@ -81,18 +81,25 @@ export class BacklogMonitor {
     const isMoreLeft =
       (failures.hasTable || this.#measured.some(({ events }) => events > 0)) &&
       (await failures.withTable(() => store.removeResolvedFailures(tables, signal), signal))
-    const byTopic = new Map(this.#topics.map((topic) => [topic, { topic, events: 0, ageMs: 0 }]))
+    const stored: TopicBacklog[] = []
+    for (const table of tables) stored.push(...(await store.backlog(table, failures.hasTable, signal)))
+
+    const byTopic = new Map(this.#topics.map(({ name }) => [name, { topic: name, events: 0, ageMs: 0 }]))
     const ages = failures.ages()
-    for (const table of tables)
-      for (const { topic, events, ageMs } of await store.backlog(table, failures.hasTable, signal)) {
-        const before = byTopic.get(topic)
-        byTopic.set(topic, {
-          topic,
-          events: events + (before?.events ?? 0),
-          ageMs: Math.max(ageMs, before?.ageMs ?? 0, ages.get(topic) ?? 0),
-        })
-      }
+    for (const { topic, events, ageMs } of stored.map(withTopicName)) {
+      const before = byTopic.get(topic)
+      byTopic.set(topic, {
+        topic,
+        events: events + (before?.events ?? 0),
+        ageMs: Math.max(ageMs, before?.ageMs ?? 0, ages.get(topic) ?? 0),
+      })
+    }
     this.#measured = [...byTopic.values()]
+
+    // The relay reports the failures of this process's own topics.
+    const relayed = this.#topics.flatMap(relayedTopicsOf)
+    const overdue = stored.filter(({ topic, ageMs }) => ageMs > OVERDUE_MS && !relayed.includes(topic))
+    this.#overdue = new Set(overdue.map(({ topic }) => topicNameOf(topic)))
     return isMoreLeft ? 0 : MEASURE_MS
   }
 }

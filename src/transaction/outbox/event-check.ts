@@ -1,10 +1,9 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
 
-import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/shared.ts'
 import { invalidOption, shown, wholeNumberOption } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { jsonOf } from '../run/json.ts'
-import type { EventTopic } from './event-topic.ts'
+import { type EventTopic, topicCheckOf } from './event-topic.ts'
 import { type PublishOptions, type StoredOptions, storedOptionsOf } from './stored-event.ts'
 
 /** The default message size limit of fenbu's broker and of RabbitMQ 4. */
@@ -41,7 +40,7 @@ export function checkEvent(
   options: PublishOptions,
   maxEventBytes: number,
 ): CheckedEvent {
-  const check = (topic as { readonly [TOPIC_CHECK]?: TopicCheck })[TOPIC_CHECK]
+  const check = topicCheckOf(topic)
   const text = jsonOf(where, 'event', event)
   const stored = storedOptionsOf(where, topic, options)
   const checkSize = (bytes: number): void => {
@@ -50,7 +49,8 @@ export function checkEvent(
     throw txError('TX_EVENT_TOO_LARGE', `${what}: publish a reference to the data instead`)
   }
   const delayMs = stored?.atMs === undefined ? 0 : stored.atMs - Date.now()
-  const bytes = check?.bodyBytes(text, { key: stored?.key, delayMs }) ?? Buffer.byteLength(text)
+  const bytes =
+    check?.bodyBytes(text, { key: stored?.key, delayMs }, stored?.headers) ?? Buffer.byteLength(text)
   if (typeof bytes !== 'number') return { text, stored, pending: bytes.then(checkSize) }
   checkSize(bytes)
   return { text, stored, pending: undefined }

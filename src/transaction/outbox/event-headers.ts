@@ -1,4 +1,4 @@
-// The headers of an outbox event, and how such an event is kept from the relays that would publish it without them.
+// The headers of an outbox event.
 
 import { resolveHeaders } from '../../mq/client/shared.ts'
 import { invalidOption } from '../../platform/base/index.ts'
@@ -11,12 +11,6 @@ export type StoredHeaders = Readonly<Record<string, string | number | boolean | 
  * AMQP frame, which has 128 KiB by default.
  */
 export const HEADERS_BYTES_MAX: number = 16 * 1024
-
-/**
- * Precedes the stored topic of an event with headers. A relay of 0.2.0 leases events by their topic, so it leaves this one to
- * newer relays, and the later events of its key wait behind it. A topic with the wildcard `#` has no events of its own.
- */
-const TOPIC_PREFIX = '#.headers.'
 
 /** The broker takes these for lists of further routing keys, and refuses a message in which they are anything else. */
 const ROUTE_HEADERS: readonly string[] = ['CC', 'BCC']
@@ -45,14 +39,4 @@ export function storedHeadersOf(where: string, given: unknown): StoredHeaders | 
   if (bytes > HEADERS_BYTES_MAX)
     throw invalidOption(where, 'the size of headers', bytes, `up to ${HEADERS_BYTES_MAX} bytes as JSON`)
   return stored
-}
-
-/** The column `topic` of an event of this topic that has headers. */
-export function topicWithHeaders(topic: string): string {
-  return `${TOPIC_PREFIX}${topic}`
-}
-
-/** The name of the topic, from the column `topic` of any event. */
-export function topicNameOf(stored: string): string {
-  return stored.startsWith(TOPIC_PREFIX) ? stored.slice(TOPIC_PREFIX.length) : stored
 }

@@ -3,7 +3,6 @@ import { withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { tableIn } from '../resource/table-names.ts'
 import type { TableSql } from '../resource/tables.ts'
-import { topicNameOf } from './event-headers.ts'
 
 /** The tables in which events wait: those without options, and those with a key, a delay or headers. */
 export type EventTableName = 'fenbu_outbox' | 'fenbu_event'
@@ -142,7 +141,7 @@ export class EventStore {
     return ids.length === IDS_MAX
   }
 
-  /** A topic has a second entry for its events with headers. */
+  /** One entry for each value of the column `topic`, including its prefix. */
   async backlog(
     table: EventTableName,
     hasFailures: boolean,
@@ -152,7 +151,7 @@ export class EventStore {
     const text = `select e.topic as topic, count(*) as events, max(${ageMs}) as age from ${source} group by e.topic`
     const rows = await this.query<{ topic: string; events: unknown; age: unknown }>(text, [], signal)
     return rows.map(({ topic, events, age }) => ({
-      topic: topicNameOf(topic),
+      topic,
       events: Number(events),
       ageMs: Math.max(0, Number(age)),
     }))

@@ -1,3 +1,4 @@
+import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/shared.ts'
 import type { StoredHeaders } from './event-headers.ts'
 
 /** The members that fenbu uses of a topic of `fenbu/mq`. */
@@ -16,4 +17,14 @@ export interface EventTopic<Event = never> {
       readonly mayBeDuplicate?: boolean
     },
   ): Promise<void>
+}
+
+/** Undefined for a topic that is not one of `fenbu/mq`. */
+export function topicCheckOf(topic: EventTopic): TopicCheck | undefined {
+  return (topic as { readonly [TOPIC_CHECK]?: TopicCheck })[TOPIC_CHECK]
+}
+
+/** See `TopicCheck.customRoute`. */
+export function customRouteOf(topic: EventTopic): string | undefined {
+  return topicCheckOf(topic)?.customRoute
 }

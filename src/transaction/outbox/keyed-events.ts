@@ -6,14 +6,15 @@ import { createSweep } from '../resource/sweep.ts'
 import type { EventRow, KeyedEventRow, KeyedTableNames, TableSql } from '../resource/tables.ts'
 import { closeTask, IN_PROBLEM_LIST } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
-import { topicNameOf, topicWithHeaders } from './event-headers.ts'
 import type { EventSource } from './event-source.ts'
 import type { FailedEvents } from './failed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
 import { keyedTablesIn, type StoredOptions } from './stored-event.ts'
+import { withTopicName } from './stored-topic.ts'
 
 export interface KeyedEventsSetup extends PollOptions {
-  readonly topics: readonly string[]
+  /** The values of the column `topic` to lease, without those of the `skipped` topics. */
+  storedTopics(skipped: readonly string[]): readonly string[]
   readonly workLeaseMs: number
   /** Most keys in one batch. */
   readonly batchSize: number
@@ -112,9 +113,7 @@ export class KeyedEvents {
 
   async #lease(signal: AbortSignal, skipped: readonly string[]): Promise<readonly KeyBatch[]> {
     const { batchSize, workLeaseMs } = this.#setup
-    const topics = this.#setup.topics
-      .filter((topic) => !skipped.includes(topic))
-      .flatMap((topic) => [topic, topicWithHeaders(topic)])
+    const topics = this.#setup.storedTopics(skipped)
     if (topics.length === 0) return []
     return this.#withTables(async ({ keyedEvents }, session, { events }) => {
       const leaseEndMs = this.#world.clock.monotonicMs() + workLeaseMs
@@ -179,10 +178,6 @@ export class KeyedEvents {
       signal,
     )
   }
-}
-
-function withTopicName(row: KeyedEventRow): KeyedEventRow {
-  return { ...row, topic: topicNameOf(row.topic) }
 }
 
 function firstRowOf({ rows }: KeyBatch): EventRow {

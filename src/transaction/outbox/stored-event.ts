@@ -7,8 +7,10 @@ import { withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { tableIn } from '../resource/table-names.ts'
 import type { EventRow, KeyedTableNames, Statement } from '../resource/tables.ts'
-import { type StoredHeaders, storedHeadersOf, topicWithHeaders } from './event-headers.ts'
+import { type StoredHeaders, storedHeadersOf } from './event-headers.ts'
+import type { EventTopic } from './event-topic.ts'
 import type { EventTraces } from './event-traces.ts'
+import { storedTopicOf } from './stored-topic.ts'
 import { traceSuffix } from './stored-trace.ts'
 
 /** Options of `tx.publish` and `outbox.publish`. A delay counts from that call, not from the commit. */
@@ -77,10 +79,11 @@ export function storedOptionsOf(
  */
 export function storeEventStatements(
   database: TableDatabase,
+  eventTopic: EventTopic,
   row: EventRow,
   options: StoredOptions | undefined,
 ): readonly Statement[] {
-  const topic = options?.headers ? topicWithHeaders(row.topic) : row.topic
+  const topic = storedTopicOf(eventTopic, options?.headers !== undefined)
   const optionValues = options === undefined ? [] : [JSON.stringify(options)]
   const spareBytes = checkSize(database, row, [row.message_id, topic, row.event, ...optionValues])
 
@@ -99,8 +102,9 @@ export function storeEventStatements(
     return [
       [`insert into ${tables.events} (message_id, topic, event, options) values ($1, $2, $3, $4)`, values],
     ]
+  // The keys of a custom route have their own order, so that a relay that leaves these events alone does not wait behind them.
   const keyHash = createHash('sha256')
-    .update(JSON.stringify([row.topic, options.key]))
+    .update(JSON.stringify([storedTopicOf(eventTopic, false), options.key]))
     .digest('hex')
   return database.dialect.tables!.keyedEvents.append(tables, values, keyHash)
 }

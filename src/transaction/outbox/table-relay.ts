@@ -16,6 +16,7 @@ import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
 import { configureStore, type StoredOptions } from './stored-event.ts'
+import { relayedTopicsOf, withTopicName } from './stored-topic.ts'
 import { storedTraceOf } from './stored-trace.ts'
 
 const TABLE = 'fenbu_outbox'
@@ -62,24 +63,28 @@ export class TableRelay {
     world: TransactionWorld,
   ) {
     const { batchSize = SENDING_MAX } = options
-    const [names, workLeaseMs] = [[...topics.keys()], workLeaseMsOf(options.leaseMs)]
+    const workLeaseMs = workLeaseMsOf(options.leaseMs)
+    const handles = [...topics.values()]
+    const storedTopics = (skipped: readonly string[]): readonly string[] =>
+      handles.filter(({ name }) => !skipped.includes(name)).flatMap(relayedTopicsOf)
     this.#database = database
     this.#topics = topics
     this.#clock = world.clock
     this.#store = new EventStore(database)
     this.#failures = new FailedEvents(this.#store, options.pollMs, world)
     const tables = (): readonly EventTableName[] => (this.#hasKeyedTables ? [TABLE, 'fenbu_event'] : [TABLE])
-    this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, names, world)
+    this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, handles, world)
     const source: EventSource<EventRow> = {
       batchSize,
       mayHaveDue: (signal) => this.#pollBoth(tables(), signal),
       leaseDue: async (signal, skipped) => {
-        const wanted = names.filter((name) => !skipped.includes(name))
+        const wanted = storedTopics(skipped)
         if (wanted.length === 0) return []
-        return this.#withTable(
+        const rows = await this.#withTable(
           (events, session, table) => events.leaseDue(session, table, wanted, batchSize, workLeaseMs),
           signal,
         )
+        return rows.map(withTopicName)
       },
       publish: (row) => this.#publish(row),
       remove: (rows, signal) =>
@@ -91,7 +96,7 @@ export class TableRelay {
     this.#relay = new RelayTask(source, options, world)
     const setup: KeyedEventsSetup = {
       ...options,
-      topics: names,
+      storedTopics,
       workLeaseMs,
       batchSize,
       failures: this.#failures,

@@ -1,7 +1,6 @@
 import { isSqlRefusal, missingTable, type SqlDialect } from '../../platform/engines/index.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { locateTables } from '../resource/table-names.ts'
-import { topicNameOf, topicWithHeaders } from './event-headers.ts'
 import {
   chunksOf,
   EventStore,
@@ -11,6 +10,7 @@ import {
   type TopicBacklog,
 } from './event-store.ts'
 import type { StoredOptions } from './stored-event.ts'
+import { storedTopicsNamed, topicNameOf } from './stored-topic.ts'
 
 /** An event in the outbox, without its body. */
 export interface WaitingEvent extends StoredOptions {
@@ -97,13 +97,10 @@ export class WaitingEvents {
       ids: readonly string[],
     ): Promise<readonly Numbered[]> => {
       const conditions = [`e.message_id ${idCondition}`, ...(hasFailed ? [this.#hasFailedSql] : [])]
-      if (topic !== undefined) conditions.push(`e.topic in ($${ids.length + 1}, $${ids.length + 2})`)
-      return this.#read(
-        table,
-        conditions.join(' and '),
-        'e.message_id',
-        topic === undefined ? ids : [...ids, topic, topicWithHeaders(topic)],
-      )
+      const topics = topic === undefined ? [] : storedTopicsNamed(topic)
+      if (topics.length > 0)
+        conditions.push(`e.topic in (${topics.map((_, at) => `$${ids.length + at + 1}`)})`)
+      return this.#read(table, conditions.join(' and '), 'e.message_id', [...ids, ...topics])
     }
     for (const table of this.#tables) {
       if (messageIds)

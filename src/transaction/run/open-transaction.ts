@@ -139,7 +139,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     try {
       // Queued together, so that the statements of concurrent calls do not interleave.
       await Promise.all(
-        storeEventStatements(database, row, stored).map((statement) => branch.insert(...statement)),
+        storeEventStatements(database, topic, row, stored).map((statement) => branch.insert(...statement)),
       )
     } catch (error) {
       throw withKeyNamed(error, database, row, stored)

@@ -1,0 +1,52 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/mq/index.ts'
+import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
+import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
+
+/** The user `shop` may configure only the queues and exchanges of its subscription. */
+const SHOP = { configure: '^created:', write: '.*', read: '.*' }
+const ALL = { ...SHOP, configure: '.*' }
+
+const BROKERS = {
+  fenbu: () =>
+    startEmbeddedBroker({
+      mq: {
+        users: [
+          { name: 'guest', password: 'guest', permissions: { '/': ALL } },
+          { name: 'shop', password: 'secret', permissions: { '/': SHOP } },
+        ],
+      },
+    }),
+  async RabbitMQ() {
+    const broker = await startRealRabbitMq()
+    await broker.addUser('shop', 'secret', SHOP)
+    return broker
+  },
+}
+
+it.each(Object.entries(BROKERS))(
+  '%s: a user without the configure permission on an exchange uses it with declareExchange: false',
+  async (_, start) => {
+    const broker = await start()
+    const owner = connect(`amqp://guest:guest@127.0.0.1:${broker.port}`)
+    const mq = connect(`amqp://shop:secret@127.0.0.1:${broker.port}`)
+    onTestFinished(() => Promise.all([owner.close(), mq.close()]).then(broker.stop))
+    await (await owner.channel()).call('exchange.declare', {
+      exchange: 'users',
+      type: 'fanout',
+      durable: true,
+    })
+    const options = { exchange: 'users', exchangeType: 'fanout' }
+
+    await expect(mq.topic('created', options).publish(1)).rejects.toMatchObject({
+      code: 'MQ_ACCESS_REFUSED',
+      message: expect.stringContaining('declareExchange: false'),
+    })
+
+    const topic = mq.topic('created', { ...options, declareExchange: false })
+    const received = []
+    await topic.subscribe('shop', (event) => void received.push(event))
+    await topic.publish(2)
+    await expect.poll(() => received).toEqual([2])
+  },
+)

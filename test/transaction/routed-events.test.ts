@@ -1,0 +1,71 @@
+import { readFileSync } from 'node:fs'
+import Libsql from 'libsql'
+import { expect, it } from 'vitest'
+import { connect } from '../../src/index.ts'
+import { openOutbox } from '../../src/transaction/index.ts'
+import { closing, openDatabase } from '../platform/orm/databases.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
+import { openFileBank } from './file-bank.ts'
+import { openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
+
+const FANOUT = { exchange: 'orders', exchangeType: 'fanout', routingKey: '' }
+const ROWS = readFileSync(new URL('fixtures/event-rows-4.sql', import.meta.url), 'utf8')
+
+/** Returns the list to which each event is added. */
+async function listen(topic) {
+  const received = []
+  await topic.subscribe('audit', (event) => void received.push(event))
+  return received
+}
+
+it('tx.publish reaches the fanout exchange that transactions.topics names', async () => {
+  const { log, left } = await openFileBank()
+  const transactions = { log, databases: { left }, topics: [{ name: 'placed', ...FANOUT }] }
+  const app = await closing(connect('embedded:', { transactions }))
+  const received = await listen(app.topic('other name', FANOUT))
+
+  await app.transactions.run((tx) => tx.publish(app.topic('placed'), 1))
+  await expect.poll(() => received).toEqual([1])
+})
+
+it('lists and publishes the stored rows of version 4, and those from before the topic had its route', async () => {
+  const { url, query } = await openDatabase('sqlite')
+  const db = new Libsql(url.slice('sqlite:'.length))
+  const topic = (await closing(connect('embedded:'))).topic('placed', FANOUT)
+  const received = await listen(topic)
+  await (await openOutbox(db, { topics: [topic] })).close()
+  await query(ROWS)
+  await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'placed', '"earlier"')`)
+
+  const { stdout } = await fenbu('outbox', 'list', '--topic', 'placed', '--json', '--url', url)
+  expect(JSON.parse(stdout).map(({ topic }) => topic)).toEqual(['placed', 'placed', 'placed'])
+
+  await closing(openOutbox(db, { topics: [topic] }))
+  await expect.poll(() => received.toSorted()).toEqual(['earlier', 'plain', 'with headers'])
+})
+
+it('a relay whose topic has no custom route leaves the events of one alone, and reports them', async () => {
+  const db = new Libsql(':memory:')
+  const sent = []
+  const topic = { name: 'placed', publish: async (event) => void sent.push(event) }
+  const { outbox, advance } = await openVirtualOutbox(db, [topic])
+  db.exec(ROWS)
+  await advance(10_100)
+
+  expect(sent).toEqual([])
+  expect(samplesOf(outbox.metrics, 'fenbu_outbox_events')).toEqual({ placed: 2 })
+  expect(outbox.problems).toEqual([expect.stringMatching(/events of .placed. within .* routing options/)])
+})
+
+it('outbox.publish refuses a handle with another route, and headers that contradict the route', async () => {
+  const app = await closing(connect('embedded:'))
+  const db = new Libsql(':memory:')
+  const topic = app.topic('placed', { exchange: 'x', exchangeType: 'headers', routingHeaders: { kind: 'a' } })
+  const outbox = await closing(openOutbox(db, { topics: [topic] }))
+
+  db.exec('begin')
+  for (const other of [app.topic('placed'), app.topic('placed', FANOUT)])
+    await expect(outbox.publish(db, other, 1)).rejects.toThrow(/routing options/)
+  await expect(outbox.publish(db, topic, 1, { headers: { kind: 'b' } })).rejects.toThrow(/headers\.kind/)
+  db.exec('rollback')
+})
