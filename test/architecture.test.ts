@@ -42,7 +42,7 @@ const PACKAGES = {
   'platform/config': ['@humanwhocodes/momoa'],
   'platform/installation': ['#thread-code'],
   'platform/telemetry': ['@opentelemetry/api'],
-  nestjs: ['@nestjs/common', '@nestjs/core'],
+  nestjs: ['@nestjs/common', '@nestjs/core', 'rxjs'],
   dal: ['kysely'],
   mq: ['@opentelemetry/api'],
   rpc: ['@opentelemetry/api'],

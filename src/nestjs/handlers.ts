@@ -1,33 +1,56 @@
 import type { MessageHandler } from '../mq/client/index.ts'
 import { ambientCall } from '../rpc/internal.ts'
 import { type Declaration, methodsOf } from './decorators.ts'
+import type { Wrapper } from './listed-handles.ts'
 import { allValues, lastValue, subscribed } from './observables.ts'
 
-type ServiceDeclaration = Extract<Declaration, { type: 'service' }>
+export type ServiceDeclaration = Extract<Declaration, { type: 'service' }>
 
-/** The handler of a `@Consume` or `@Subscribe` method. A message is acknowledged when its Observable has completed. */
-export function messageHandler(instance: object, method: PropertyKey): MessageHandler<unknown> {
-  return (body, context) => {
-    const result: unknown = Reflect.get(instance, method).call(instance, body, context)
-    return subscribed(result, lastValue, context)
-  }
+/** Turns the decorated methods of a provider or controller, which may return Observables, into fenbu's handlers. */
+export interface Handlers {
+  /** For a `@Consume` or `@Subscribe` method. A message is acknowledged when its Observable has completed. */
+  forMessages(owner: Wrapper, name: PropertyKey): MessageHandler<unknown>
+  /** For a method of a `@Provide` class. The handler of an async generator is one too. */
+  forCalls(
+    owner: Wrapper,
+    name: PropertyKey,
+    isStream: boolean,
+    declaration: ServiceDeclaration,
+  ): (...args: unknown[]) => unknown
 }
 
-/** The implementation of a `@Provide` class, whose methods may return Observables. */
-export function serviceImplementation(instance: object, declaration: ServiceDeclaration): object {
+/** Calls the methods directly, without Nest's pipeline. */
+export const DIRECT_HANDLERS: Handlers = {
+  forMessages:
+    ({ instance }, name) =>
+    (body, context) =>
+      subscribed(instance[name](body, context), lastValue, context),
+
+  forCalls({ instance }, name, isStream) {
+    const method = instance[name]
+    // `provide` recognises a streaming method by its being an async generator, and a bound one still is.
+    if (isAsyncGenerator(method)) return method.bind(instance)
+    const subscribe = isStream ? allValues : lastValue
+    return (...args) => subscribed(method.apply(instance, args), subscribe, ambientCall())
+  },
+}
+
+/** The implementation of a `@Provide` class. */
+export function serviceImplementation(
+  owner: Wrapper,
+  declaration: ServiceDeclaration,
+  handlers: Handlers,
+): object {
   const { service } = declaration
   // It inherits from the instance, so that `provide` reports a missing method or list of methods as for the instance.
-  const implementation: Record<PropertyKey, unknown> = Object.create(instance)
+  const implementation: Record<PropertyKey, unknown> = Object.create(owner.instance)
   for (const name of methodsOf(declaration)) {
-    const method: unknown = Reflect.get(instance, name)
+    const method: unknown = owner.instance[name]
     if (typeof method !== 'function') continue
 
-    const isStream = typeof service !== 'string' && service.methods[String(name)]?.stream !== undefined
-    const subscribe = isStream ? allValues : lastValue
-    // `provide` recognises a streaming method by its being an async generator, and a bound one still is.
-    const value = isAsyncGenerator(method)
-      ? method.bind(instance)
-      : (...args: unknown[]) => subscribed(method.apply(instance, args), subscribe, ambientCall())
+    const isDeclaredStream =
+      typeof service !== 'string' && service.methods[String(name)]?.stream !== undefined
+    const value = handlers.forCalls(owner, name, isDeclaredStream || isAsyncGenerator(method), declaration)
     Object.defineProperty(implementation, name, { value })
   }
   return implementation

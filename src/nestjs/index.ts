@@ -6,15 +6,19 @@ export {
   FENBU_INBOX,
   FENBU_LOCKS,
   FENBU_OUTBOX,
+  FENBU_TRANSACTIONS,
   InjectFenbu,
   InjectInbox,
   InjectLocks,
   InjectOutbox,
   InjectQueue,
   InjectService,
+  InjectStep,
   InjectTopic,
+  InjectTransactions,
   queueToken,
   serviceToken,
+  stepToken,
   topicToken,
 } from './injection.ts'
 export {
@@ -23,3 +27,4 @@ export {
   type FenbuModuleAsyncOptions,
   type FenbuModuleOptions,
 } from './module.ts'
+export type { FenbuRequest } from './pipeline/request.ts'

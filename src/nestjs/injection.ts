@@ -11,6 +11,10 @@ export const FENBU_LOCKS = 'fenbu:locks'
 export const FENBU_OUTBOX = 'fenbu:outbox'
 /** Token of the `Inbox` of `forFeature`. */
 export const FENBU_INBOX = 'fenbu:inbox'
+/** Token of `app.transactions`. */
+export const FENBU_TRANSACTIONS = 'fenbu:transactions'
+
+const STEP_PREFIX = 'fenbu:step:'
 
 /** Token of a service proxy, for `inject` and `overrideProvider`. */
 export function serviceToken(service: string | AnyServiceDefinition): string {
@@ -25,6 +29,15 @@ export function queueToken(name: string): string {
 /** Token of a topic handle. */
 export function topicToken(name: string): string {
   return `fenbu:topic:${name}`
+}
+
+/** Token of a saga or TCC step. */
+export function stepToken(name: string): string {
+  return `${STEP_PREFIX}${name}`
+}
+
+export function isStepToken(token: unknown): boolean {
+  return typeof token === 'string' && token.startsWith(STEP_PREFIX)
 }
 
 /** Injects the `App`. */
@@ -50,6 +63,16 @@ export function InjectTopic(name: string): Injection {
 /** Injects `Locks`, in a module that imports `forFeature({ locks: true })`. */
 export function InjectLocks(): Injection {
   return Inject(FENBU_LOCKS)
+}
+
+/** Injects `Transactions`, in a module that imports `forFeature({ transactions: true })` or lists `steps`. */
+export function InjectTransactions(): Injection {
+  return Inject(FENBU_TRANSACTIONS)
+}
+
+/** Injects a `Step` that `forFeature` lists. */
+export function InjectStep(name: string): Injection {
+  return Inject(stepToken(name))
 }
 
 /** Injects the `Outbox`, in a module that imports `forFeature({ topics, outbox })`. */

@@ -4,9 +4,11 @@ import type { App } from '../app/index.ts'
 import type { Queue, Topic } from '../mq/client/index.ts'
 import { type AsyncClosable, optionError } from '../platform/base/index.ts'
 import { declarationsOf } from './decorators.ts'
-import { messageHandler, serviceImplementation } from './handlers.ts'
-import { queueToken, topicToken } from './injection.ts'
+import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
+import { isStepToken, queueToken, topicToken } from './injection.ts'
 import { handleFor, type Wrapper } from './listed-handles.ts'
+import type { Pipeline } from './pipeline/pipeline.ts'
+import { isSingleton } from './pipeline/scope.ts'
 import { warnOfSkippedGuards } from './skipped-guards.ts'
 
 /** Starts the decorated services and consumers, and shuts the application down with Nest. */
@@ -14,15 +16,24 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   readonly #app: App
   readonly #discovery: DiscoveryService
   readonly #config: ApplicationConfig
+  readonly #pipeline: Pipeline | undefined
+  readonly #handlers: Handlers
   readonly #databaseUsers: AsyncClosable[] = []
   /** The tables whose metrics the application has. */
   readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
   #stopping: Promise<void> | undefined
 
-  constructor(app: App, discovery: DiscoveryService, config: ApplicationConfig) {
+  constructor(
+    app: App,
+    discovery: DiscoveryService,
+    config: ApplicationConfig,
+    pipeline: Pipeline | undefined,
+  ) {
     this.#app = app
     this.#discovery = discovery
     this.#config = config
+    this.#pipeline = pipeline
+    this.#handlers = this.#pipeline ?? DIRECT_HANDLERS
   }
 
   /**
@@ -48,13 +59,16 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   async onApplicationBootstrap(): Promise<void> {
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     try {
-      const singletons = singletonsOf(wrappers)
-      for (const instance of singletons.keys()) this.#drainBeforeDestroying(instance)
-      warnOfSkippedGuards([...singletons.keys()], this.#config)
+      for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
+      const instances = instancesOf(wrappers)
+      for (const [instance, wrapper] of instances)
+        if (isSingleton(wrapper)) this.#drainBeforeDestroying(instance)
+      if (this.#pipeline === undefined) warnOfSkippedGuards([...instances.keys()], this.#config)
 
       // Services start first, because the first message may make a consumer call one of them.
-      for (const instance of singletons.keys()) await this.#provide(instance)
-      for (const [instance, wrapper] of singletons) await this.#consume(instance, wrapper, wrappers)
+      for (const wrapper of instances.values()) await this.#provide(wrapper)
+      for (const wrapper of instances.values()) await this.#consume(wrapper, wrappers)
+      this.#pipeline?.warnOfUnvalidatedMethods()
     } catch (error) {
       // Nest runs no shutdown hook after a failed start, and open connections would keep the process alive.
       await this.#stop()
@@ -91,19 +105,19 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     })
   }
 
-  async #provide(instance: object): Promise<void> {
-    for (const declaration of declarationsOf(instance)) {
+  async #provide(wrapper: Wrapper): Promise<void> {
+    for (const declaration of declarationsOf(wrapper.instance)) {
       if (declaration.type !== 'service') continue
-      const implementation = serviceImplementation(instance, declaration)
+      const implementation = serviceImplementation(wrapper, declaration, this.#handlers)
       await this.#app.provide(declaration.service as string, implementation, declaration.options)
     }
   }
 
-  async #consume(instance: object, wrapper: Wrapper, wrappers: readonly Wrapper[]): Promise<void> {
-    for (const declaration of declarationsOf(instance)) {
+  async #consume(wrapper: Wrapper, wrappers: readonly Wrapper[]): Promise<void> {
+    for (const declaration of declarationsOf(wrapper.instance)) {
       if (declaration.type === 'service') continue
       const { name, method, options } = declaration
-      const handler = messageHandler(instance, method)
+      const handler = this.#handlers.forMessages(wrapper, method)
 
       // A handle of `forFeature` has the options, such as the schema.
       if (declaration.type === 'queue') {
@@ -117,22 +131,28 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   }
 }
 
-/** Each singleton with its provider. An alias shares the instance, but may belong to another module. */
-function singletonsOf(wrappers: readonly Wrapper[]): ReadonlyMap<object, Wrapper> {
-  const singletons = new Map<object, Wrapper>()
-  for (const wrapper of wrappers)
-    for (const instance of singletonOf(wrapper))
-      if (!singletons.has(instance) || singletons.get(instance)?.isAlias) singletons.set(instance, wrapper)
-  return singletons
+/** Each instance with its provider. An alias shares the instance, but may belong to another module. */
+function instancesOf(wrappers: readonly Wrapper[]): ReadonlyMap<object, Wrapper> {
+  const instances = new Map<object, Wrapper>()
+  for (const wrapper of wrappers) {
+    const { instance } = wrapper
+    if (typeof instance !== 'object' || instance === null) continue
+    if (!instances.has(instance) || instances.get(instance)?.isAlias) instances.set(instance, wrapper)
+  }
+  return instances
 }
 
-function singletonOf(wrapper: Wrapper): object[] {
-  const { instance } = wrapper
-  if (typeof instance !== 'object' || instance === null) return []
-  if (wrapper.isDependencyTreeStatic() && !wrapper.isTransient) return [instance]
-  if (declarationsOf(instance).length === 0) return []
-  throw optionError(
-    'OPTION_INVALID',
-    `${String(wrapper.name)} has @Provide, @Consume or @Subscribe, but is transient or depends on a request-scoped provider; make it a singleton, and resolve scoped providers with ModuleRef`,
-  )
+/** Refuses the scoped providers that would never start: steps, and without the pipeline, services and consumers. */
+function checkScope(wrapper: Wrapper, hasPipeline: boolean): void {
+  if (isSingleton(wrapper)) return
+  if (isStepToken(wrapper.token))
+    throw optionError(
+      'OPTION_INVALID',
+      `${String(wrapper.name)} depends on a request-scoped provider, but recovery runs a step without a request; make its class a singleton, and pass what it needs in the step's input`,
+    )
+  if (!hasPipeline && declarationsOf(Object(wrapper.instance)).length > 0)
+    throw optionError(
+      'OPTION_INVALID',
+      `${String(wrapper.name)} has @Provide, @Consume or @Subscribe, but is transient or depends on a request-scoped provider; make it a singleton, or set the option pipeline: true of FenbuModule`,
+    )
 }

@@ -1,28 +1,43 @@
-import type { DynamicModule, FactoryProvider, InjectionToken, ModuleMetadata } from '@nestjs/common'
+import type {
+  DynamicModule,
+  FactoryProvider,
+  InjectionToken,
+  ModuleMetadata,
+  Provider,
+  Type,
+} from '@nestjs/common'
 import { ApplicationConfig, DiscoveryModule, DiscoveryService } from '@nestjs/core'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../app/index.ts'
 import type { QueueOptions, Topic, TopicOptions } from '../mq/client/index.ts'
-import { checkKnownOptions, optionError } from '../platform/base/index.ts'
+import { checkKnownOptions, invalidOption, optionError } from '../platform/base/index.ts'
 import type { AnyServiceDefinition, ServiceOptions } from '../rpc/index.ts'
-import type { InboxOptions, OutboxOptions } from '../transaction/index.ts'
+import type { InboxOptions, OutboxOptions, StepFunctions, Transactions } from '../transaction/index.ts'
 import { FenbuHealthIndicator } from './health-indicator.ts'
 import {
   FENBU_APP,
   FENBU_INBOX,
   FENBU_LOCKS,
   FENBU_OUTBOX,
+  FENBU_TRANSACTIONS,
   queueToken,
   serviceToken,
+  stepToken,
   topicToken,
 } from './injection.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { listedWith } from './listed-handles.ts'
 import { NEST_LOGGER } from './logger.ts'
+import { Pipeline } from './pipeline/pipeline.ts'
 
 /** The options of `connect`. The default `logger` is Nest's, with the context `fenbu`. */
 export interface FenbuModuleOptions extends ConnectOptions {
   /** The first argument of `connect`. Default: `FENBU_URL` and the variables of each capability. */
   readonly url?: string | URL | ConnectTargets | undefined
+  /**
+   * True to run Nest's guards, interceptors, pipes and exception filters, including the global ones, for the methods of
+   * `@Provide`, `@Consume` and `@Subscribe`, and to allow request-scoped providers there. Default false.
+   */
+  readonly pipeline?: boolean | undefined
 }
 
 export interface FenbuModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
@@ -41,6 +56,16 @@ export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
   readonly topics?: readonly (string | ({ readonly name: string } & TopicOptions))[]
   /** True to inject `Locks`. */
   readonly locks?: boolean
+  /** True to inject `Transactions`, which need the option `transactions` of `forRoot`. Listing `steps` implies it. */
+  readonly transactions?: boolean
+  /**
+   * Saga and TCC steps, which are defined at start-up. The class has the methods `action`, `cancel` and, for TCC, `confirm`.
+   * It can inject the handles of this call, and the providers of `imports` and of global modules.
+   */
+  readonly steps?: readonly {
+    readonly name: string
+    readonly useClass: Type<StepFunctions<never, unknown>>
+  }[]
   /**
    * Opens an `Outbox` for `topics`. `client` is the token of the ORM's client, such as `PrismaService` or `DataSource`,
    * from a global module or one in `imports`.
@@ -49,6 +74,9 @@ export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
   /** Opens an `Inbox`, with `client` as for `outbox`. */
   readonly inbox?: { readonly client: InjectionToken } & InboxOptions
 }
+
+/** By application. The options have no provider of their own, so that a test that overrides `FENBU_APP` does not need them. */
+const pipelines = new WeakMap<object, Pipeline>()
 
 /** Connects a NestJS application. Call `enableShutdownHooks()` on the application, so that SIGTERM drains it. */
 // biome-ignore lint/complexity/noStaticOnlyClass: Nest identifies a module by its class.
@@ -64,17 +92,30 @@ export class FenbuModule {
     const { imports = [], inject = [], useFactory } = options
     const app: FactoryProvider = {
       provide: FENBU_APP,
-      inject,
-      useFactory: async (...injected: unknown[]) => {
-        const { url, logger = NEST_LOGGER, ...more } = await useFactory(...(injected as never[]))
-        return await connect(url, { ...more, logger })
+      inject: [ApplicationConfig, ...inject],
+      useFactory: async (config: ApplicationConfig, ...injected: unknown[]) => {
+        const {
+          url,
+          logger = NEST_LOGGER,
+          pipeline = false,
+          ...more
+        } = await useFactory(...(injected as never[]))
+        if (typeof pipeline !== 'boolean')
+          throw invalidOption('FenbuModule', 'pipeline', pipeline, 'true or false')
+        if (!pipeline) return await connect(url, { ...more, logger })
+
+        const handlers = new Pipeline(config)
+        const interceptors = [...(more.provide?.interceptors ?? []), handlers.guardKeyedCalls]
+        const connected = await connect(url, { ...more, logger, provide: { ...more.provide, interceptors } })
+        pipelines.set(connected, handlers)
+        return connected
       },
     }
     const lifecycle: FactoryProvider = {
       provide: Lifecycle,
       inject: [FENBU_APP, DiscoveryService, ApplicationConfig],
       useFactory: (connected: App, discovery: DiscoveryService, config: ApplicationConfig) =>
-        new Lifecycle(connected, discovery, config),
+        new Lifecycle(connected, discovery, config, pipelines.get(connected)),
     }
     return {
       module: FenbuModule,
@@ -85,7 +126,7 @@ export class FenbuModule {
     }
   }
 
-  /** Makes service proxies, queues, topics, locks, an outbox and an inbox injectable in the importing module. */
+  /** Makes service proxies, queues, topics, locks, transactions, steps, an outbox and an inbox injectable in the importing module. */
   static forFeature(options: FenbuFeatureOptions): DynamicModule {
     checkKnownOptions('FenbuModule.forFeature', options, [
       'imports',
@@ -93,10 +134,13 @@ export class FenbuModule {
       'queues',
       'topics',
       'locks',
+      'transactions',
+      'steps',
       'outbox',
       'inbox',
     ])
-    const { imports = [], services = [], queues = [], topics = [], locks, outbox, inbox } = options
+    const { imports = [], services = [], queues = [], topics = [], steps = [] } = options
+    const { locks, transactions, outbox, inbox } = options
     if (outbox && topics.length === 0)
       throw optionError(
         'OPTION_INVALID',
@@ -122,6 +166,8 @@ export class FenbuModule {
         return fromApp(topicToken(name), (app) => listedWith(more, app.topic(name, more)))
       }),
       ...(locks ? [fromApp(FENBU_LOCKS, (app) => app.locks)] : []),
+      ...(transactions || steps.length > 0 ? [fromApp(FENBU_TRANSACTIONS, (app) => app.transactions)] : []),
+      ...steps.flatMap(stepProviders),
       ...(outbox ? [outboxProvider(outbox, topicTokens)] : []),
       ...(inbox ? [inboxProvider(inbox)] : []),
     ]
@@ -132,6 +178,15 @@ export class FenbuModule {
 
 function fromApp(provide: FactoryProvider['provide'], useFactory: (app: App) => unknown): FactoryProvider {
   return { provide, inject: [FENBU_APP], useFactory }
+}
+
+function stepProviders(step: NonNullable<FenbuFeatureOptions['steps']>[number]): Provider[] {
+  if (typeof step?.name !== 'string' || typeof step.useClass !== 'function')
+    throw invalidOption('FenbuModule.forFeature', 'steps', step, 'a list of { name, useClass }')
+  const { name, useClass } = step
+  const useFactory = (transactions: Transactions, functions: StepFunctions<never, unknown>) =>
+    transactions.step(name, functions)
+  return [useClass, { provide: stepToken(name), inject: [FENBU_TRANSACTIONS, useClass], useFactory }]
 }
 
 function outboxProvider(

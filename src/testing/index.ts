@@ -1,6 +1,7 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export type { TestUser } from './broker-setup.ts'
 export { FaultProxy } from './fault-proxy.ts'
+export { type MockMethods, mockService } from './mock-service.ts'
 export {
   type Faults,
   startServer,

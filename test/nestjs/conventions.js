@@ -1,39 +1,13 @@
 // Nest's conventions, for any version of Nest. The gate passes the installed packages, and the deep test the others.
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
+import { applications } from './application.js'
 
 /** Returns the tests by title. They share the server whose URL `serverUrl` returns. */
 export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, serverUrl }) {
-  const { BadRequestException, Injectable, Module, Scope, UseGuards } = common
+  const { BadRequestException, Injectable, Scope, UseGuards } = common
   const { Consume, FENBU_APP, FenbuModule, Provide, Subscribe } = fenbuNest
-
-  function moduleOf(name, metadata) {
-    const type = { [name]: class {} }[name]
-    Module(metadata)(type)
-    return type
-  }
-
-  /** Runs `use` with an application and the entries of Nest's logger. */
-  async function withNest({ imports = [], providers = [], options = {} }, use) {
-    const root = FenbuModule.forRoot({ url: serverUrl(), consume: { timeoutMs: 60_000 }, ...options })
-    const entries = []
-    // An earlier test of this process may have left a count of suppressed records.
-    const isOwn = (args) => args.at(-1) === 'fenbu' && !args[0].includes('event=log.suppressed')
-    const write =
-      (level) =>
-      (...args) =>
-        isOwn(args) && entries.push([level, ...args.slice(0, -1)])
-    const logger = { log: write('log'), warn: write('warn'), error: write('error') }
-    const nest = await core.NestFactory.createApplicationContext(
-      moduleOf('Root', { imports: [...imports, root], providers }),
-      { logger, abortOnError: false },
-    )
-    try {
-      await use({ nest, app: nest.get(FENBU_APP), entries })
-    } finally {
-      await nest.close()
-    }
-  }
+  const { moduleOf, withNest } = applications({ common, core, fenbuNest, serverUrl })
 
   const accepting = (isValid) => ({
     '~standard': {
@@ -212,7 +186,7 @@ export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, se
         assert.equal(entries.length, 1)
         assert.match(
           entries[0][1],
-          /skipped: Jwt on Users; Admin on Users.remove; Sender on Users.onMail; Throttle, Tenant on the whole application/,
+          /skipped: Jwt on Users; Admin on Users.remove; Sender on Users.onMail; Throttle, Tenant on the whole application.*pipeline: true/,
         )
       })
       await withNest({ providers: globals }, ({ entries }) => assert.deepEqual(entries, []))

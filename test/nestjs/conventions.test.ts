@@ -4,10 +4,12 @@ import * as core from '@nestjs/core'
 import * as rxjs from 'rxjs'
 import { afterAll, beforeAll, describe, it } from 'vitest'
 import * as fenbu from '../../src/index.ts'
+import * as fenbuMq from '../../src/mq/index.ts'
 import * as fenbuNest from '../../src/nestjs/index.ts'
 import * as fenbuRpc from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { conventions } from './conventions.js'
+import { pipeline } from './pipeline.js'
 
 describe('FenbuModule', () => {
   let server: TestServer
@@ -16,6 +18,10 @@ describe('FenbuModule', () => {
   })
   afterAll(() => server.close())
 
-  const tests = conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, serverUrl: () => server.url })
-  for (const [title, test] of Object.entries(tests)) it(title, test)
+  const given = { common, core, rxjs, fenbu, fenbuMq, fenbuNest, fenbuRpc, serverUrl: () => server.url }
+  for (const [title, test] of Object.entries(conventions(given))) it(title, test)
+
+  describe('with pipeline: true', () => {
+    for (const [title, test] of Object.entries(pipeline(given))) it(title, test)
+  })
 })

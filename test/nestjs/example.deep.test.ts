@@ -74,24 +74,16 @@ it("starts with one command and no engine, answers the README's requests, and st
   expect(output).not.toContain('ERROR')
 })
 
-it.each([10, 12])('the conventions hold on NestJS %i', { timeout: INSTALL_MS }, (major) => {
-  const other = mkdtempSync(join(folder, 'nest-'))
-  writeFileSync(join(other, 'package.json'), '{ "private": true, "type": "module" }')
-  run('npm', [...INSTALL, tarball, `@nestjs/core@${major}`, `@nestjs/common@${major}`], other)
-  cpSync('test/nestjs/conventions.js', join(other, 'conventions.js'))
-  const program = `
-    import * as common from '@nestjs/common'
-    import * as core from '@nestjs/core'
-    import * as fenbu from 'fenbu'
-    import * as fenbuNest from 'fenbu/nestjs'
-    import * as fenbuRpc from 'fenbu/rpc'
-    import { startServer } from 'fenbu/testing'
-    import * as rxjs from 'rxjs'
-    import { conventions } from './conventions.js'
-    const server = await startServer()
-    const tests = conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, serverUrl: () => server.url })
-    for (const test of Object.values(tests)) await test()
-    await server.close()
-    console.log('passed')`
-  expect(run('node', ['--input-type=module', '--eval', program], other)).toBe('passed\n')
-})
+it.each([10, 11, 12])(
+  'the conventions and the pipeline hold on NestJS %i',
+  { timeout: INSTALL_MS },
+  (major) => {
+    const other = mkdtempSync(join(folder, 'nest-'))
+    writeFileSync(join(other, 'package.json'), '{ "private": true, "type": "module" }')
+    const nest = [`@nestjs/core@${major}`, `@nestjs/common@${major}`]
+    run('npm', [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer'], other)
+    for (const file of ['application.js', 'conventions.js', 'pipeline.js', 'installed-version.js'])
+      cpSync(join('test/nestjs', file), join(other, file))
+    expect(run('node', ['installed-version.js'], other)).toBe('passed\n')
+  },
+)

@@ -1,0 +1,219 @@
+import { AsyncResource } from 'node:async_hooks'
+import {
+  type CanActivate,
+  type ExceptionFilter,
+  type ExecutionContext,
+  ForbiddenException,
+  HttpException,
+  type NestInterceptor,
+} from '@nestjs/common'
+import { defer, mergeAll, Observable, type Subscriber, tap } from 'rxjs'
+import { nonRetryable } from '../../mq/client/index.ts'
+import { abortable, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
+import { isObservable, warn } from '../../platform/telemetry/index.ts'
+import { rpcError } from '../../rpc/internal.ts'
+import { catches, nameOf } from '../metadata.ts'
+import { allValues, lastValue, subscribed } from '../observables.ts'
+import type { PipelineMethod } from './method.ts'
+import { executionContext, type FenbuRequest, RecordedResponse } from './request.ts'
+import { RequestScope } from './scope.ts'
+
+/** The statuses with which a guard asks the sender to try again: Request Timeout and Too Many Requests. */
+const TEMPORARY_STATUSES = [408, 429]
+
+type Failure = { readonly error: unknown } | undefined
+
+/** One call or message on its way through guards, interceptors, pipes, the method and exception filters. */
+export class Execution {
+  readonly #method: PipelineMethod
+  readonly #request: FenbuRequest
+  readonly #response = new RecordedResponse()
+  readonly #context: ExecutionContext
+  readonly #scope: RequestScope
+  readonly #signal: AbortSignal
+  #isStream = false
+  #isAdmitted = false
+  #hasMethodStarted = false
+  /** The end of the latest run of the pipes and the method. An interceptor may run them several times, or never. */
+  #lastRun: Promise<Failure> | undefined
+  /** Number of values of a stream that have left the interceptors, and that the caller has not yet taken. */
+  #untaken = 0
+  #onTaken = (): void => {}
+
+  constructor(method: PipelineMethod, request: FenbuRequest, signal: AbortSignal) {
+    this.#method = method
+    this.#request = request
+    this.#context = executionContext(method.type, method.handler, request, this.#response)
+    this.#scope = new RequestScope(method.owner, request)
+    this.#signal = signal
+  }
+
+  /** Runs only the guards, ahead of `result` or `stream`, and then `next` in the async context that they have left. */
+  async admit<Result>(next: () => Promise<Result>): Promise<Result> {
+    const proceed = await this.#afterGuards(() => AsyncResource.bind(next)).catch(async (error: unknown) => {
+      throw await this.#failure(error)
+    })
+    return await proceed()
+  }
+
+  /** Replaces the arguments that the guards have seen with those that the service's schemas have made of them. */
+  withArguments(args: readonly unknown[]): this {
+    Object.assign(this.#request, { args, body: args[0] })
+    return this
+  }
+
+  /** Resolves with the last value that leaves the interceptors. */
+  async result(): Promise<unknown> {
+    try {
+      const result = await lastValue(await this.#afterGuards(() => this.#intercepted()), this.#signal)
+      await this.#checkSuccess()
+      return result
+    } catch (error) {
+      throw await this.#failure(error)
+    }
+  }
+
+  /** Yields every value that leaves the interceptors. */
+  async *stream(): AsyncGenerator<unknown, void> {
+    this.#isStream = true
+    try {
+      const values = (await this.#afterGuards(() => this.#intercepted())).pipe(tap(() => this.#untaken++))
+      for await (const value of allValues(values, this.#signal)) {
+        yield value
+        if (--this.#untaken === 0) this.#onTaken()
+      }
+      await this.#checkSuccess()
+    } catch (error) {
+      throw await this.#failure(error)
+    }
+  }
+
+  async #afterGuards<Result>(action: () => Result): Promise<Awaited<Result>> {
+    const guards = this.#isAdmitted ? [] : await this.#method.enhancers<CanActivate>('guards', this.#scope)
+    for (const guard of guards) {
+      const answer = await guard.canActivate(this.#context)
+      const isAllowed = isObservable(answer) ? await lastValue(answer, this.#signal) : answer
+      if (!isAllowed) throw new ForbiddenException('Forbidden resource')
+    }
+    this.#isAdmitted = true
+    return await action()
+  }
+
+  /** The pipes and the method, inside their interceptors. */
+  async #intercepted(): Promise<Observable<unknown>> {
+    const interceptors = await this.#method.enhancers<NestInterceptor>('interceptors', this.#scope)
+    // Each part runs in the async context in which `handle` was called, where an interceptor may have added a store.
+    const from = (index: number): Observable<unknown> => {
+      const interceptor = interceptors[index]
+      if (interceptor === undefined)
+        return new Observable(
+          AsyncResource.bind((subscriber: Subscriber<unknown>) => this.#start(subscriber)),
+        )
+      const intercept = async () => interceptor.intercept(this.#context, { handle: () => from(index + 1) })
+      return defer(AsyncResource.bind(intercept)).pipe(mergeAll())
+    }
+    return from(0)
+  }
+
+  #start(subscriber: Subscriber<unknown>): void {
+    this.#lastRun = this.#run(subscriber).then(
+      () => void subscriber.complete(),
+      (error: unknown) => {
+        subscriber.error(error)
+        return { error }
+      },
+    )
+  }
+
+  async #run(subscriber: Subscriber<unknown>): Promise<void> {
+    const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
+    const instance = await this.#scope.resolve(this.#method.owner)
+    this.#hasMethodStarted = true
+    const returned: unknown = Reflect.get(instance, this.#method.name).apply(instance, args)
+    // A forwarded call is a promise and also a stream.
+    const result = this.#isStream && isAsyncIterable(returned) ? returned : await returned
+
+    if (isObservable(result))
+      return await new Promise<void>((resolve, reject) => {
+        if (subscriber.closed) return resolve()
+        const next = (value: unknown) => subscriber.next(value)
+        const subscription = result.subscribe({ next, error: reject, complete: resolve })
+        subscriber.add(() => {
+          subscription.unsubscribe()
+          resolve()
+        })
+      })
+    if (!isAsyncIterable(result) || this.#request.message) return subscriber.next(result)
+    if (this.#isStream) return await this.#forward(result, subscriber)
+    // An interceptor would take the stream for one value, and a serializer would not see its items.
+    throw rpcError(
+      'RPC_METHODS_INVALID',
+      `${this.#method.label} returned a stream; with pipeline: true, write it as an async generator or declare it with stream`,
+    )
+  }
+
+  /** An Observable cannot be paused, so the next value is read only when the caller has taken the earlier ones. */
+  async #forward(values: AsyncIterable<unknown>, subscriber: Subscriber<unknown>): Promise<void> {
+    subscriber.add(() => this.#onTaken())
+    for await (const value of values) {
+      subscriber.next(value)
+      if (this.#untaken > 0 && !subscriber.closed)
+        await new Promise<void>((resolve) => {
+          this.#onTaken = resolve
+        })
+      if (subscriber.closed) return
+    }
+  }
+
+  /**
+   * Interceptors for HTTP often turn an error into a value, or send a response themselves. Taking that for success would
+   * acknowledge a message, or commit a saga, whose work has not been done.
+   */
+  async #checkSuccess(): Promise<void> {
+    const { body, statusCode } = this.#response
+    if (this.#lastRun === undefined && statusCode >= 400) throw new HttpException(body, statusCode)
+    const failure = this.#lastRun && (await abortable(this.#lastRun, this.#signal))
+    if (failure) throw failure.error
+  }
+
+  /** Runs the exception filter, and returns the error with which the call or message fails. */
+  async #failure(error: unknown): Promise<unknown> {
+    if (this.#signal.aborted && error === this.#signal.reason) return error
+    const isRefusal = !this.#hasMethodStarted && isHttpAnswer(error)
+    const filtered = await this.#filtered(error)
+    if (!isRefusal) return filtered
+
+    // Another attempt would be refused too, so the message goes to the dead-letter queue.
+    const isFinal = this.#request.message !== undefined && !TEMPORARY_STATUSES.includes(error.getStatus())
+    return isFinal ? nonRetryable(error) : error
+  }
+
+  /** A filter can replace the error, but whatever it returns, the failure remains one. */
+  async #filtered(error: unknown): Promise<unknown> {
+    const response = new RecordedResponse()
+    let filter: ExceptionFilter | undefined
+    try {
+      const filters = await this.#method.enhancers<ExceptionFilter>('filters', this.#scope)
+      filter = filters.findLast((each) => catches(each, error))
+      const host = executionContext(this.#method.type, this.#method.handler, this.#request, response)
+      await subscribed(filter?.catch(error, host), lastValue, { signal: this.#signal })
+    } catch (thrown) {
+      // A `TypeError` means that the filter has used a part of an HTTP request or response that is missing here.
+      if (thrown === error || (filter !== undefined && !(thrown instanceof TypeError))) return thrown
+      warn(
+        `the exception filter ${filter ? `${nameOf(filter)} ` : ''}of ${this.#method.label} failed, so the original error is kept: ${shownError(thrown)}. Let it rethrow the error if host.getType() is 'fenbu'`,
+        { type: 'FenbuNestFilter' },
+      )
+      return error
+    }
+
+    // Callers and sagas depend on the codes of fenbu's errors, and a message's error may hold a decision about its retry.
+    const { body, statusCode } = response
+    const isKept = this.#request.message !== undefined || isFenbuError(error) || isHttpAnswer(error)
+    return !isKept && statusCode >= 400 && statusCode < 500 ? new HttpException(body, statusCode) : error
+  }
+}
+
+function isAsyncIterable(value: unknown): value is AsyncIterable<unknown> {
+  return typeof value === 'object' && value !== null && Symbol.asyncIterator in value
+}

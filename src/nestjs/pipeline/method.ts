@@ -1,0 +1,135 @@
+import {
+  type ArgumentMetadata,
+  type ExecutionContext,
+  type PipeTransform,
+  type Type,
+  ValidationPipe,
+} from '@nestjs/common'
+import type { ApplicationConfig } from '@nestjs/core'
+import { optionError } from '../../platform/base/index.ts'
+import type { Wrapper } from '../listed-handles.ts'
+import {
+  type DecoratedParameter,
+  decoratedParameters,
+  type EnhancerKind,
+  enhancersOf,
+  nameOf,
+  parameterTypes,
+} from '../metadata.ts'
+import type { FenbuRequest } from './request.ts'
+import { globalEnhancers, type RequestScope } from './scope.ts'
+
+/** The keys of `@Body` (and `@Payload`), `@Query` and `@Param`, which stand for data that the sender chooses. */
+const SENDER_DATA = /^[345]:/
+
+/** A decorated method with its enhancers and parameters. The constructor refuses a method that could not run with all of them. */
+export class PipelineMethod {
+  /** `Class.method`, for messages. */
+  readonly label: string
+  readonly owner: Wrapper
+  readonly type: Type
+  readonly name: string | symbol
+  readonly handler: (...args: unknown[]) => unknown
+  readonly #config: ApplicationConfig
+  readonly #types: readonly unknown[] | undefined
+  readonly #parameters = new Map<number, DecoratedParameter>()
+
+  constructor(owner: Wrapper, name: string | symbol, config: ApplicationConfig) {
+    // The instance of a scoped provider is a placeholder with the prototype of its class.
+    const { instance } = owner
+    this.label = `${nameOf(instance)}.${String(name)}`
+    this.owner = owner
+    this.type = instance.constructor
+    this.name = name
+    this.handler = instance[name]
+    this.#config = config
+    this.#types = parameterTypes(instance, name)
+
+    for (const [key, parameter] of Object.entries(decoratedParameters(instance, name))) {
+      // As a plain parameter, `@Req()` would let the caller supply the request and its `user`.
+      if (parameter.factory === undefined && !SENDER_DATA.test(key))
+        throw optionError(
+          'OPTION_INVALID',
+          `parameter ${parameter.index + 1} of ${this.label} has a decorator such as @Req or @Headers, which a call or message cannot fill; read the request with a decorator of createParamDecorator`,
+        )
+      this.#parameters.set(parameter.index, parameter)
+    }
+
+    const kinds = ['guards', 'interceptors', 'pipes', 'filters'] as const
+    const parameterPipes = [...this.#parameters.values()].flatMap(({ pipes = [] }) => pipes)
+    for (const enhancer of [...kinds.flatMap((kind) => this.#bound(kind)), ...parameterPipes])
+      if (typeof enhancer === 'function') this.#providerOf(enhancer)
+  }
+
+  /** True if a `ValidationPipe` applies, but cannot know the classes of the parameters, and so lets every value pass. */
+  get isUnvalidated(): boolean {
+    if (this.#types !== undefined || this.handler.length === 0) return false
+    const [instances, scoped] = globalEnhancers(this.#config, 'pipes')
+    return [...instances, ...scoped.map(({ metatype }) => metatype), ...this.#bound('pipes')].some(
+      (pipe) =>
+        (typeof pipe === 'function' ? Object.create(pipe.prototype ?? null) : pipe) instanceof ValidationPipe,
+    )
+  }
+
+  /** In Nest's order: global, class, method. The global ones are read each time, because `useGlobalGuards` may come late. */
+  async enhancers<Enhancer>(kind: EnhancerKind, scope: RequestScope): Promise<Enhancer[]> {
+    const [instances, scoped] = globalEnhancers(this.#config, kind)
+    const all = [...instances]
+    for (const wrapper of scoped) all.push(await scope.resolve(wrapper))
+    return [...all, ...(await this.#resolve(this.#bound(kind), scope))] as Enhancer[]
+  }
+
+  /**
+   * The method's arguments, after the pipes. The sender's arguments fill, in order, the parameters that have no decorator
+   * of `createParamDecorator`. A message's `MessageContext` follows its body, and passes no pipe.
+   */
+  async argumentsFor(
+    request: FenbuRequest,
+    context: ExecutionContext,
+    scope: RequestScope,
+  ): Promise<unknown[]> {
+    const pipes = await this.enhancers<PipeTransform>('pipes', scope)
+    const given = request.message ? [request.body, request.message] : [...request.args]
+    // An argument that the sender has left out must be validated too.
+    const declared = Math.max(this.#types?.length ?? 0, ...[...this.#parameters.keys()].map((at) => at + 1))
+
+    const args: unknown[] = []
+    for (let index = 0; index < declared || given.length > 0; index++) {
+      const { factory, data, schema, pipes: own = [] } = this.#parameters.get(index) ?? {}
+      const metatype = this.#types?.[index]
+      let value = factory ? await factory(data, context) : given.shift()
+
+      const isContext = request.message !== undefined && value === request.message
+      const isCallback = metatype === Function && typeof value === 'function'
+      const isOmitted = value === undefined && metatype === undefined && !this.#parameters.has(index)
+      if (!isContext && !isCallback && !isOmitted) {
+        // `ValidationPipe` skips the type `custom`, as it does for HTTP.
+        const metadata = { type: factory ? 'custom' : 'body', metatype, data, schema } as ArgumentMetadata
+        for (const pipe of [...pipes, ...((await this.#resolve(own, scope)) as PipeTransform[])])
+          value = await pipe.transform(value, metadata)
+      }
+      args.push(value)
+    }
+    return args
+  }
+
+  #bound(kind: EnhancerKind): readonly object[] {
+    return [...enhancersOf(kind, this.type), ...enhancersOf(kind, this.handler)]
+  }
+
+  async #resolve(enhancers: readonly object[], scope: RequestScope): Promise<object[]> {
+    const instances: object[] = []
+    for (const each of enhancers)
+      instances.push(typeof each === 'function' ? await scope.resolve(this.#providerOf(each)) : each)
+    return instances
+  }
+
+  #providerOf(enhancer: object): Wrapper {
+    const wrapper = this.owner.host?.injectables.get(enhancer as Type)
+    if (wrapper !== undefined) return wrapper
+    throw optionError(
+      'OPTION_INVALID',
+      `Nest has not created ${nameOf(enhancer)}, which ${this.label} uses; list the class ${nameOf(this.type)} itself in providers, without useClass, useFactory or useValue, and declare the method as a method and not as a property`,
+    )
+  }
+}

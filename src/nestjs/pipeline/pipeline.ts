@@ -1,0 +1,98 @@
+import type { ApplicationConfig } from '@nestjs/core'
+import type { MessageHandler } from '../../mq/client/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
+import type { CurrentCall, ProvideOptions, ProviderInterceptor } from '../../rpc/index.ts'
+import { currentCall } from '../../rpc/internal.ts'
+import type { Handlers, ServiceDeclaration } from '../handlers.ts'
+import type { Wrapper } from '../listed-handles.ts'
+import { Execution } from './execution.ts'
+import { PipelineMethod } from './method.ts'
+import { requestOf } from './request.ts'
+
+/** Makes the handlers of an application with `pipeline: true`. */
+export class Pipeline implements Handlers {
+  readonly #config: ApplicationConfig
+  readonly #unvalidated = new Set<string>()
+  /** The methods of services, by `methodKey`. */
+  readonly #provided = new Map<string, PipelineMethod>()
+  /** The calls whose guards have run in `guardKeyedCalls`. */
+  readonly #admitted = new WeakMap<CurrentCall, Execution>()
+
+  constructor(config: ApplicationConfig) {
+    this.#config = config
+  }
+
+  /**
+   * Runs the guards of a call with an idempotency key before the key is looked up. In the handler, they would not see
+   * the replay of a stored result, and their refusal would be stored as the result of the key.
+   */
+  readonly guardKeyedCalls: ProviderInterceptor = (incoming, next) => {
+    const method = incoming.idempotencyKey !== undefined && this.#provided.get(methodKey(incoming))
+    if (!method) return next()
+
+    const call = currentCall()
+    const execution = new Execution(method, requestOf(incoming.args, call, undefined), call.signal)
+    this.#admitted.set(call, execution)
+    return execution.admit(() => next())
+  }
+
+  forMessages(owner: Wrapper, name: PropertyKey): MessageHandler<unknown> {
+    const method = this.#methodOf(owner, name)
+    return (body, message) =>
+      new Execution(method, requestOf([body], undefined, message), message.signal).result()
+  }
+
+  forCalls(
+    owner: Wrapper,
+    name: PropertyKey,
+    isStream: boolean,
+    declaration: ServiceDeclaration,
+  ): (...args: unknown[]) => unknown {
+    const method = this.#methodOf(owner, name)
+    this.#provided.set(methodKey({ ...identityOf(declaration), method: String(name) }), method)
+
+    const execution = (args: readonly unknown[]): Execution => {
+      const call = currentCall()
+      const admitted = this.#admitted.get(call)?.withArguments(args)
+      return admitted ?? new Execution(method, requestOf(args, call, undefined), call.signal)
+    }
+    if (!isStream) return (...args) => execution(args).result()
+    // `provide` recognises a streaming method by its being an async generator.
+    return async function* (...args) {
+      yield* execution(args).stream()
+    }
+  }
+
+  /** It is one warning, because the log drops a burst of them. */
+  warnOfUnvalidatedMethods(): void {
+    if (this.#unvalidated.size === 0) return
+    warn(
+      `ValidationPipe checks nothing for ${[...this.#unvalidated].join(', ')}, because the compiler has not emitted the types of the parameters. Give each method a decorator, such as @UsePipes(), and compile with emitDecoratorMetadata`,
+      { type: 'FenbuSkippedValidation' },
+    )
+  }
+
+  #methodOf(owner: Wrapper, name: PropertyKey): PipelineMethod {
+    const method = new PipelineMethod(owner, name as string | symbol, this.#config)
+    if (method.isUnvalidated) this.#unvalidated.add(method.label)
+    return method
+  }
+}
+
+type ServiceIdentity = Pick<CurrentCall, 'service' | 'group' | 'version'>
+
+/** The defaults are those of `provide`. */
+function identityOf({ service, options }: ServiceDeclaration): ServiceIdentity {
+  const { group = 'default', version = '1.0.0' } = options as ProvideOptions<object>
+  if (typeof service === 'string') return { service, group, version }
+  return { service: service.name, group, version: service.version }
+}
+
+function methodKey({
+  service,
+  group,
+  version,
+  method,
+}: ServiceIdentity & { readonly method: string }): string {
+  return JSON.stringify([service, group, version, method])
+}
