@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { codeBlocks } from '../docs/markdown.ts'
 import { freePort } from '../free-port.ts'
@@ -14,6 +14,14 @@ const folder = mkdtempSync(join(tmpdir(), 'fenbu-nestjs-'))
 const project = join(folder, 'example')
 let tarball = ''
 
+/** The blocks that need Nest's compiler options. Those with an output are complete programs. */
+const samples = ['docs/guide/nestjs.md', 'docs/guide/testing.md']
+  .flatMap(codeBlocks)
+  .flatMap(({ language, code }, at, blocks) => {
+    const output = blocks[at + 1]?.language === 'text' ? `${blocks[at + 1].code}\n` : undefined
+    return language === 'typescript' ? [{ code, output }] : []
+  })
+
 beforeAll(() => {
   tarball = packCopy(folder)
   cpSync('examples/nestjs', project, { recursive: true })
@@ -23,25 +31,9 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 it('compiles with the fragments of the guide', () => {
-  const fragments = codeBlocks('docs/guide/nestjs.md')
-    .map(({ code }) => code)
-    .filter((code) => !code.startsWith('import '))
-  expect(fragments).toHaveLength(3)
-  const program = `
-    import { Injectable } from '@nestjs/common'
-    import { ConfigModule, ConfigService } from '@nestjs/config'
-    import { Test } from '@nestjs/testing'
-    import type { Topic } from 'fenbu/mq'
-    import { FenbuModule, InjectOutbox, InjectTopic, serviceToken } from 'fenbu/nestjs'
-    import { startServer } from 'fenbu/testing'
-    import type { Outbox } from 'fenbu/transaction'
-    import { DataSource } from 'typeorm'
-    import { Order } from './orders/order.entity'
-    import { OrdersModule } from './orders/orders.module'
-    export async function fragments() {
-      ${fragments.join('\n')}
-    }`
-  writeFileSync(join(project, 'src/guide.ts'), program)
+  const fragments = samples.filter(({ output }) => output === undefined)
+  expect(fragments.length).toBeGreaterThan(0)
+  for (const [at, { code }] of fragments.entries()) writeFileSync(join(project, `src/guide-${at}.ts`), code)
   expect(attempt('npx', ['tsc', '--noEmit'], project)).toMatchObject({ status: 0, stdout: '' })
 })
 
@@ -75,15 +67,24 @@ it("starts with one command and no engine, answers the README's requests, and st
 })
 
 it.each([10, 11, 12])(
-  'the conventions and the pipeline hold on NestJS %i',
+  'the conventions, the pipeline and the guides hold on NestJS %i',
   { timeout: INSTALL_MS },
   (major) => {
     const other = mkdtempSync(join(folder, 'nest-'))
     writeFileSync(join(other, 'package.json'), '{ "private": true, "type": "module" }')
-    const nest = [`@nestjs/core@${major}`, `@nestjs/common@${major}`]
-    run('npm', [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer'], other)
+    const nest = [`@nestjs/core@${major}`, `@nestjs/common@${major}`, `@nestjs/testing@${major}`]
+    run('npm', [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer', 'libsql', '@types/node@20'], other)
     for (const file of ['application.js', 'conventions.js', 'pipeline.js', 'installed-version.js'])
       cpSync(join('test/nestjs', file), join(other, file))
     expect(run('node', ['installed-version.js'], other)).toBe('passed\n')
+
+    const programs = samples.filter(({ output }) => output !== undefined)
+    for (const [at, { code }] of programs.entries()) writeFileSync(join(other, `guide-${at}.ts`), code)
+    const flags = '--strict --skipLibCheck --experimentalDecorators --emitDecoratorMetadata --types node'
+    const target = '--target es2023 --module nodenext'
+    const files = programs.map((_program, at) => `guide-${at}.ts`)
+    run(resolve('node_modules/.bin/tsc'), [...`${flags} ${target}`.split(' '), ...files], other)
+    for (const [at, { output }] of programs.entries())
+      expect(run('node', [`guide-${at}.js`], other)).toBe(output)
   },
 )
