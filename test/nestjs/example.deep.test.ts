@@ -73,7 +73,11 @@ it.each([10, 11, 12])(
     const other = mkdtempSync(join(folder, 'nest-'))
     writeFileSync(join(other, 'package.json'), '{ "private": true, "type": "module" }')
     const nest = [`@nestjs/core@${major}`, `@nestjs/common@${major}`, `@nestjs/testing@${major}`]
-    run('npm', [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer', 'libsql', '@types/node@20'], other)
+    run(
+      'npm',
+      [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer', 'libsql', '@types/node@20'],
+      other,
+    )
     for (const file of ['application.js', 'conventions.js', 'pipeline.js', 'installed-version.js'])
       cpSync(join('test/nestjs', file), join(other, file))
     expect(run('node', ['installed-version.js'], other)).toBe('passed\n')

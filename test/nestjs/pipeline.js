@@ -121,7 +121,10 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
     },
 
     async 'guards the replay of an idempotency key, and does not store a refusal under the key'() {
-      const defined = fenbuRpc.defineService('payments', { version: '2.1.0', methods: { pay: { output: any } } })
+      const defined = fenbuRpc.defineService('payments', {
+        version: '2.1.0',
+        methods: { pay: { output: any } },
+      })
       const cases = [
         ['payments', { methods: ['pay'] }, {}],
         ['payments', { methods: ['pay'], group: 'eu', version: '3.0.0' }, { group: 'eu' }],
