@@ -1,6 +1,8 @@
 // Exports for other modules of fenbu. Not part of the public API. Loads neither the client nor the server.
 export { ambientCall, type CurrentCall, currentCall, outsideCalls, runningCall } from './call-context.ts'
 export { incomingHolders, nameHoldersWith } from './connection-holders.ts'
-export { rpcError } from './core/shared.ts'
+export type { CallSummary } from './core/index.ts'
+export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'
 export { withCertificates } from './provider-tls.ts'
+export type { RecentStatistics } from './server/built-in/statistics.ts'
 export { codecNamed, UNTAGGED_MESSAGEPACK } from './transport/codecs.ts'

@@ -1,6 +1,6 @@
 export type { Call } from './call/call.ts'
 export type { ChannelStatus } from './connection/channels.ts'
-export type { ClientCredentials } from './connection/credentials.ts'
+export { type ClientCredentials, checkCredentials } from './connection/credentials.ts'
 export type {
   Link,
   LinkEvents,

@@ -26,6 +26,7 @@ export {
   MethodStatistics,
   OK_CODE,
 } from './calls/method-statistics.ts'
+export { type CallSummary, RecentCalls } from './calls/recent-calls.ts'
 export { type AdmitResult, ServerCalls } from './calls/server-calls.ts'
 export { type Codec, DEPTH_MAX, objectsMax } from './codec/codec.ts'
 export { keysCollide } from './codec/colliding-keys.ts'
@@ -102,8 +103,9 @@ export {
   type SchemaDescription,
   type ServiceDescription,
 } from './schema/service-description.ts'
+export { STATISTICS_SERVICE } from './services/built-in-names.ts'
 export { DEFINITIONS_MAX, Definitions } from './services/definitions.ts'
-export { findMethod, type MethodNames, unknownMethod } from './services/method-lookup.ts'
+export { findMethod, type MethodNames, recentCallsOf, unknownMethod } from './services/method-lookup.ts'
 export {
   DEDUPLICATED_METADATA,
   IDEMPOTENT_METADATA,

@@ -5,6 +5,7 @@ import {
   describeService,
   findMethod,
   type RemoteFailure,
+  recentCallsOf,
   rpcError,
   type ServiceDescription,
   type ServiceTable,
@@ -97,7 +98,7 @@ export class HttpBackend implements Backend {
       owner.begin(call)
       return owner
     } catch (error) {
-      this.#invoker.refused((error as FenbuError).code)
+      this.#invoker.refused((error as FenbuError).code, recentCallsOf(this.#services, head))
       throw error
     }
   }

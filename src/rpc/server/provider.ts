@@ -63,7 +63,7 @@ export interface ProviderOptions {
   readonly authorize?: Authorize
   /** Functions around every handler, the first one outermost. Default none. */
   readonly interceptors?: readonly ProviderInterceptor[]
-  /** Enables the service `fenbu.Reflection`. Default true. */
+  /** Enables the services `fenbu.Reflection` and `fenbu.Statistics`. Default true. */
   readonly reflection?: boolean
   readonly governance?: ServerGovernanceOptions
   /** Additional sources for `/metrics`. Default none. */
@@ -120,7 +120,7 @@ export class Provider {
     for (const source of [this.metrics, ...(options.metrics ?? [])]) this.#state.metrics.add(source)
     const { services } = this.#state
     this.#serving = new ServingState(services)
-    for (const builtIn of builtInServices(services, this.#serving, options.reflection ?? true))
+    for (const builtIn of builtInServices(services, this.#serving, options.reflection ?? true, world.clock))
       services.add(builtIn)
     this.service = {
       protocol: rpcProtocol,

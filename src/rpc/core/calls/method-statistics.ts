@@ -6,10 +6,10 @@ export const DURATION_BOUNDS_SECONDS: readonly number[] = [
 const BOUNDS_MICROS: readonly number[] = DURATION_BOUNDS_SECONDS.map((seconds) => seconds * 1e6)
 
 /** Maximum number of error codes per method. Further codes are counted as `OTHER`. */
-const CODES_MAX = 32
+export const CODES_MAX = 32
 
 export const OK_CODE = 'OK'
-const OTHER_CODE = 'OTHER'
+export const OTHER_CODE = 'OTHER'
 
 /** Statistics of the calls that ended with one code. */
 export interface CallStatistics {
@@ -50,7 +50,12 @@ function noCalls(): CallStatistics {
 function count(statistics: CallStatistics, micros: number): void {
   statistics.count++
   statistics.sumMicros += micros
+  statistics.buckets[bucketOf(micros)]!++
+}
+
+/** The index of the duration bucket of a call. */
+export function bucketOf(micros: number): number {
   let at = 0
   while (at < BOUNDS_MICROS.length && micros > BOUNDS_MICROS[at]!) at++
-  statistics.buckets[at]!++
+  return at
 }

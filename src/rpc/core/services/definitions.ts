@@ -1,6 +1,6 @@
 import { rpcError } from '../errors/errors.ts'
 import type { FrameFields } from '../wire/frames.ts'
-import { findMethod, unknownMethod } from './method-lookup.ts'
+import { findMethod, type MethodNames, unknownMethod } from './method-lookup.ts'
 import type { ProvidedMethod, ServiceTable } from './service-table.ts'
 
 /** Maximum number of methods that one connection may define. */
@@ -49,6 +49,11 @@ export class Definitions {
         'RPC_DEFINITION_LIMIT',
         `definitions of unknown methods total ${this.#unknownChars} characters; the limit is ${UNKNOWN_CHARS_MAX}`,
       )
+  }
+
+  /** Returns the names of an id, or undefined if it was not defined. */
+  namesOf(methodId: number): MethodNames | undefined {
+    return this.#definitions[methodId]?.fields
   }
 
   /** Returns the method of an id. Throws `RPC_NO_SUCH_SERVICE` or `RPC_NO_SUCH_METHOD`. */

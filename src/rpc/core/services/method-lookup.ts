@@ -1,4 +1,5 @@
 import type { FenbuError } from '../../../platform/base/index.ts'
+import type { RecentCalls } from '../calls/recent-calls.ts'
 import { rpcError } from '../errors/errors.ts'
 import type { ProvidedMethod, ServiceTable } from './service-table.ts'
 import { VersionRange } from './version-range.ts'
@@ -16,6 +17,13 @@ export interface MethodNames {
 export function findMethod(table: ServiceTable, names: MethodNames): ProvidedMethod | undefined {
   const range = VersionRange.tryParse(names.version)
   return range && table.find(names.service, names.group, range)?.methods.get(names.method)
+}
+
+/** Finds the counters for a call with these names. Returns undefined if the service is not provided. */
+export function recentCallsOf(table: ServiceTable, names: MethodNames): RecentCalls | undefined {
+  const range = VersionRange.tryParse(names.version)
+  const service = range && table.find(names.service, names.group, range)
+  return service?.methods.get(names.method)?.recent ?? service?.unknownMethods
 }
 
 /** Returns the error for a failed `findMethod`: `RPC_NO_SUCH_SERVICE` or `RPC_NO_SUCH_METHOD`. */

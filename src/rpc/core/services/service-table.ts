@@ -1,5 +1,6 @@
 import type { DedupeStatus } from '../calls/key-table.ts'
 import type { MethodStatistics } from '../calls/method-statistics.ts'
+import type { RecentCalls } from '../calls/recent-calls.ts'
 import { rpcError } from '../errors/errors.ts'
 import type { MethodDefinition } from '../schema/method-definition.ts'
 import { compareVersions, type VersionRange } from './version-range.ts'
@@ -15,6 +16,7 @@ export interface ProvidedMethod {
   readonly idempotent: boolean
   readonly run: (...args: unknown[]) => unknown
   readonly statistics: MethodStatistics
+  readonly recent: RecentCalls
   /** True if calls without a function argument are rejected. */
   readonly needsFunction?: boolean
   /** Set if the method is known to stream, such as an async generator. */
@@ -36,6 +38,8 @@ export interface ProvidedService {
   readonly version: string
   /** Looked up by untrusted names, so it is a Map that holds only the provided methods. */
   readonly methods: ReadonlyMap<string, ProvidedMethod>
+  /** The calls of all methods that it does not have. They share one entry, because callers choose their names. */
+  readonly unknownMethods: RecentCalls
   readonly deduplication?: Deduplication
 }
 

@@ -1,4 +1,4 @@
-import { type FenbuError, invalidOption } from '../../../platform/base/index.ts'
+import { type Clock, type FenbuError, invalidOption } from '../../../platform/base/index.ts'
 import { currentCall } from '../../call-context.ts'
 import {
   BUILT_IN_PREFIX,
@@ -8,9 +8,11 @@ import {
   rpcError,
   type ServiceDescription,
   type ServiceTable,
+  STATISTICS_SERVICE,
 } from '../../core/index.ts'
 import { makeProvidedService } from '../schema/provided-service.ts'
 import type { ServingState, ServingStatus } from './serving-state.ts'
+import { recentStatistics } from './statistics.ts'
 
 export const HEALTH_SERVICE: string = `${BUILT_IN_PREFIX}Health`
 export const REFLECTION_SERVICE: string = `${BUILT_IN_PREFIX}Reflection`
@@ -36,6 +38,7 @@ export function builtInServices(
   services: ServiceTable,
   state: ServingState,
   reflection: boolean,
+  clock: Clock,
 ): readonly ProvidedService[] {
   const health = {
     check: (service?: unknown) => state.of(nameOf('check', service)),
@@ -45,10 +48,16 @@ export function builtInServices(
     services: () => services.all().map(describeService),
     describe: (service: unknown) => describe(services, nameOf('describe', service) ?? ''),
   }
+  // The statistics are a service of their own, so that an `authorize` hook that opens reflection to everyone does not open them.
+  // They name the methods too, so a server without reflection has none.
+  const statistics = { recent: () => recentStatistics(services.all(), clock.monotonicMs()) }
   return [
     makeProvidedService(HEALTH_SERVICE, health, { idempotent: ['check', 'watch'], streams: ['watch'] }),
     ...(reflection
-      ? [makeProvidedService(REFLECTION_SERVICE, reflect, { idempotent: ['services', 'describe'] })]
+      ? [
+          makeProvidedService(REFLECTION_SERVICE, reflect, { idempotent: ['services', 'describe'] }),
+          makeProvidedService(STATISTICS_SERVICE, statistics, { idempotent: ['recent'] }),
+        ]
       : []),
   ]
 }

@@ -1,6 +1,6 @@
 import { type Clock, isFenbuError } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
-import { OK_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
+import { OK_CODE, type RecentCalls, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
 import { type ProviderSpans, providerSpans } from '../../telemetry/index.ts'
 import { OwnedStream } from '../../transport/owned-stream.ts'
@@ -91,8 +91,9 @@ export class Invoker {
       )
   }
 
-  /** Counts a call that was rejected before `begin`. */
-  refused(code: string): void {
+  /** Counts a call that was rejected before `begin`. `recent` is undefined if its service is not provided. */
+  refused(code: string, recent: RecentCalls | undefined): void {
+    recent?.add(this.#clock.monotonicMs(), code)
     this.#refusals.set(code, (this.#refusals.get(code) ?? 0) + 1)
   }
 
@@ -187,7 +188,7 @@ export class Invoker {
     const nowMs = this.#clock.monotonicMs()
     const micros = call.elapsedMicros(nowMs)
     if (this.#free(call, nowMs)) answer?.(micros)
-    record(call, micros)
+    record(call, nowMs, micros)
   }
 
   /** Releases the call's resources. Returns true if the response is still wanted. */
@@ -263,12 +264,14 @@ export class Invoker {
 
     // The call was aborted or its result could not be sent, so nobody will read the streams within that result.
     if (call.code !== OK_CODE) destroyStreamsIn(value)
-    record(call, micros)
+    record(call, nowMs, micros)
   }
 
   #answerStream(call: ServerCall, source: AsyncIterable<unknown>): void {
     // A stream's lifetime does not measure the method's latency. It keeps its bulkhead permit.
-    this.#governance.end(call, this.#clock.monotonicMs())
+    const nowMs = this.#clock.monotonicMs()
+    this.#governance.end(call, nowMs)
+    call.openingMicros = call.elapsedMicros(nowMs)
     call.source = new OwnedStream(source, (action) => runInCall(call, action))
     this.#streams++
     call.owner.stream(call, call.source)
@@ -287,7 +290,8 @@ export class Invoker {
 }
 
 /** Records metrics and ends the span. Called after the response is written, which may change the code. */
-function record(call: ServerCall, micros: number): void {
+function record(call: ServerCall, nowMs: number, micros: number): void {
+  call.countResult(nowMs, micros)
   call.provided.statistics.ended(call.code, micros)
   call.span?.ended(call.code, micros / 1000)
 }

@@ -66,6 +66,8 @@ export class ServerCall implements AmbientCall, Deadline {
   released = false
   /** The handler's stream, if the response is one. */
   source: OwnedStream | undefined
+  /** Time from the arrival until the handler returned its stream, if it has. */
+  openingMicros: number | undefined
   span: ProviderSpan | undefined
   /** True once the handler has produced a result, error or stream. Later ones are ignored. */
   answered = false
@@ -86,6 +88,7 @@ export class ServerCall implements AmbientCall, Deadline {
   readonly #clock: Clock
   #abortReason: FenbuError | undefined
   #aborted = false
+  #counted = false
   /** True while an abort is withheld from the handler. */
   #shielded = false
   #controller: AbortController | undefined
@@ -180,6 +183,26 @@ export class ServerCall implements AmbientCall, Deadline {
     return Math.min(0xffff_ffff, Math.round((nowMs - this.arrivedMs) * 1000))
   }
 
+  /**
+   * Adds the call to the recent calls of its method, once, with the result that its caller has seen. `micros` is the time
+   * since its arrival.
+   */
+  countResult(nowMs: number, micros: number): void {
+    if (this.#counted) return
+    this.#counted = true
+    const { recent } = this.provided
+
+    if (this.openingMicros !== undefined) {
+      // An HTTP caller ends a stream by closing its connection.
+      const code = this.code === 'RPC_CONNECTION_LOST' ? 'RPC_CANCELLED' : this.code
+      recent.add(nowMs, code, this.openingMicros)
+      return
+    }
+
+    // A handler that blocks the event loop ends before the timer of its deadline can fire.
+    recent.add(nowMs, nowMs >= this.deadline ? 'RPC_DEADLINE_EXCEEDED' : this.code, micros)
+  }
+
   remainingMs(): number {
     return Math.max(0, this.deadline - this.#clock.monotonicMs())
   }
@@ -193,6 +216,10 @@ export class ServerCall implements AmbientCall, Deadline {
       this.span?.failed(reason)
     }
     this.#abortReason = causedByCaller(reason)
+
+    // The call is over for its caller, while a handler that hangs may never end.
+    const nowMs = this.#clock.monotonicMs()
+    this.countResult(nowMs, this.elapsedMicros(nowMs))
     if (this.#shielded) return
 
     this.#aborted = true

@@ -13,8 +13,10 @@ import {
   type Frame,
   frameCost,
   type RemoteFailure,
+  recentCallsOf,
   rpcError,
   ServerCalls,
+  STATISTICS_SERVICE,
   STREAM_WINDOW_BYTES,
   TIMEOUT_MS_MAX,
 } from '../../core/index.ts'
@@ -122,7 +124,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     try {
       // The limits of this connection, and then those of the server.
       if (admission !== 'accepted') throw this.#refusal(admission)
-      this.#invoker.admit(this.#state.isExempt?.(this.#connection))
+      if (!this.#readsStatistics()) this.#invoker.admit(this.#state.isExempt?.(this.#connection))
 
       // The method, the caller's authorization and the method's own limits.
       this.#checkFlags(view.flags)
@@ -137,7 +139,8 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     } catch (error) {
       // A protocol violation or a bug concerns the whole connection. Any other error refuses only this call.
       if (!(error instanceof FenbuError) || error.code === 'RPC_PROTOCOL_VIOLATION') throw error
-      this.#invoker.refused(error.code)
+      const names = this.#definitions.namesOf(view.methodId)
+      this.#invoker.refused(error.code, names && recentCallsOf(this.#state.services, names))
       this.#responses.refusal(view.callId, error)
     }
   }
@@ -312,6 +315,19 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
           'RPC_OVERLOADED',
           `${this.#calls.inFlight} calls in flight on this connection; maxInFlight is ${this.#limits.maxInFlight}`,
         )
+  }
+
+  /**
+   * True if the current CALL frame asks for the statistics, which an operator needs most when the server is full. Such a call
+   * ends with its batch of frames, unless its arguments have yet to arrive or to be decompressed.
+   */
+  #readsStatistics(): boolean {
+    const view = this.#view
+    return (
+      this.#definitions.namesOf(view.methodId)?.service === STATISTICS_SERVICE &&
+      !view.fragment &&
+      !view.compressed
+    )
   }
 
   #checkFlags(flags: number): void {

@@ -14,6 +14,7 @@ import {
   MethodStatistics,
   type ProvidedMethod,
   type ProvidedService,
+  RecentCalls,
   rpcError,
 } from '../../core/index.ts'
 import type { DeduplicateOptions } from '../deduplication/options.ts'
@@ -89,6 +90,7 @@ export function makeProvidedService(
     group: stringOption(where, 'group', options.group, 'default'),
     version: checkVersion(where, stringOption(where, 'version', options.version, '1.0.0')),
     methods,
+    unknownMethods: new RecentCalls(),
   }
   for (const name of names)
     methods.set(name, {
@@ -135,6 +137,7 @@ function makeMethod(
     idempotent,
     run,
     statistics: new MethodStatistics(),
+    recent: new RecentCalls(),
     ...((streams || isAsyncGenerator(member)) && { streams: true }),
   }
 }
