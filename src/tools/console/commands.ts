@@ -36,6 +36,7 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
         group,
         dubbo,
         'tls-providers': hasTlsProviders,
+        'provider-credentials-file': settings.providerCredentialsFile,
         ...at('registry'),
       })
     },

@@ -20,9 +20,15 @@ export interface View<Data = Views[ViewName]['data']> {
 
 type ViewTable = { readonly [Name in ViewName]: (fields: Fields) => View<Views[Name]['data']> }
 
+const CALLS_KEY = 'calls'
+/** Number of services with unknown calls that the overview names. */
+const UNREAD_SHOWN = 10
+
 /** The views by name. Each function validates its query. */
 export function viewsOf(inspector: Inspector): ViewTable {
   const services = poll('services', 'registry', (signal) => inspector.services(signal))
+  // A poll of its own, so that a silent instance delays neither the list of services nor the other problems.
+  const calls = poll(CALLS_KEY, 'registry', (signal) => inspector.callHealth(signal))
   const queues = poll('queues', 'management', (signal) => inspector.queues(signal))
   const alarms = poll('alarms', 'management', (signal) => inspector.brokerAlarms(signal))
   const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
@@ -32,6 +38,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
   const checks = [
     check(cluster, inspect.clusterProblems),
     check(services, inspect.serviceProblems),
+    check(calls, inspect.callProblems),
     check(queues, inspect.queueProblems),
     check(alarms, inspect.brokerProblems),
     check(transactions, ({ rows }) => inspect.transactionProblems(rows)),
@@ -194,11 +201,14 @@ function overview(
         return reading && 'value' in reading ? problemsOf(reading.value) : []
       })
       const page = pageOf(inspect.worstFirst([...down.values(), ...problems]), query, inspect.problemText)
+      const calls = readings[checks.findIndex(({ key }) => key === CALLS_KEY)]
+      const unread = calls && 'value' in calls ? (calls.value as inspect.CallHealth).unread : []
       return {
         atMs: Math.min(Date.now(), ...readings.flatMap((one) => (one && 'atMs' in one ? one.atMs : []))),
         value: {
           problems: page,
           unchecked,
+          unreadServices: pageOf(unread, { pageSize: UNREAD_SHOWN }, (name) => name),
           pending: sourcesOf(checks.filter((_, at) => readings[at] === undefined)),
         },
       }

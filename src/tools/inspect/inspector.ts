@@ -32,7 +32,18 @@ import {
   type TransferPlan,
   type WatchedQueue,
 } from './queues/index.ts'
-import { callMethod, createCaller, describeInstances, instancesOf, ServiceList } from './services/index.ts'
+import {
+  callMethod,
+  createCaller,
+  describeInstances,
+  failingService,
+  forProbes,
+  instancesOf,
+  type ProviderAccess,
+  readRecentCalls,
+  ServiceList,
+  serviceCalls,
+} from './services/index.ts'
 import { failureOf, type InspectSettings, notConfigured, timeoutFor, tlsFor, urlsOf } from './settings.ts'
 import {
   describeTransaction,
@@ -74,7 +85,6 @@ export class Inspector {
   readonly #cluster = new ClusterMonitor()
   /** The time at which each in-doubt transaction was first listed. */
   #listedMs: ReadonlyMap<string, number> = new Map()
-  /** The host that has answered last. Each server computes rates of its own, so the polls stay with one. */
 
   constructor(settings: InspectSettings) {
     this.settings = settings
@@ -93,14 +103,14 @@ export class Inspector {
   }
 
   async service(name: string, query: Types.ListQuery, signal?: AbortSignal): Promise<Types.ServiceDetail> {
-    const { timeoutMs, isDubbo } = this.settings
     const instances = await this.#withRegistry(signal, (registry) =>
       instancesOf(registry, [name], this.#registryMs),
     )
     const applies = ({ service = '*' }: Rule): boolean =>
       selects({ service }, { side: 'consumer', service: name, method: '', group: '' })
-    const [described, rules] = await Promise.all([
-      describeInstances(instances, query, isDubbo ? undefined : { timeoutMs, tls: this.#providerTls }),
+    const [described, [reading], rules] = await Promise.all([
+      describeInstances(instances, query, this.#probeAccess),
+      readRecentCalls(instances, this.#probeAccess, signal),
       this.#rules(signal).then(
         ({ version, rules }) => ({
           version,
@@ -109,7 +119,20 @@ export class Inspector {
         (error: unknown) => ({ failure: failureOf(error, 'coordination') }),
       ),
     ])
-    return { name, ...described, rules }
+    return { name, ...described, calls: serviceCalls(reading), rules }
+  }
+
+  /** Asks the instances of all services for their recent calls. */
+  async callHealth(signal?: AbortSignal): Promise<Types.CallHealth> {
+    const timeoutMs = this.#registryMs
+    const instances = await this.#withRegistry(signal, async (registry) =>
+      instancesOf(registry, await registry.services({ timeoutMs }), timeoutMs),
+    )
+    const readings = await readRecentCalls(instances, this.#probeAccess, signal)
+    return {
+      failing: readings.flatMap((reading) => failingService(reading) ?? []),
+      unread: readings.flatMap(({ service, unread }) => (unread.length > 0 ? service : [])).sort(),
+    }
   }
 
   /** The queues of the virtual host of `mq`, or else of `/`. */
@@ -225,7 +248,7 @@ export class Inspector {
 
   call(request: Types.CallRequest, signal: AbortSignal): Promise<Types.CallResult> {
     const { timeoutMs, isDubbo } = this.settings
-    const options = { timeoutMs, tls: this.#providerTls, dubbo: isDubbo ? {} : undefined }
+    const options = { ...this.#providerAccess, dubbo: isDubbo ? {} : undefined }
     return withOwn(this.#openRegistry(), async (registry) => {
       // The search for a server of the registry must not use up the call's time.
       await instancesOf(registry, [request.service], this.#registryMs)
@@ -312,8 +335,14 @@ export class Inspector {
     return ACTION_TIMEOUTS * this.settings.timeoutMs
   }
 
-  get #providerTls(): InspectSettings['tls'] {
-    return this.settings.hasTlsProviders ? (this.settings.tls ?? {}) : undefined
+  get #providerAccess(): ProviderAccess {
+    const { timeoutMs, hasTlsProviders, tls = {}, providerCredentials: credentials } = this.settings
+    return { timeoutMs, tls: hasTlsProviders ? tls : undefined, credentials }
+  }
+
+  /** Undefined for Dubbo providers, which have no built-in services to ask. */
+  get #probeAccess(): ProviderAccess | undefined {
+    return this.settings.isDubbo ? undefined : forProbes(this.#providerAccess)
   }
 
   async #withManagement<Result>(

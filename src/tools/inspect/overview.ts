@@ -1,7 +1,16 @@
 // The problems that each answer shows, and their order.
 import type { BrokerAlarm, WatchedQueue } from './queues/index.ts'
 import type { OutboxState } from './transactions/index.ts'
-import type { Cluster, Failure, Problem, ProblemCause, ServiceRow, Source, TransactionRow } from './types.ts'
+import type {
+  CallHealth,
+  Cluster,
+  Failure,
+  Problem,
+  ProblemCause,
+  ServiceRow,
+  Source,
+  TransactionRow,
+} from './types.ts'
 
 const ORDER: readonly ProblemCause['code'][] = [
   'no-quorum',
@@ -11,7 +20,9 @@ const ORDER: readonly ProblemCause['code'][] = [
   'queue-unavailable',
   'transaction-in-doubt',
   'no-provider',
+  'calls-failing',
   'member-down',
+  'calls-rejected',
   'outbox-stuck',
   'no-consumer',
   'queue-growing',
@@ -34,7 +45,6 @@ const VIEWS = {
 
 /** Worst first, and within one kind the largest first. */
 export function worstFirst(problems: readonly Problem[]): readonly Problem[] {
-  const sizeOf = (one: Problem): number => ('count' in one ? one.count : 'ready' in one ? one.ready : 0)
   // The broker of a fenbu server reports the alarm of a member again, as that of the node `fenbu`.
   const isOfBroker = (one: Problem): boolean => one.code === 'disk-alarm' && one.node === 'fenbu'
   const hasMemberAlarm = problems.some((one) => one.code === 'disk-alarm' && !isOfBroker(one))
@@ -43,10 +53,21 @@ export function worstFirst(problems: readonly Problem[]): readonly Problem[] {
     .sort((a, b) => ORDER.indexOf(a.code) - ORDER.indexOf(b.code) || sizeOf(b) - sizeOf(a))
 }
 
+function sizeOf(one: Problem): number {
+  if ('count' in one) return one.count
+  if ('errors' in one) return one.errors
+  return 'ready' in one ? one.ready : 0
+}
+
 /** The text that a search examines: the kind of a problem in words, its names and its error. */
 export function problemText({ code, severity: _severity, link: _link, ...cause }: Problem): string {
   const values = 'failure' in cause ? [cause.source, cause.failure.message] : Object.values(cause).flat()
-  return [code.replaceAll('-', ' '), ...values.filter((value) => typeof value === 'string')].join('\n')
+  const errorCodes = 'codes' in cause ? cause.codes.map((one) => one.code) : []
+  return [
+    code.replaceAll('-', ' '),
+    ...errorCodes,
+    ...values.filter((value) => typeof value === 'string'),
+  ].join('\n')
 }
 
 export function sourceProblem(source: Source, failure: Failure): Problem {
@@ -78,6 +99,10 @@ export function serviceProblems(services: readonly ServiceRow[]): readonly Probl
     .map(({ name, draining }) =>
       problem({ code: 'no-provider', service: name, draining }, { view: 'service', name }),
     )
+}
+
+export function callProblems({ failing }: CallHealth): readonly Problem[] {
+  return failing.map((cause) => problem(cause, { view: 'service', name: cause.service }))
 }
 
 export function queueProblems(queues: readonly WatchedQueue[]): readonly Problem[] {

@@ -1,5 +1,6 @@
 import { isFenbuError, shownError, withoutCredentials } from '../../platform/base/index.ts'
 import { accessProblemOf } from '../../platform/engines/index.ts'
+import type { ClientCredentials } from '../../rpc/index.ts'
 import type { PeerCredentials } from '../../server/cluster/peers/index.ts'
 import { inspectError } from './errors.ts'
 import type { OutboxTarget } from './transactions/index.ts'
@@ -24,6 +25,9 @@ export interface InspectSettings {
   /** Applies to the schemes that can have TLS, as in `connect()`. A database has its own in its URL. */
   readonly tls?: Certificates | undefined
   readonly hasTlsProviders?: boolean | undefined
+  readonly providerCredentials?: ClientCredentials | undefined
+  /** The file of `providerCredentials`, for the equivalent command of a call. */
+  readonly providerCredentialsFile?: string | undefined
   /** `user:password` for ZooKeeper and fenbu servers. */
   readonly digest?: string | undefined
   readonly clusterCredentials?: PeerCredentials

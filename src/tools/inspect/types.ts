@@ -59,6 +59,8 @@ export interface Overview {
   readonly unchecked: readonly { readonly source: Source; readonly flag: string }[]
   /** The sources that have not answered their first poll yet. */
   readonly pending: readonly Source[]
+  /** The services of which an instance has not reported its calls, so that failing calls may be missing. The first 10 by name. */
+  readonly unreadServices: Page<string>
 }
 
 export type Problem = ProblemCause & {
@@ -97,6 +99,7 @@ export type ProblemCause =
     }
   /** `draining` counts the instances that are registered but take no calls. */
   | { readonly code: 'no-provider'; readonly service: string; readonly draining: number }
+  | FailingService
   | { readonly code: 'member-down'; readonly address: string }
   | {
       readonly code: 'outbox-stuck'
@@ -114,6 +117,66 @@ export type ProblemCause =
       readonly perSecond: number
     }
   | { readonly code: 'dead-letters'; readonly queue: string; readonly count: number }
+
+export interface FailingService extends CallCounts {
+  /** `calls-failing`: most calls end with a fault. `calls-rejected`: nearly all end with an error, which may be a business error. */
+  readonly code: 'calls-failing' | 'calls-rejected'
+  readonly service: string
+  /** The methods whose calls are counted. Empty for the service as a whole, or for methods that it does not have. */
+  readonly methods: readonly string[]
+}
+
+export interface CallHealth {
+  readonly failing: readonly FailingService[]
+  /** The services of which an instance has not reported its calls. */
+  readonly unread: readonly string[]
+}
+
+export interface CallCounts {
+  readonly calls: number
+  readonly errors: number
+  /** The three most frequent error codes. */
+  readonly codes: readonly { readonly code: string; readonly count: number }[]
+}
+
+/** The calls of a service in the last five minutes, summed over its instances, versions and groups. */
+export interface ServiceCalls {
+  /** Number of instances that have reported their calls. If it is 0, nothing is known. */
+  readonly read: number
+  readonly unread: readonly UnreadInstances[]
+  /** The methods that were called, most errors first. */
+  readonly methods: readonly MethodCalls[]
+}
+
+export interface MethodCalls extends CallCounts {
+  /** Absent for the calls of all methods that the service does not have. */
+  readonly name?: string
+  /** Absent if all calls were refused on arrival. */
+  readonly latency?: { readonly meanMs: number; readonly p50: Percentile; readonly p99: Percentile }
+}
+
+/** A duration of at most `boundMs`, or with `isAbove` of more than that. */
+export interface Percentile {
+  readonly boundMs: number
+  readonly isAbove: boolean
+}
+
+/**
+ * - `unsupported`: a fenbu provider without `fenbu.Statistics`.
+ * - `foreign`: it speaks another protocol, such as Dubbo or HTTP.
+ * - `refused`: it has refused the console's credentials or its call.
+ * - `unreachable`: the connection failed, or no answer came in time.
+ * - `not-asked`: other instances have used up the time of the poll.
+ */
+export type UnreadReason = 'unsupported' | 'foreign' | 'refused' | 'unreachable' | 'not-asked'
+
+/** The instances whose calls are unknown for one reason, with the address and the error of the first. */
+export interface UnreadInstances {
+  readonly reason: UnreadReason
+  readonly count: number
+  readonly address: string
+  readonly problem?: string
+}
 
 export interface ServiceRow {
   readonly name: string
@@ -133,6 +196,7 @@ export interface ServiceDetail {
     readonly group: string
     readonly methods: readonly MethodRow[]
   }[]
+  readonly calls: ServiceCalls
   /** The active rules that can apply to this service, each as JSON. Version 0 means that none were ever set. */
   readonly rules:
     | { readonly version: number; readonly items: readonly Value[] }
@@ -387,6 +451,8 @@ export interface OutboxEvent {
   readonly dueInMs: number
   /** True if it waits for an earlier event of its key. */
   readonly isBehind: boolean
+  /** Its JSON text, up to 2 KiB. */
+  readonly payload: Value
   readonly error?: string
 }
 

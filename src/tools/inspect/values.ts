@@ -4,7 +4,7 @@ import type { Value } from './types.ts'
 const VALUE_BYTES_MAX = 64 * 1024
 const SHORT_TEXT_MAX = 1_000
 /** Text beyond the limit that is examined too, so that a cut does not split a secret from its marker. */
-const LOOKAHEAD = 512
+export const LOOKAHEAD = 512
 
 export const HIDDEN = '***'
 

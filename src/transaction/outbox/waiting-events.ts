@@ -35,6 +35,13 @@ export interface EventFilter {
   readonly hasFailed?: boolean
 }
 
+/** The beginning of an event's JSON text. */
+export interface EventPreview {
+  readonly text: string
+  /** Size of the whole text. If `text` is only a part, it includes the stored trace context. */
+  readonly bytes: number
+}
+
 interface Row {
   readonly id: string
   readonly topic: string
@@ -58,10 +65,17 @@ export class WaitingEvents {
   /** False if `fenbu_outbox_failure` is missing or may not be read. */
   readonly hasFailures: boolean
   readonly #store: EventStore
+  readonly #dialect: SqlDialect
   readonly #tables: readonly EventTableName[]
 
-  private constructor(store: EventStore, tables: readonly EventTableName[], hasFailures: boolean) {
+  private constructor(
+    store: EventStore,
+    dialect: SqlDialect,
+    tables: readonly EventTableName[],
+    hasFailures: boolean,
+  ) {
     this.#store = store
+    this.#dialect = dialect
     this.#tables = tables
     this.hasFailures = hasFailures
   }
@@ -83,6 +97,7 @@ export class WaitingEvents {
       .then(() => true, unlessRefused)
     return new WaitingEvents(
       store,
+      dialect,
       hasKeyed ? ['fenbu_outbox', 'fenbu_event'] : ['fenbu_outbox'],
       hasFailures,
     )
@@ -147,6 +162,30 @@ export class WaitingEvents {
     for (const table of this.#tables)
       events.push(...(await this.#read(table, this.#isStuckSql(table, overdueMs), order, [])))
     return oldestFirst(events)
+  }
+
+  /** The first `length` characters of those events that still wait, by message id. The database cuts them. */
+  async previews(
+    events: readonly WaitingEvent[],
+    length: number,
+  ): Promise<ReadonlyMap<string, EventPreview>> {
+    const previews = new Map<string, EventPreview>()
+    const bytes = this.#dialect === 'sqlite' ? 'length(cast(event as blob))' : 'octet_length(event)'
+    const columns = `message_id as id, substr(event, 1, ${length}) as head, ${bytes} as bytes`
+    for (const [table, ids] of this.#idsOf(events, IDS_MAX)) {
+      const select = `select ${columns} from ${this.#store.nameOf(table)} where message_id in ${listOf(ids)}`
+      for (const row of await this.#store.query<{ id: string; head: string; bytes: unknown }>(select, ids)) {
+        // The white space after the JSON text is the trace.
+        const text = row.head.trimEnd()
+        const isWhole =
+          Buffer.byteLength(row.head) === Number(row.bytes) || (text !== row.head && isJson(text))
+        previews.set(
+          row.id,
+          isWhole ? { text, bytes: Buffer.byteLength(text) } : { text: row.head, bytes: Number(row.bytes) },
+        )
+      }
+    }
+    return previews
   }
 
   /** Makes the events due now. One that a relay is publishing may then be published twice. */
@@ -224,6 +263,15 @@ export class WaitingEvents {
       attempts: Number(row.attempts ?? 0),
       ...(typeof row.error === 'string' && { lastError: row.error }),
     }))
+  }
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text)
+    return true
+  } catch {
+    return false
   }
 }
 

@@ -200,7 +200,8 @@ export function consoleContract(kind: situations.WorldKind): void {
     })
     expect(await balances()).toEqual([90, 110])
 
-    const [{ database, messageId }] = (await page.view('outbox', { search: 'REFUSED' })).items
+    const [{ database, messageId, payload }] = (await page.view('outbox', { search: 'REFUSED' })).items
+    expect(payload).toMatchObject({ text: '{"id":1}', bytes: 8, isCut: false })
     expect(await page.act('retry', { database, messageIds: [messageId, 'mistyped'] })).toMatchObject({
       code: 'INSPECT_NOT_FOUND',
     })

@@ -1,8 +1,14 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
 import { startConsole } from './client.ts'
-import { button, link, MARKUP, pressWithKeyboard, row, visit } from './page.ts'
-import { deadLetters, openWorld, queueWithoutConsumer } from './situations.ts'
+import { button, followProblem, link, MARKUP, openPage, pressWithKeyboard, row, visit } from './page.ts'
+import {
+  deadLetters,
+  openWorld,
+  provideService,
+  queueWithoutConsumer,
+  stuckOutboxEvent,
+} from './situations.ts'
 
 it('in Chromium, markup stays text, and the keyboard alone leads to dead letters and replays one group', async () => {
   const world = await openWorld('fenbu')
@@ -46,4 +52,56 @@ it('in Chromium, markup stays text, and the keyboard alone leads to dead letters
   await page.keyboard.type('123')
   await page.getByText('没有匹配的结果').waitFor()
   await expect.poll(() => page.url()).toBe(`${served.origin}/?search=123`)
+})
+
+it('in Chromium, the overview leads to failing calls and to the payload of an event, and names wrap at dots', async () => {
+  const world = await openWorld('fenbu')
+  await provideService(world)
+  const order = world.app.service('order')
+  await order.buy('keyboard', 1)
+  for (let made = 0; made < 22; made++) await expect(order.fail()).rejects.toMatchObject({ code: 'SOLD_OUT' })
+  const event = { note: MARKUP, password: 'hunter2', filler: '键'.repeat(100_000) }
+  await stuckOutboxEvent(world, event)
+  const queue = 'bookings.passengers.notifications.confirmations.international.priority'
+  await queueWithoutConsumer(world, queue)
+  const served = await startConsole(world.flags)
+  const browser = await launchChromium()
+  onTestFinished(() => browser.close())
+  const page = await visit(browser, served.link)
+
+  await row(page, '22 of 22 recent calls of fail').getByText('SOLD_OUT × 22').waitFor()
+  await followProblem(page, 'Calls rejected', 'SOLD_OUT')
+  await page.getByText('From 1 of 1 instance').waitFor()
+  const cells = await row(page, 'SOLD_OUT').getByRole('cell').allTextContents()
+  expect(cells.slice(0, 4)).toEqual(['fail', '22', '22', '100%'])
+  expect(cells[5]).toMatch(/^≤ \d/)
+
+  await followProblem(page, 'Outbox stuck', 'refused it')
+  const payload = page.locator('pre')
+  expect(await payload.textContent()).toContain(`{"note":"${MARKUP}","password":"***","filler":"键键`)
+  expect(Buffer.byteLength(await payload.textContent())).toBeLessThanOrEqual(2_048)
+  await page.getByText('Truncated: the whole value has 293 KiB.').waitFor()
+  expect(await page.locator('main img').count()).toBe(0)
+  const { width } = await page.getByRole('definition').filter({ hasText: 'refused it' }).boundingBox()
+  expect(width).toBeGreaterThan(page.viewportSize().width / 2)
+
+  await openPage(page, 'Queues')
+  const name = link(page, queue).locator('bdi')
+  // For each part between two dots, the top of each line that it occupies.
+  const lines = await name.evaluate(({ childNodes }) =>
+    [...childNodes]
+      .filter((node) => node instanceof Text)
+      .map((node) => {
+        const range = new Range()
+        range.selectNode(node)
+        return [...range.getClientRects()].map(({ top }) => top)
+      }),
+  )
+  expect(lines.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 1])
+  expect(new Set(lines.flat()).size).toBeGreaterThan(1)
+
+  await button(page, '中文').click()
+  await page.keyboard.press('1')
+  await row(page, '最近 22 次调用中有 22 次出错').getByRole('link').click()
+  await page.getByText('已统计 1 / 1 个实例').waitFor()
 })

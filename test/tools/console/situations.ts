@@ -191,11 +191,11 @@ export async function stuckStep({ urls, databases }: World) {
  * Stores an event of `order.placed` that has failed and is not due for two minutes. Its relay would succeed now, so a retry adds
  * the event to `sent`.
  */
-export async function stuckOutboxEvent({ orm, urls }: World) {
+export async function stuckOutboxEvent({ orm, urls }: World, event: unknown = { id: 1 }) {
   const sent = []
   const failing = { name: 'order.placed', publish: () => Promise.reject(new Error('the broker refused it')) }
   const first = await openOutbox(orm.client, { topics: [failing], pollMs: 100 })
-  await orm.transaction((tx) => first.publish(tx, failing, { id: 1 }))
+  await orm.transaction((tx) => first.publish(tx, failing, event))
   const handle = await openHandle(urls.events)
   await expect
     .poll(async () => (await handle.query('select attempts from fenbu_outbox_failure')).rows)

@@ -53,7 +53,7 @@ export function parameter(name: string): string | undefined {
 }
 
 /** The second list of a view has a prefix before its parameters, as in `methods-page`. */
-export type ListPrefix = '' | 'methods-' | 'errors-'
+export type ListPrefix = '' | 'methods-' | 'calls-' | 'errors-'
 
 export function listQuery(prefix: ListPrefix = ''): ListQuery {
   const [search, page] = [parameter(`${prefix}search`), Number(parameter(`${prefix}page`))]

@@ -10,21 +10,20 @@ import { createCaller } from '../../inspect/services/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printText } from '../output.ts'
+import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../provider-flags.ts'
 import { readTls, type TlsFlags } from '../tls.ts'
 import { withRegistry, withRegistryFlags } from '../with-registry.ts'
 
-interface CallFlags extends TlsFlags {
+interface CallFlags extends TlsFlags, ProviderFlags {
   readonly url: string
   readonly group?: string
   readonly range?: string
   readonly timeoutMs: number
   readonly idempotent?: true
   readonly idempotencyKey?: string
-  readonly dubbo?: true
   readonly signature?: string
   readonly classes?: string
   readonly input?: true
-  readonly tlsProviders?: true
 }
 
 const EXAMPLES = `
@@ -58,8 +57,7 @@ export function callCommand(): Command {
     .option('--dubbo', 'call a Dubbo provider; --range is then its exact version')
     .option('--signature <signature>', 'with --dubbo, the Java method, such as "long add(int, long)"')
     .option('--classes <json>', 'with --dubbo, field types by class, such as {"demo.Role":"enum"}')
-    .option('--tls-providers', 'use TLS for the providers too, with the same files')
-  return withRegistryFlags(verb).addHelpText('after', EXAMPLES).action(call)
+  return withRegistryFlags(withProviderFlags(verb)).addHelpText('after', EXAMPLES).action(call)
 }
 
 async function call(
@@ -79,12 +77,14 @@ async function call(
     throw cliError('CLI_ARGUMENT_INVALID', '--dubbo does not support --tls-providers')
   if (!dubbo && (signature ?? flags.classes) !== undefined)
     throw cliError('CLI_ARGUMENT_INVALID', '--signature and --classes need --dubbo')
+  const credentials = await readProviderCredentials(flags)
   const classes = parseClasses(flags.classes ?? '{}')
   const interfaces = signature === undefined ? {} : { [service]: { [method]: signature } }
   const invoke = async (registry: Registry): Promise<void> => {
     const client = await createCaller(registry, {
       timeoutMs,
       tls: flags.tlsProviders && (tls ?? {}),
+      credentials,
       dubbo: dubbo && { interfaces, classes },
     })
     try {

@@ -9,6 +9,7 @@ import type { EngineFlags } from '../engine-urls.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printMessage } from '../output.ts'
+import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../provider-flags.ts'
 import { duration } from '../quantities.ts'
 import { serverAddresses } from '../server-addresses.ts'
 import { listenForSignals } from '../server-signals.ts'
@@ -16,15 +17,13 @@ import { emptyVariableWarnings, mergedOptions, withSettings } from '../settings.
 import { readTls } from '../tls.ts'
 import { type AccessFlags, readDigest, withCredentialsFileFlag } from '../with-coordination.ts'
 
-interface ConsoleFlags extends EngineFlags, CredentialFlags, AccessFlags {
+interface ConsoleFlags extends EngineFlags, CredentialFlags, AccessFlags, ProviderFlags {
   readonly management?: string
   readonly cluster?: string
   readonly log?: string
   readonly database?: readonly string[]
   readonly outbox?: readonly string[]
   readonly schema?: string
-  readonly dubbo?: true
-  readonly tlsProviders?: true
   readonly write?: true
   readonly port?: number
   readonly pollMs: number
@@ -86,8 +85,7 @@ export function consoleCommand(): Command {
       "PostgreSQL: the application's option schema; default: that of the search_path",
     )
     .optionsGroup('Access (a database has its own in its URL):')
-    .option('--tls-providers', 'use TLS for the providers too, with the same files')
-  withCredentialFlags(withCredentialsFileFlag(verb))
+  withCredentialFlags(withCredentialsFileFlag(withProviderFlags(verb)))
   return withSettings(verb)
     .addHelpText('after', EXAMPLES)
     .action(() => serve(verb))
@@ -160,6 +158,8 @@ async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
     isDubbo: flags.dubbo,
     tls: readTls(flags),
     hasTlsProviders: flags.tlsProviders,
+    providerCredentials: await readProviderCredentials(flags),
+    providerCredentialsFile: flags.providerCredentialsFile,
     digest: readDigest(flags),
     clusterCredentials: await readCredentials(flags),
   }

@@ -5,14 +5,14 @@ import { fetchDescription, instancesOf, methodRow } from '../../inspect/services
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson, printTable } from '../output.ts'
+import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../provider-flags.ts'
 import { readTls, type TlsFlags } from '../tls.ts'
 import { withRegistry, withRegistryFlags } from '../with-registry.ts'
 
-interface DescribeFlags extends TlsFlags {
+interface DescribeFlags extends TlsFlags, ProviderFlags {
   readonly url: string
   readonly json?: true
   readonly timeoutMs: number
-  readonly tlsProviders?: true
 }
 
 const COLUMNS = ['METHOD', 'RETURNS', 'IDEMPOTENT', 'ARGUMENTS', 'RESULT', 'ERRORS'] as const
@@ -36,12 +36,16 @@ export function describeCommand(): Command {
       wholeNumber(1, 600_000),
       5_000,
     )
-    .option('--tls-providers', 'use TLS for the providers too, with the same files')
-  return withRegistryFlags(verb).addHelpText('after', EXAMPLES).action(describe)
+  return withRegistryFlags(withProviderFlags(verb)).addHelpText('after', EXAMPLES).action(describe)
 }
 
 async function describe(service: string, flags: DescribeFlags): Promise<void> {
   const tls = readTls(flags)
+  const access = {
+    timeoutMs: flags.timeoutMs,
+    tls: flags.tlsProviders && (tls ?? {}),
+    credentials: await readProviderCredentials(flags),
+  }
   await withRegistry(flags.url, flags.timeoutMs, flags, async (registry) => {
     const instances = oneOfEach(await instancesOf(registry, [service], flags.timeoutMs))
     if (instances.length === 0)
@@ -50,10 +54,7 @@ async function describe(service: string, flags: DescribeFlags): Promise<void> {
         `${registry.status().url} lists no instance of ${JSON.stringify(service)}`,
       )
     const described: ServiceDescription[] = []
-    for (const instance of instances)
-      described.push(
-        await fetchDescription(instance, flags.timeoutMs, flags.tlsProviders ? (tls ?? {}) : undefined),
-      )
+    for (const instance of instances) described.push(await fetchDescription(instance, access))
     if (flags.json) printJson(described)
     else described.forEach(printService)
   })

@@ -1,15 +1,14 @@
 import type { DubboClientOptions } from '../../../dubbo/index.ts'
 import { isFenbuError, parseExactJson, withTimeout } from '../../../platform/base/index.ts'
-import { nodeTimers, type TlsOptions } from '../../../platform/host/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
 import type { Registry } from '../../../registry/index.ts'
 import type { RpcClient } from '../../../rpc/index.ts'
 import { cliError } from '../cli-errors.ts'
 import type { CallRequest, CallResult } from '../types.ts'
 import { readable, shownValue } from '../values.ts'
+import type { ProviderAccess } from './provider-access.ts'
 
-interface CallerOptions {
-  readonly timeoutMs: number
-  readonly tls?: TlsOptions | undefined
+interface CallerOptions extends ProviderAccess {
   /** Present to call Dubbo providers. */
   readonly dubbo?: Pick<DubboClientOptions, 'interfaces' | 'classes'> | undefined
 }
@@ -21,13 +20,14 @@ const STREAM_MESSAGES_MAX = 100
 /** A client for an operator's calls. Consumer rules do not apply to it. */
 export async function createCaller(
   registry: Registry,
-  { timeoutMs, tls, dubbo }: CallerOptions,
+  { timeoutMs, tls, credentials, dubbo }: CallerOptions,
 ): Promise<Caller> {
   if (!dubbo)
     return (await import('../../../rpc/index.ts')).createRpcClient({
       registry,
       timeoutMs,
       ...(tls && { tls }),
+      ...(credentials && { credentials }),
     })
   const { toDubboVersion } = await import('../../../dubbo/internal.ts')
   const client = (await import('../../../dubbo/index.ts')).createDubboClient({

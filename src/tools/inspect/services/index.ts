@@ -1,4 +1,7 @@
 export { callMethod, createCaller, parseArguments } from './call.ts'
+export { failingService, serviceCalls } from './call-figures.ts'
 export { instancesOf } from './instances.ts'
 export { fetchDescription, methodRow } from './methods.ts'
+export { forProbes, type ProviderAccess } from './provider-access.ts'
+export { readRecentCalls } from './recent-calls.ts'
 export { describeInstances, ServiceList } from './service-list.ts'

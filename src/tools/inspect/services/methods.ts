@@ -1,32 +1,28 @@
-import { formatAddress, type TlsOptions } from '../../../platform/host/index.ts'
+import { formatAddress } from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import type { MethodDescription, SchemaDescription, ServiceDescription } from '../../../rpc/index.ts'
 import { cliError } from '../cli-errors.ts'
 import type { MethodRow } from '../types.ts'
+import { type ProviderAccess, withBuiltInService } from './provider-access.ts'
 
 /** Fetches the service description from one specific instance. */
 export async function fetchDescription(
-  { service, host, port, version, group }: Instance,
-  timeoutMs: number,
-  tls: TlsOptions | undefined,
+  instance: Instance,
+  access: ProviderAccess,
 ): Promise<ServiceDescription> {
-  const [{ createRpcClient, REFLECTION_SERVICE }, { openRegistry }] = await Promise.all([
-    import('../../../rpc/index.ts'),
-    import('../../../registry/index.ts'),
-  ])
-  const address = formatAddress({ host, port })
-  const registry = await openRegistry(`static:${REFLECTION_SERVICE}=${address}`, { cacheFolder: false })
-  const client = createRpcClient({ registry, timeoutMs, ...(tls && { tls }) })
-  try {
-    const all = (await client.invoke(REFLECTION_SERVICE, 'describe', [service])) as ServiceDescription[]
-    const found = all.find((one) => one.version === version && one.group === group)
-    // A static registry has no versions.
-    if (found ?? all[0]) return (found ?? all[0])!
-    throw cliError('CLI_NO_INSTANCES', `${address} does not provide ${service} ${version} in group ${group}`)
-  } finally {
-    await client.close()
-    await registry.close()
-  }
+  const { service, version, group } = instance
+  const { REFLECTION_SERVICE } = await import('../../../rpc/index.ts')
+  const all = (await withBuiltInService(REFLECTION_SERVICE, instance, access, async (client) =>
+    client.invoke(REFLECTION_SERVICE, 'describe', [service]),
+  )) as readonly ServiceDescription[]
+
+  // A static registry has no versions.
+  const found = all.find((one) => one.version === version && one.group === group) ?? all[0]
+  if (found !== undefined) return found
+  throw cliError(
+    'CLI_NO_INSTANCES',
+    `${formatAddress(instance)} does not provide ${service} ${version} in group ${group}`,
+  )
 }
 
 export function methodRow({ name, kind, idempotent, input, output, errors }: MethodDescription): MethodRow {

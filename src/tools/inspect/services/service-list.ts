@@ -1,16 +1,15 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
-import { formatAddress, type TlsOptions } from '../../../platform/host/index.ts'
+import { formatAddress } from '../../../platform/host/index.ts'
 import type { Instance, Registry } from '../../../registry/index.ts'
 import { byName, pageOf } from '../paging.ts'
 import type { InstanceRow, ListQuery, ServiceDetail, ServiceRow } from '../types.ts'
 import { shortText, withoutSecrets } from '../values.ts'
 import { instancesOf } from './instances.ts'
 import { fetchDescription, methodRow } from './methods.ts'
+import type { ProviderAccess } from './provider-access.ts'
 
 /** Time for which a service stays in the list after its last instance was seen, in ms. */
 const REMEMBERED_MS = 3_600_000
-/** Longest wait for an instance's description, in ms. */
-const PROBE_MS_MAX = 2_000
 /** Errors of an instance that answers, but does not describe itself to this caller. */
 const ANSWERS = ['RPC_NO_SUCH_SERVICE', 'RPC_UNAUTHENTICATED', 'RPC_UNAUTHORIZED']
 
@@ -42,7 +41,7 @@ export class ServiceList {
 export async function describeInstances(
   all: readonly Instance[],
   query: ListQuery,
-  probe: { readonly timeoutMs: number; readonly tls: TlsOptions | undefined } | undefined,
+  probe: ProviderAccess | undefined,
 ): Promise<Pick<ServiceDetail, 'instances' | 'interfaces'>> {
   const page = pageOf(
     all,
@@ -55,7 +54,7 @@ export async function describeInstances(
     if (probe === undefined) return { health: 'registered' }
     const { version, group } = instance
     try {
-      const { methods } = await fetchDescription(instance, Math.min(probe.timeoutMs, PROBE_MS_MAX), probe.tls)
+      const { methods } = await fetchDescription(instance, probe)
       interfaces.set(`${version} ${group}`, { version, group, methods: methods.map(methodRow) })
       return { health: 'up' }
     } catch (error) {

@@ -3,7 +3,7 @@ import type { SqlDialect } from '../../../platform/engines/index.ts'
 import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
 import { cliError } from '../cli-errors.ts'
 import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
-import { shortText } from '../values.ts'
+import { LOOKAHEAD, shortText, shownValue } from '../values.ts'
 import { BUSY_MS, hasTable, openDatabase } from './targets.ts'
 
 export interface OutboxTarget {
@@ -34,6 +34,8 @@ interface Opened {
 const DATABASE = /^(?:([\w-]+)=\s*)?((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i
 /** Age from which an event without a recorded failure counts as stuck, in ms: no relay may be running. */
 const OVERDUE_MS = 60_000
+/** Each poll reads this much of up to 1,000 events. */
+const PAYLOAD_BYTES_MAX = 2 * 1024
 
 /** Parses `URL` or `NAME=URL`, the value of `flag`. Throws `CLI_ARGUMENT_INVALID`. */
 export function parseOutbox(flag: string, target: string): OutboxTarget {
@@ -68,13 +70,25 @@ export async function openOutboxDatabase(
 export async function readOutbox(database: string, events: WaitingEvents): Promise<OutboxState> {
   const topics = await events.count(OVERDUE_MS)
   const stuck = topics.filter(({ stuck }) => stuck > 0)
-  const listed = (stuck.length === 0 ? [] : await events.listStuck(OVERDUE_MS)).map(
-    ({ messageId, topic, key, ageMs, attempts, dueInMs, isBehind, lastError }): OutboxEvent => ({
-      ...{ database, messageId, topic, ageMs, attempts, dueInMs, isBehind },
-      ...(key !== undefined && { key: shortText(key) }),
-      ...(lastError !== undefined && { error: shortText(lastError) }),
-    }),
-  )
+  const found = stuck.length === 0 ? [] : await events.listStuck(OVERDUE_MS)
+
+  // With one character more than `shownValue` examines, it knows that the text continues, and keeps a cut secret hidden.
+  const previews = await events.previews(found, PAYLOAD_BYTES_MAX + LOOKAHEAD + 1)
+  const listed = found.flatMap((event): readonly OutboxEvent[] => {
+    const { messageId, topic, key, ageMs, attempts, dueInMs, isBehind, lastError } = event
+    const preview = previews.get(messageId)
+    // A relay has published it since the list was read.
+    if (preview === undefined) return []
+    return [
+      {
+        ...{ database, messageId, topic, ageMs, attempts, dueInMs, isBehind },
+        payload: { ...shownValue(preview.text, PAYLOAD_BYTES_MAX), bytes: preview.bytes },
+        ...(key !== undefined && { key: shortText(key) }),
+        ...(lastError !== undefined && { error: shortText(lastError) }),
+      },
+    ]
+  })
+
   return {
     events: listed,
     topics: stuck.map(({ topic, stuck: count, ageMs }) => {

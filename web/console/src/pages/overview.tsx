@@ -2,21 +2,29 @@ import type { ComponentChildren, VNode } from 'preact'
 import type { Problem, Source } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
-import { badge, Notice, names, prose } from '../parts/text.tsx'
+import { badge, link, Notice, names, prose } from '../parts/text.tsx'
 import { listQuery, urlOf } from '../route.ts'
 import { state } from '../state.ts'
 import { bytes, clock, duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
+import { codesText } from './calls.tsx'
 
 export function OverviewView(): VNode {
   const event = useView('overview', listQuery())
   const { sources = {}, actions = [] } = state.session ?? {}
   return (
     <View title={t.pages.overview} event={event}>
-      {({ problems, unchecked, pending }) => (
+      {({ problems, unchecked, pending, unreadServices }) => (
         <>
           {pending.length > 0 && (
             <Notice tone="neutral">{t.overview.pending(pending.map((source) => t.sources[source]))}</Notice>
+          )}
+          {unreadServices.total > 0 && (
+            <Notice tone="neutral">
+              {t.overview.unread(number(unreadServices.total))}{' '}
+              {unreadServices.items.map((name, at) => [at > 0 && ', ', link('service', name)])}
+              {unreadServices.pages > 1 && ', …'}
+            </Notice>
           )}
           <List
             title={t.overview.problems}
@@ -81,8 +89,8 @@ function outcomeOf(outcome: string): VNode {
   return badge(outcome === 'done' ? 'ok' : 'neutral', t.overview[outcome])
 }
 
-function linkOf({ link }: Problem): string {
-  return urlOf(link.view, 'name' in link ? link.name : 'id' in link ? link.id : link.view)
+function linkOf({ link: to }: Problem): string {
+  return urlOf(to.view, 'name' in to ? to.name : 'id' in to ? to.id : to.view)
 }
 
 /** The subject of a problem, its cause, and the error that an engine or the application gave. */
@@ -110,6 +118,13 @@ function describe(problem: Problem): readonly [string, ComponentChildren, (strin
       return [problem.id, t.reasons[problem.reason][1]]
     case 'no-provider':
       return [problem.service, problem.draining > 0 ? causes.draining(problem.draining) : causes.noInstance]
+    case 'calls-failing':
+    case 'calls-rejected':
+      return [
+        problem.service,
+        causes.calls(number(problem.errors), number(problem.calls), problem.methods),
+        codesText(problem),
+      ]
     case 'member-down':
       return [problem.address, causes.memberDown]
     case 'outbox-stuck':

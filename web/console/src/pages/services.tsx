@@ -20,6 +20,7 @@ import {
 import { listQuery } from '../route.ts'
 import { number } from '../words/format.ts'
 import { t } from '../words/language.ts'
+import { CallsCard } from './calls.tsx'
 
 type Interface = ServiceDetail['interfaces'][number]
 type Method = Interface['methods'][number] & Pick<Interface, 'version' | 'group'>
@@ -65,8 +66,9 @@ export function ServiceView({ subject: name }: { readonly subject: string }): VN
   const words = t.services
   return (
     <View title={name} parent="services" event={useView('service', { ...listQuery(), name })}>
-      {({ instances, interfaces, rules }) => (
+      {({ instances, interfaces, calls, rules }) => (
         <>
+          <CallsCard calls={calls} />
           <List
             title={words.instances}
             page={instances}

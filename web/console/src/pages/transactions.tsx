@@ -15,7 +15,6 @@ import {
   detail,
   FailureNotice,
   link,
-  NONE,
   Notice,
   names,
   prose,
@@ -142,10 +141,17 @@ export function OutboxView(): VNode {
             page={page}
             keyOf={({ database, messageId }) => `${database} ${messageId}`}
             empty={words.none}
+            below={({ error, payload }) => (
+              <Facts
+                of={[
+                  [t.transactions.lastError, error],
+                  [words.payload, <ValueText value={payload} />],
+                ]}
+              />
+            )}
             columns={[
               [words.event, ({ topic, key, messageId }) => [names(topic, key), detail(messageId)], 'text'],
               [t.transactions.database, ({ database }) => names(database)],
-              [t.transactions.lastError, ({ error }) => error ?? NONE, 'text'],
               [words.attempts, ({ attempts }) => count(attempts), 'number'],
               [words.age, ({ ageMs }) => duration(ageMs), 'number'],
               [

@@ -1,4 +1,4 @@
-import type { ComponentChildren, VNode } from 'preact'
+import { type ComponentChildren, Fragment, type VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Page } from '../../../../src/tools/console/api.ts'
 import type { EventOf } from '../client.ts'
@@ -94,6 +94,8 @@ interface TableProps<Row> {
   /** Keeps the focus on a row when a poll moves it. */
   readonly keyOf: (row: Row) => string
   readonly empty?: ComponentChildren
+  /** Content that is too long for a column. It gets the whole width, below its row. */
+  readonly below?: (row: Row) => ComponentChildren
 }
 
 export function Table<Row>({
@@ -101,6 +103,7 @@ export function Table<Row>({
   columns,
   keyOf,
   empty,
+  below,
 }: TableProps<Row> & { readonly rows: readonly Row[] }): VNode {
   if (rows.length === 0) return <div class="empty">{empty}</div>
   return (
@@ -117,13 +120,22 @@ export function Table<Row>({
         </thead>
         <tbody>
           {rows.map((row) => (
-            <tr key={keyOf(row)}>
-              {columns.map(([, cell, kind], at) => (
-                <td key={at} class={kind}>
-                  {cell(row)}
-                </td>
-              ))}
-            </tr>
+            <Fragment key={keyOf(row)}>
+              <tr>
+                {columns.map(([, cell, kind], at) => (
+                  <td key={at} class={kind}>
+                    {cell(row)}
+                  </td>
+                ))}
+              </tr>
+              {below && (
+                <tr class="below">
+                  <td class="text" colSpan={columns.length}>
+                    {below(row)}
+                  </td>
+                </tr>
+              )}
+            </Fragment>
           ))}
         </tbody>
       </table>

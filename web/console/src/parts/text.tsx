@@ -21,7 +21,14 @@ export function prose(text: string): ComponentChildren {
 /** Names from the application, isolated so that right-to-left text cannot reorder its neighbours. */
 export function names(...list: readonly (string | undefined)[]): ComponentChildren {
   const given = list.flatMap((name) => (name ? visible(name) : []))
-  return given.length === 0 ? NONE : given.map((name, at) => [at > 0 && ', ', <bdi key={at}>{name}</bdi>])
+  return given.length === 0
+    ? NONE
+    : given.map((name, at) => [at > 0 && ', ', <bdi key={at}>{breakable(name)}</bdi>])
+}
+
+/** Lets a long name wrap after its dots. Unlike a zero-width space, `wbr` is not copied with the text. */
+function breakable(name: string): ComponentChildren {
+  return name.split(/(?<=\.)/).map((part, at) => [at > 0 && <wbr key={at} />, part])
 }
 
 /** A count that recedes when it is zero. Null is unknown. */

@@ -102,6 +102,8 @@ export const ENGLISH = {
     problems: 'Needs attention',
     allClear: 'No problems found',
     pending: (sources: string[]) => `Not checked yet: ${sources.join(', ')}.`,
+    unread: (count: string) =>
+      `Failing calls may go unnoticed in ${some(count, 'service')}, because not every instance reports its calls:`,
     severity: 'Severity',
     critical: 'Critical',
     warning: 'Warning',
@@ -124,7 +126,9 @@ export const ENGLISH = {
     'queue-unavailable': 'Queue unavailable',
     'transaction-in-doubt': 'Transaction in doubt',
     'no-provider': 'No provider',
+    'calls-failing': 'Calls failing',
     'member-down': 'Member down',
+    'calls-rejected': 'Calls rejected',
     'outbox-stuck': 'Outbox stuck',
     'no-consumer': 'No consumer',
     'queue-growing': 'Queue growing',
@@ -146,12 +150,38 @@ export const ENGLISH = {
     },
     noInstance: 'The registry lists no instance that fenbu can call.',
     draining: (count: number) => `No instance takes calls; ${count} draining or with the weight 0.`,
+    calls: (errors: string, calls: string, methods: readonly string[]) =>
+      `${errors} of ${calls} recent calls${methods.length > 0 ? ` of ${methods.join(', ')}` : ''} ended with an error.`,
     memberDown: 'This member does not answer.',
     outbox: (count: string, age: string) => `${some(count, 'event')} unpublished, the oldest for ${age}.`,
     noConsumer: (ready: string) => `${some(ready, 'message')} ready, and no consumer is connected.`,
     growing: (ready: string, rate: string) =>
       `${some(ready, 'message')} ready, and ${rate} more each second.`,
     deadLetters: (count: string) => `${some(count, 'message')} in the dead-letter queue.`,
+  },
+  calls: {
+    title: 'Calls in the last 5 minutes',
+    read: (read: number, total: number) => `From ${read} of ${some(total, 'instance')}`,
+    calls: 'Calls',
+    errors: 'Errors',
+    errorRate: 'Error rate',
+    mean: 'Mean latency',
+    codes: 'Most frequent errors',
+    unknown: '(unknown methods)',
+    none: 'No calls.',
+    noneOnRead: 'The instances that report had no calls. The calls of the others are unknown.',
+    notKnown: 'Unknown: no instance has reported its calls.',
+    unread: (count: number) => `The calls of ${some(count, 'instance')} are unknown`,
+    reasons: {
+      unsupported:
+        'The provider does not report calls. It runs an earlier release of fenbu, or has `reflection: false`.',
+      foreign: 'The provider speaks another protocol, as a Dubbo or Spring Cloud provider does.',
+      refused:
+        'The provider refuses the console. Check `--provider-credentials-file`, `--tls-providers`, and that `authorize` allows `fenbu.Statistics`.',
+      unreachable:
+        'The provider is unreachable, or did not answer in time. One that uses TLS needs `--tls-providers`.',
+      'not-asked': 'The console did not ask, because too many other instances were slow to answer.',
+    },
   },
   services: {
     service: 'Service',
@@ -324,6 +354,7 @@ export const ENGLISH = {
     unlisted: (count: string) => `Stuck events beyond the limit of this list: ${count}.`,
     withoutFailures: 'Attempts and errors are unknown until `fenbu schema migrate` has run on:',
     event: 'Event',
+    payload: 'Payload',
     attempts: 'Attempts',
     age: 'Age',
     nextAttempt: 'Next attempt',
