@@ -39,7 +39,7 @@ it('compiles with the fragments of the guide', () => {
 
 it('passes its Jest test', () => {
   const { status, stderr } = attempt('npm', ['test'], project)
-  expect(stderr).toMatch(/Tests: +3 passed/)
+  expect(stderr).toMatch(/Tests: +4 passed/)
   expect(stderr).not.toContain('did not exit')
   expect(status).toBe(0)
 })

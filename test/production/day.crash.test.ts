@@ -1,4 +1,4 @@
-// The short form: two events in a fixed order, on the RabbitMQ of the gate. Afterwards each check is shown to fail.
+// The short form: two events in a fixed order, on PostgreSQL and the RabbitMQ of the gate alone. Afterwards each check is shown to fail.
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -19,7 +19,7 @@ const stops = []
 let day: Day
 
 beforeAll(async () => {
-  day = await startDay('short', await buildReleases(folder), defaultBuild, (stop) => stops.push(stop))
+  day = await startDay('short', await buildReleases(folder), defaultBuild, 'PostgreSQL', (stop) => stops.push(stop))
 }, DAY_MS)
 
 afterAll(async () => {

@@ -1,4 +1,4 @@
-// The long form: every event, in an order that the seed chooses, on RabbitMQ 4. FENBU_SEEDS=10 runs ten seeds in a row.
+// The long form: every event, in an order that the seed chooses, on RabbitMQ 4 and with each store. FENBU_SEEDS=10 runs ten seeds in a row.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,11 +19,13 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-it.for(SEEDS)(
-  'the reference application gets through the day of seed %i',
+const STORES = ['PostgreSQL', 'a fenbu cluster'] as const
+
+it.for(SEEDS.flatMap((seed) => STORES.map((store) => [seed, store] as const)))(
+  'the reference application gets through the day of seed %i, with its registry on %s',
   { timeout: DAY_MS },
-  async (seed, { onTestFinished }) => {
-    const day = await startDay(`seed-${seed}`, releases, 'conda', onTestFinished)
-    await operate(day, seed, allEvents(seededRandom(seed)))
+  async ([seed, store], { onTestFinished }) => {
+    const day = await startDay(`seed-${seed}-${STORES.indexOf(store)}`, releases, 'conda', store, onTestFinished)
+    await operate(day, seed, allEvents(seededRandom(seed), store))
   },
 )

@@ -10,7 +10,7 @@ import type { EngineBuild } from '../interop/conda.ts'
 import { allProblems, requestProblems, TRACE, traceProblems } from './checks.ts'
 import { Clients } from './clients.ts'
 import { Deployment, REPLICAS } from './deployment.ts'
-import { type Engines, startEngines } from './engines.ts'
+import { type Engines, type Store, startEngines } from './engines.ts'
 import type { DayEvent } from './events.ts'
 import { Journal } from './journal.ts'
 import { NEXT_MIGRATION, type Releases } from './releases.ts'
@@ -39,6 +39,7 @@ export async function startDay(
   name: string,
   releases: Releases,
   brokerBuild: EngineBuild,
+  store: Store,
   onEnd,
 ): Promise<Day> {
   const own = (part) => {
@@ -49,7 +50,7 @@ export async function startDay(
   rmSync(output, { recursive: true, force: true })
   mkdirSync(output, { recursive: true })
 
-  const engines = await startEngines(own, brokerBuild)
+  const engines = await startEngines(own, brokerBuild, store)
   const port = await freePort()
   const spansFile = join(output, 'spans.jsonl')
   const env = { ...engines.env, PORT: String(port), SPANS_FILE: spansFile }
@@ -70,7 +71,7 @@ export async function operate(day: Day, seed: number, events: readonly DayEvent[
   const { clients, deployment, journal } = day
   const random = seededRandom(seed)
   clients.start(seed)
-  await Promise.all([recovery(day), placeTracedOrder(day)])
+  await Promise.all([recovery(day), placeTracedOrder(day), expectGuard(day)])
 
   const report = []
   for (const event of events) report.push(await goThrough(day, event, random))
@@ -121,6 +122,13 @@ export function recovery({ clients, journal }: Day, timeoutMs = WAIT_MS): Promis
     return orders.length >= ORDERS_AFTER_EVENT && [...journal.pending].every(({ sentAt }) => sentAt > since)
   }
   return waitFor(`${ORDERS_AFTER_EVENT} orders after ${journal.period.name}`, hasRecovered, timeoutMs)
+}
+
+/** The stock service refuses a caller without the token, which finds it in the registry as the orders service does. */
+async function expectGuard({ engines, releases }: Day): Promise<void> {
+  const command = join(releases.current, '../node_modules/.bin/fenbu')
+  const call = ['call', 'stock', 'putBack', '{"item":"keyboard","quantity":1}', '--url', engines.env.FENBU_URL]
+  await expect(promisify(execFile)(command, [...call, '--timeout-ms', String(WAIT_MS)])).rejects.toThrow('Forbidden')
 }
 
 /** Waits for the spans too, because those of a worker that is killed would be lost. */

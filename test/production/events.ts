@@ -5,6 +5,7 @@ import { promisify } from 'node:util'
 import { below, pick, type RandomSource } from '../../sim/simulator/index.ts'
 import type { Day } from './day.ts'
 import { REPLICAS } from './deployment.ts'
+import type { Store } from './engines.ts'
 import type { Period } from './journal.ts'
 import { waitFor } from './wait-for.ts'
 
@@ -86,8 +87,9 @@ const WORKER_KILL: DayEvent = {
 }
 
 /** All events in a random order, in which the deploy precedes its rollback. */
-export function allEvents(random: RandomSource): DayEvent[] {
-  const events = shuffled([DEPLOY, DEPLOY, CLUSTER_RESTART, BROKER_RESTART, FAILOVER, WORKER_KILL], random)
+export function allEvents(random: RandomSource, store: Store): DayEvent[] {
+  const ofCluster = store === 'PostgreSQL' ? [] : [CLUSTER_RESTART]
+  const events = shuffled([DEPLOY, DEPLOY, ...ofCluster, BROKER_RESTART, FAILOVER, WORKER_KILL], random)
   return events.with(events.lastIndexOf(DEPLOY), ROLLBACK)
 }
 

@@ -12,6 +12,7 @@ export async function startEngines() {
   process.env.FENBU_URL = server.url
   process.env.DECISION_LOG_URL = `${server.url}/shop`
   process.env.SESSION_SECRET = randomUUID()
+  process.env.STOCK_TOKEN = randomUUID()
 
   const stops = [() => server.close()]
   for (const service of ['ORDERS', 'STOCK', 'DELIVERY']) {

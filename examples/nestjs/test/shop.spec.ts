@@ -2,8 +2,11 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
+import type { App } from 'fenbu'
+import { FENBU_APP } from 'fenbu/nestjs'
 import request from 'supertest'
 import { DataSource } from 'typeorm'
+import type { Stock } from '../src/contract'
 import { DeliveryModule } from '../src/delivery/delivery.module'
 import { configure } from '../src/orders/configure'
 import { OrdersModule } from '../src/orders/orders.module'
@@ -42,5 +45,13 @@ test('a repeated order takes its stock once, and is delivered', async () => {
 })
 
 test("the stock service's NotFoundException reaches the client", () => order('unicorn').expect(404))
+
+test('the guard of the stock service refuses a caller without the token', async () => {
+  const stranger = delivery.get<App>(FENBU_APP).service<Stock>('stock')
+  await expect(stranger.putBack({ item: 'keyboard', quantity: 1 })).rejects.toMatchObject({
+    code: 'RPC_HTTP_EXCEPTION',
+    details: { status: 403 },
+  })
+})
 
 test('the service is ready', () => ada.get('/ready').expect(200))

@@ -8,7 +8,8 @@ import { StockService } from './stock.service'
 @Module({
   imports: [
     TypeOrmModule.forRoot(databases.stock),
-    FenbuModule.forRoot({ name: 'stock' }),
+    // With `pipeline`, Nest's guards run for the calls of other services too.
+    FenbuModule.forRoot({ name: 'stock', pipeline: true }),
     FenbuModule.forFeature({ inbox: { client: DataSource } }),
   ],
   providers: [StockService],

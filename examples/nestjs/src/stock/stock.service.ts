@@ -1,11 +1,13 @@
-import { ConflictException, Injectable, NotFoundException } from '@nestjs/common'
+import { ConflictException, Injectable, NotFoundException, UseGuards } from '@nestjs/common'
 import { InjectInbox, Provide } from 'fenbu/nestjs'
 import type { Inbox } from 'fenbu/transaction'
 import { DataSource } from 'typeorm'
 import type { OrderLine, Stock } from '../contract'
 import { Item } from './item.entity'
+import { TokenGuard } from './token.guard'
 
 @Injectable()
+@UseGuards(TokenGuard)
 @Provide<Stock>('stock', { methods: ['take', 'putBack'] })
 export class StockService implements Stock {
   constructor(
@@ -21,7 +23,7 @@ export class StockService implements Stock {
     return this.change(item, quantity)
   }
 
-  /** The guard skips a `putBack` that is repeated, or whose `take` has failed or never arrived. */
+  /** `inbox.guard` skips a `putBack` that is repeated, or whose `take` has failed or never arrived. */
   private change(name: string, by: number): Promise<void> {
     return this.source.transaction((tx) =>
       this.inbox.guard(tx, async () => {
