@@ -230,7 +230,7 @@ it('fenbu outbox reads the schema that is named', async () => {
   await fenbu('schema', 'migrate', url, '--for', 'outbox', '--schema', 'My-1')
   await query(`insert into "My-1".fenbu_outbox values ('a/1', 'plain', '1')`)
   expect(await listed(url, '--schema', 'My-1')).toMatchObject([{ messageId: 'a/1' }])
-  expect((await fenbu('outbox', 'list', '--database', url)).stderr).toContain('ENGINE_TABLE_MISSING')
+  expect((await fenbu('outbox', 'list', '--database', url)).stderr).toMatch(/--schema.*ENGINE_TABLE_MISSING/s)
 })
 
 it.each([

@@ -1,4 +1,4 @@
-import { isSqlRefusal, missingTable, type SqlDialect } from '../../platform/engines/index.ts'
+import { engineError, isSqlRefusal, type SqlDialect } from '../../platform/engines/index.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import { locateTables } from '../resource/table-names.ts'
 import {
@@ -85,7 +85,11 @@ export class WaitingEvents {
     await locateTables(database, schema && `"${schema}"`)
     const store = new EventStore(database)
     if (!(await store.exists(store.nameOf('fenbu_outbox'))))
-      throw missingTable(store.nameOf('fenbu_outbox'), 'outbox')
+      // Creating the table would hide the likely cause, and leave empty copies beside the application's tables.
+      throw engineError(
+        'ENGINE_TABLE_MISSING',
+        `the database has no table ${store.nameOf('fenbu_outbox')}: if the application sets the option schema, pass the same name as --schema; otherwise check the URL, and that the application has opened its outbox`,
+      )
     // MySQL refuses a role without rights on a table, whether or not that exists.
     const unlessRefused = (error: unknown): false => {
       if (isSqlRefusal(dialect, error)) return false
