@@ -19,7 +19,9 @@ const stops = []
 let day: Day
 
 beforeAll(async () => {
-  day = await startDay('short', await buildReleases(folder), defaultBuild, 'PostgreSQL', (stop) => stops.push(stop))
+  day = await startDay('short', await buildReleases(folder), defaultBuild, 'PostgreSQL', (stop) =>
+    stops.push(stop),
+  )
 }, DAY_MS)
 
 afterAll(async () => {

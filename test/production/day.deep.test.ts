@@ -25,7 +25,13 @@ it.for(SEEDS.flatMap((seed) => STORES.map((store) => [seed, store] as const)))(
   'the reference application gets through the day of seed %i, with its registry on %s',
   { timeout: DAY_MS },
   async ([seed, store], { onTestFinished }) => {
-    const day = await startDay(`seed-${seed}-${STORES.indexOf(store)}`, releases, 'conda', store, onTestFinished)
+    const day = await startDay(
+      `seed-${seed}-${STORES.indexOf(store)}`,
+      releases,
+      'conda',
+      store,
+      onTestFinished,
+    )
     await operate(day, seed, allEvents(seededRandom(seed), store))
   },
 )

@@ -127,8 +127,17 @@ export function recovery({ clients, journal }: Day, timeoutMs = WAIT_MS): Promis
 /** The stock service refuses a caller without the token, which finds it in the registry as the orders service does. */
 async function expectGuard({ engines, releases }: Day): Promise<void> {
   const command = join(releases.current, '../node_modules/.bin/fenbu')
-  const call = ['call', 'stock', 'putBack', '{"item":"keyboard","quantity":1}', '--url', engines.env.FENBU_URL]
-  await expect(promisify(execFile)(command, [...call, '--timeout-ms', String(WAIT_MS)])).rejects.toThrow('Forbidden')
+  const call = [
+    'call',
+    'stock',
+    'putBack',
+    '{"item":"keyboard","quantity":1}',
+    '--url',
+    engines.env.FENBU_URL,
+  ]
+  await expect(promisify(execFile)(command, [...call, '--timeout-ms', String(WAIT_MS)])).rejects.toThrow(
+    'Forbidden',
+  )
 }
 
 /** Waits for the spans too, because those of a worker that is killed would be lost. */

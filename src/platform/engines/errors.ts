@@ -45,8 +45,10 @@ export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
   },
   ENGINE_TABLE_MISSING: {
     outcome: 'not-executed',
-    meaning: "One of fenbu's tables is missing or outdated, and fenbu may not create it, as when the option createTables is false.",
-    remedy: 'Check the database and the schema. If they are right, run fenbu schema migrate, or apply the output of fenbu schema sql with your migration tool.',
+    meaning:
+      "One of fenbu's tables is missing or outdated, and fenbu may not create it, as when the option createTables is false.",
+    remedy:
+      'Check the database and the schema. If they are right, run fenbu schema migrate, or apply the output of fenbu schema sql with your migration tool.',
   },
   ENGINE_UNREACHABLE: {
     outcome: 'not-executed',

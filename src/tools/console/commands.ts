@@ -41,7 +41,7 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
       })
     },
     'read-dead-letters': ({ queue, count = DEAD_LETTERS_DEFAULT }) =>
-      shellCommand('fenbu mq get', [`${queue}.dead`], { count, ...at('mq') }),
+      shellCommand('fenbu mq get', [`${queue}.dead`], { count, errors: true, ...at('mq') }),
     replay: ({ queue, group, limit, rate, dryRun }) =>
       shellCommand('fenbu mq replay', [`${queue}.dead`], {
         reason: group?.reason,

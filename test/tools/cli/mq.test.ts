@@ -83,6 +83,21 @@ describe('fenbu mq', () => {
     expect((await run('purge', '步骤')).stdout).toBe('4\n')
   })
 
+  it('prints the id and the error of each dead letter on one line, with --errors', async () => {
+    const { mq, run } = await startBroker()
+    const queue = mq.queue('jobs')
+    await queue.send('job', { messageId: 'a' })
+    await new Promise((onDead) => {
+      void queue.consume(() => Promise.reject(new Error('网关\n\u001b[2J')), { retryDelaysMs: [], onDead })
+    })
+    await expect
+      .poll(async () => (await run('get', 'jobs.dead', '--errors')).stdout)
+      .toMatch(/^a\tError: 网关\P{Cc}+\t"job"\n$/u)
+
+    await run('publish', 'jobs.dead', 'plain')
+    expect((await run('get', 'jobs.dead', '--errors', '--count', '2')).stdout).toMatch(/\n-\t-\tplain\n$/)
+  })
+
   it('deletes a source that delayed messages or retries wait for only with --force', async () => {
     const { mq, run } = await startBroker()
     const queue = mq.queue('old')

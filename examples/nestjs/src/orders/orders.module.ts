@@ -29,7 +29,11 @@ import { OrdersService } from './orders.service'
     FenbuModule.forFeature({
       services: [
         // The token is the service's and not the customer's, because another process may have to compensate a step.
-        { service: 'stock', timeoutMs: 10_000, metadata: { authorization: `Bearer ${process.env.STOCK_TOKEN}` } },
+        {
+          service: 'stock',
+          timeoutMs: 10_000,
+          metadata: { authorization: `Bearer ${process.env.STOCK_TOKEN}` },
+        },
         { service: 'delivery', timeoutMs: 10_000 },
       ],
       topics: [ORDER_PLACED],

@@ -8,7 +8,8 @@ export class TokenGuard implements CanActivate {
   private readonly expected: Buffer
 
   constructor() {
-    if (!process.env.STOCK_TOKEN) throw new Error('set STOCK_TOKEN to the secret that the orders service sends')
+    if (!process.env.STOCK_TOKEN)
+      throw new Error('set STOCK_TOKEN to the secret that the orders service sends')
     this.expected = digest(`Bearer ${process.env.STOCK_TOKEN}`)
   }
 

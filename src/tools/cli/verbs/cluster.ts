@@ -200,16 +200,17 @@ function show(report: NodeReport, members: readonly MemberHealth[]): void {
     return
   }
   printMessage(`cluster ${report.clusterId}, consensus ${report.consensus ?? 'raft'}`)
+  // A server lists its groups in the order in which they started.
+  const groups = Object.keys(members[0]?.groups ?? {}).sort()
   const rows = members.map((member) => [
     member.id,
     member.address,
     member.vote,
     stateOf(member, report),
     connectionOf(member, report),
-    ...Object.values(member.groups).map(groupStateOf),
+    ...groups.map((name) => groupStateOf(member.groups[name]!)),
   ])
-  const groupColumns = Object.keys(members[0]?.groups ?? {}).map((name) => name.toUpperCase())
-  printTable([...COLUMNS, ...groupColumns], rows)
+  printTable([...COLUMNS, ...groups.map((name) => name.toUpperCase())], rows)
 }
 
 /** Shows the counters of the queried server. */

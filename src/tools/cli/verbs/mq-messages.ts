@@ -2,10 +2,10 @@ import { Command } from 'commander'
 import { connect, type MqClient } from '../../../mq/index.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
-import { getMessages, partitionsOf } from '../../inspect/queues/index.ts'
+import { errorTextOf, getMessages, partitionsOf, type Read } from '../../inspect/queues/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
-import { print, printData, printMessage } from '../output.ts'
+import { print, printData, printMessage, printRow } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
 const PERSISTENT = 2
@@ -13,6 +13,12 @@ const PERSISTENT = 2
 export interface MessageFlags extends TlsFlags {
   readonly url: string
   readonly timeoutMs: number
+}
+
+interface GetFlags extends MessageFlags {
+  readonly count: number
+  readonly remove?: true
+  readonly errors?: true
 }
 
 /** `fenbu mq publish`, `get` and `purge`. */
@@ -31,6 +37,7 @@ export function mqMessageCommands(): readonly Command[] {
       .argument('<queue>')
       .option('--count <n>', 'maximum number of messages', wholeNumber(1, 10_000), 1)
       .option('--remove', 'remove the messages from the queue')
+      .option('--errors', 'for dead letters: print the message id, the error and the body, separated by tabs')
       .action(get),
     messageCommand('purge')
       .description('Remove all ready messages from a queue, and print their number.')
@@ -73,15 +80,14 @@ async function publish(
   })
 }
 
-async function get(
-  queue: string,
-  { count, remove, ...flags }: MessageFlags & { readonly count: number; readonly remove?: true },
-): Promise<void> {
+async function get(queue: string, { count, remove, errors, ...flags }: GetFlags): Promise<void> {
   await withClient(flags, async (client) => {
     let shown = 0
-    const show = (body: Uint8Array): void => {
+    const show = (body: Uint8Array, message: Read): void => {
       shown++
-      printData(`${Buffer.from(body).toString()}\n`)
+      const text = Buffer.from(body).toString()
+      if (errors) printRow([message.properties.messageId ?? '-', errorTextOf(message) ?? '-', text])
+      else printData(`${text}\n`)
     }
     const { moved, mayBeReordered } = await getMessages(
       client,

@@ -11,9 +11,9 @@ export {
   orderedQueueOf,
   partitionsOf,
 } from './find.ts'
-export { getMessages } from './get.ts'
+export { getMessages, type Read } from './get.ts'
 export { DEFAULT_URLS, fetchManagement, isPortClosed, type ManagementOptions } from './management.ts'
-export { deathOf, filterOf, type MessageFilter } from './message-filter.ts'
+export { deathOf, errorTextOf, filterOf, type MessageFilter } from './message-filter.ts'
 export { type BrokerAlarm, listAlarms, listQueues, type QueueGroup } from './queue-list.ts'
 export { QueueMonitor, type WatchedQueue } from './queue-monitor.ts'
 export type { Delivered } from './reader.ts'

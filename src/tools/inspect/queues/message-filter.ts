@@ -50,6 +50,12 @@ export function filterOf({
   return tests.length === 0 ? undefined : (message) => tests.every((test) => test(message))
 }
 
+/** The broker's reason for a dead letter, or else the error of its last attempt. Undefined for a message that has neither. */
+export function errorTextOf(message: Read): string | undefined {
+  if (brokerDeathOf(message.properties)) return deathOf(message).reason
+  return textOf(message.properties.headers?.get(HEADER.ERROR))
+}
+
 /** The cause of a dead letter. A consumer removes `x-death` from its dead letters, so that header is the newer record. */
 export function deathOf({ properties, method }: Read): {
   origin: string | undefined
