@@ -52,12 +52,12 @@ export interface ClusterOptions {
   /**
    * Time without contact from the leader before a member starts an election, in ms; Raft and Multi-Paxos add a random
    * time up to as much again. Default 500; at least four times `heartbeatMs`. If it is less than twice the round trip
-   * between members, leaders are deposed. If it is too large, fail-over is slow when the leader hangs.
+   * between members, leaders are deposed. If it is too large, failover is slow when the leader hangs.
    */
   readonly electionTimeoutMs?: number
   /**
    * Interval of the leader's heartbeats, in ms. Default 50; at least 25, the tick of a replica. A larger one saves
-   * traffic, and delays the fail-over after a crash by as much.
+   * traffic, and delays the failover after a crash by as much.
    */
   readonly heartbeatMs?: number
 }

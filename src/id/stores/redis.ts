@@ -49,7 +49,7 @@ export async function openRedisStore(to: string | RedisClient, tls?: TlsOptions)
       const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
       // The backlog stays active for a while after a replica has left, and in a promoted replica.
       if (redisSetting(info, 'repl_backlog_active') !== '0' || redisSetting(info, 'role') !== 'master')
-        throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
+        throw unsafe('it replicates, and a failover loses writes; give the ids a Redis without replicas')
       if (!REWRITING.test(info)) return found
       await sleep(NODE_WORLD.timers, RETRY_MS)
     }

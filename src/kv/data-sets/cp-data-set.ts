@@ -186,7 +186,7 @@ export class CpDataSet<Value = unknown> {
   }
 
   /**
-   * Resolves with the changes from now on: each once, in version order, across reconnections and fail-overs. The
+   * Resolves with the changes from now on: each once, in version order, across reconnections and failovers. The
    * iteration ends when the signal aborts or the client closes, and fails with `KV_WATCH_BEHIND` instead of skipping.
    */
   async watch(options: CpWatchOptions = {}): Promise<AsyncIterable<CpChange<Value>>> {

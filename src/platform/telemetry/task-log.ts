@@ -1,7 +1,7 @@
 import type { TaskReporter } from '../base/index.ts'
 import { log } from './log.ts'
 
-/** Failed runs in a row from which a failure counts as lasting. Fewer are usual during a fail-over. */
+/** Failed runs in a row from which a failure counts as lasting. Fewer are usual during a failover. */
 const LASTING_FAILURES = 3
 
 /** Logs each lasting failure of one background task once, and its end. */

@@ -6,7 +6,7 @@ export interface BackendOptions {
   readonly tls: TlsOptions | undefined
 }
 
-/** Identifies one write of a key. A back end never issues the same version twice for a key, even after a fail-over. */
+/** Identifies one write of a key. A back end never issues the same version twice for a key, even after a failover. */
 export type Version = string | number
 
 export interface Row {

@@ -6,7 +6,7 @@ import { batched, isFull, unbatched } from './redis-batch.ts'
 
 const SESSION_PREFIX = 'fenbu:session:1:'
 const USER_PREFIX = 'fenbu:session:1:user:'
-/** A value starts with its version, a UUID. A counter could repeat after a fail-over that lost writes. */
+/** A value starts with its version, a UUID. A counter could repeat after a failover that lost writes. */
 const VERSION_LENGTH = 36
 /** Longer records are written alone, which bounds the size of a batch. */
 const BATCHED_LENGTH_MAX = 16_384

@@ -22,7 +22,7 @@ export function delayOf(headers: FieldTable): number {
 /**
  * The waiting messages of one `x-delayed-message` exchange. It is a queue that clients cannot address, so its messages are
  * logged, paged and replicated like all others. The time field of a record holds its due time instead of an expiry time.
- * Only the serving broker keeps the index by due time, and builds it again after a restart or a fail-over.
+ * Only the serving broker keeps the index by due time, and builds it again after a restart or a failover.
  */
 export class DelayStore extends Queue {
   readonly #context: QueueContext
