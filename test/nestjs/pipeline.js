@@ -213,8 +213,9 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
       Reflect.defineMetadata('design:paramtypes', [Line, Number], Cart.prototype, 'add')
       common.Body(common.ParseIntPipe)(Cart.prototype, 'add', 1)
       Provide('cart', { methods: ['add', 'remove'] })(Cart)
+      const plainToInstance = (type, value) => Object.assign(new type(), value)
       const validation = new common.ValidationPipe({
-        transformerPackage: { plainToInstance: (type, value) => Object.assign(new type(), value) },
+        transformerPackage: { plainToInstance, plainToClass: plainToInstance },
         validatorPackage: {
           validate: (line) => (line.item ? [] : [{ property: 'item', constraints: { a: 'no item' } }]),
         },

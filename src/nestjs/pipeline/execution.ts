@@ -8,7 +8,6 @@ import {
   type NestInterceptor,
 } from '@nestjs/common'
 import { defer, mergeAll, Observable, type Subscriber, tap } from 'rxjs'
-import { nonRetryable } from '../../mq/client/index.ts'
 import { abortable, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
 import { isObservable, warn } from '../../platform/telemetry/index.ts'
 import { rpcError } from '../../rpc/internal.ts'
@@ -182,10 +181,12 @@ export class Execution {
     const isRefusal = !this.#hasMethodStarted && isHttpAnswer(error)
     const filtered = await this.#filtered(error)
     if (!isRefusal) return filtered
+    if (this.#request.message === undefined || TEMPORARY_STATUSES.includes(error.getStatus())) return error
 
-    // Another attempt would be refused too, so the message goes to the dead-letter queue.
-    const isFinal = this.#request.message !== undefined && !TEMPORARY_STATUSES.includes(error.getStatus())
-    return isFinal ? nonRetryable(error) : error
+    // Another attempt would be refused too, so the message goes to the dead-letter queue. The import is dynamic, so that
+    // an application without messages does not load their client.
+    const { nonRetryable } = await import('../../mq/client/index.ts')
+    return nonRetryable(error)
   }
 
   /** A filter can replace the error, but whatever it returns, the failure remains one. */
