@@ -3,9 +3,11 @@ import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { compareRuns } from '../../bench/harness/against.js'
 // @ts-expect-error Benches are plain JavaScript.
 import { writeSection } from '../../bench/harness/page.js'
 import { effort } from '../effort.ts'
+import { LATEST_RELEASE } from '../release/released-build.js'
 
 function bench(...args: string[]): { status: number | null; stdout: string; stderr: string } {
   return spawnSync(process.execPath, ['bench/main.js', ...args], { encoding: 'utf8' })
@@ -25,9 +27,37 @@ it('names every bench in its help and on its page, and answers with the help whe
     ['rpc', '--nothing'],
     ['storage', '--only', 'raw'],
     ['rpc', '--quick', '--write', 'x'],
+    ['rpc', '--against', 'HEAD', '--write', 'x'],
   ])
     expect(bench(...args), args.join(' ')).toMatchObject({ status: 2, stdout: '' })
   expect(bench('rpc', '--only', 'nothing').stderr).toContain('no stack nothing; there are raw, fenbu')
+})
+
+it('compares the figures of two versions round by round, and leaves out settings and figures of one side', () => {
+  const run = (perSecond, failed, more) => ({
+    inFlight: 64,
+    machine: { load: [perSecond] },
+    rows: [{ perSecond, failed }],
+    ...more,
+  })
+  const theirs = [run(100, 0, { old: 1 }), run(200, 0, { old: 2 }), run(50, 0, { old: 3 })]
+  const ours = [run(150, 0, { added: 1 }), run(220, 2, { added: 2 }), run(100, 1, { added: 3 })]
+  expect(compareRuns(theirs, ours)).toEqual([
+    { figure: 'rows.0.perSecond', commit: 100, workingTree: 150, ratio: 1.5, lowest: 1.1, highest: 2 },
+    { figure: 'rows.0.failed', commit: 0, workingTree: 1 },
+  ])
+})
+
+it('runs a bench on a commit and on the working tree', () => {
+  const { status, stdout, stderr } = bench('storage', '--quick', '--against', LATEST_RELEASE)
+  expect(status, stderr).toBe(0)
+  expect(stderr).toMatch(new RegExp(`1 of 1: ${LATEST_RELEASE}.*1 of 1: the working tree`, 's'))
+  expect(stdout).toMatch(/^\| ratios\.\S+ \| [\d.]+ \| [\d.]+ \| [\d.]+ \|/m)
+
+  expect(bench('storage', '--against', 'no-such-commit')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('is not a commit'),
+  })
 })
 
 // For seconds it takes all the processors there are.
