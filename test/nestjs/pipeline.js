@@ -215,7 +215,11 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
       Provide('cart', { methods: ['add', 'remove'] })(Cart)
       const plainToInstance = (type, value) => Object.assign(new type(), value)
       const validation = new common.ValidationPipe({
-        transformerPackage: { plainToInstance, plainToClass: plainToInstance },
+        transformerPackage: {
+          plainToInstance,
+          plainToClass: plainToInstance,
+          classToPlain: (value) => value,
+        },
         validatorPackage: {
           validate: (line) => (line.item ? [] : [{ property: 'item', constraints: { a: 'no item' } }]),
         },
