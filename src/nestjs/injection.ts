@@ -14,6 +14,7 @@ export const FENBU_INBOX = 'fenbu:inbox'
 /** Token of `app.transactions`. */
 export const FENBU_TRANSACTIONS = 'fenbu:transactions'
 
+const TOPIC_PREFIX = 'fenbu:topic:'
 const STEP_PREFIX = 'fenbu:step:'
 
 /** Token of a service proxy, for `inject` and `overrideProvider`. */
@@ -28,7 +29,11 @@ export function queueToken(name: string): string {
 
 /** Token of a topic handle. */
 export function topicToken(name: string): string {
-  return `fenbu:topic:${name}`
+  return `${TOPIC_PREFIX}${name}`
+}
+
+export function isTopicToken(token: unknown): boolean {
+  return typeof token === 'string' && token.startsWith(TOPIC_PREFIX)
 }
 
 /** Token of a saga or TCC step. */

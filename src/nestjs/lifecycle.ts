@@ -6,7 +6,7 @@ import { type AsyncClosable, optionError } from '../platform/base/index.ts'
 import { declarationsOf } from './decorators.ts'
 import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
 import { isStepToken, queueToken, topicToken } from './injection.ts'
-import { handleFor, type Wrapper } from './listed-handles.ts'
+import { checkListedTopics, handleFor, type Wrapper } from './listed-handles.ts'
 import type { Pipeline } from './pipeline/pipeline.ts'
 import { isSingleton } from './pipeline/scope.ts'
 import { warnOfSkippedGuards } from './skipped-guards.ts'
@@ -60,6 +60,7 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     try {
       for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
+      checkListedTopics(wrappers)
       const instances = instancesOf(wrappers)
       for (const [instance, wrapper] of instances)
         if (isSingleton(wrapper)) this.#drainBeforeDestroying(instance)
@@ -118,6 +119,8 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
       if (declaration.type === 'service') continue
       const { name, method, options } = declaration
       const handler = this.#handlers.forMessages(wrapper, method)
+      // The client tells two handlers on one queue apart by their source, which is the same for all these wrappers.
+      handler.toString = () => `${String(wrapper.name)}: ${wrapper.instance[method]}`
 
       // A handle of `forFeature` has the options, such as the schema.
       if (declaration.type === 'queue') {

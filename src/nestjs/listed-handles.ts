@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DiscoveryService } from '@nestjs/core'
+import { optionError } from '../platform/base/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
+import { isTopicToken } from './injection.ts'
 
 /** A provider or controller, as `DiscoveryService` lists it. */
 export type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]
@@ -12,6 +14,29 @@ const listedOptions = new WeakMap<object, object>()
 export function listedWith<Handle extends object>(options: object, handle: Handle): Handle {
   if (Object.keys(options).length > 0) listedOptions.set(handle, options)
   return handle
+}
+
+/** The options that say how a topic uses its exchange. */
+const ROUTE_OPTIONS = ['exchangeType', 'declareExchange', 'routingKey', 'routingHeaders']
+
+/**
+ * Reports a topic that one module lists with an exchange of its own, and another by its name alone. The second module would
+ * subscribe on that exchange, but publish to the default one. With only `exchange` it is a warning, because a module that
+ * merely subscribes may rely on that.
+ */
+export function checkListedTopics(wrappers: readonly Wrapper[]): void {
+  const topics = wrappers.filter(({ token }) => isTopicToken(token))
+  const bare = new Set(
+    topics.filter(({ instance }) => !listedOptions.has(instance)).map(({ token }) => token),
+  )
+
+  for (const { token, instance } of topics.filter((each) => bare.has(each.token))) {
+    const options = listedOptions.get(instance) ?? {}
+    const has = (option: string): boolean => Reflect.get(options, option) !== undefined
+    const problem = `forFeature lists ${String(token)} with its exchange in one module and by its name alone in another, which would publish to the default exchange; list it with the same options in both, or give them only in transactions.topics`
+    if (ROUTE_OPTIONS.some(has)) throw optionError('OPTION_INVALID', problem)
+    if (has('exchange')) warn(problem, { type: 'FenbuNestOptions' })
+  }
 }
 
 /**
