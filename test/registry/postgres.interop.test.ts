@@ -73,6 +73,14 @@ it('names what a role without CREATE lacks, and works after fenbu schema migrate
   await registry.register(order(7001))
 })
 
+it('reports a refused login as a refusal, not as an outage', async () => {
+  const { url } = await sharedPostgres()
+  await expect(connect(url.replace('//postgres@', '//nobody@'), PATIENT)).rejects.toMatchObject({
+    code: 'APP_ENGINE_UNREACHABLE',
+    cause: { code: 'REGISTRY_REFUSED' },
+  })
+})
+
 it('is required by fenbu schema status only if it is named', async () => {
   const { url } = await sharedPostgres()
   await fenbu('schema', 'migrate', url)

@@ -162,7 +162,8 @@ class PostgresStore implements LeaseStore {
   }
 
   isTransient({ cause }: Error): boolean {
-    return TRANSIENT.includes(classifySqlError('postgres', cause))
+    // A refused login also counts as a lost connection.
+    return accessProblemOf(cause) === undefined && TRANSIENT.includes(classifySqlError('postgres', cause))
   }
 
   async close(): Promise<void> {
