@@ -153,7 +153,14 @@ function checkScope(wrapper: Wrapper, hasPipeline: boolean): void {
       'OPTION_INVALID',
       `${String(wrapper.name)} depends on a request-scoped provider, but recovery runs a step without a request; make its class a singleton, and pass what it needs in the step's input`,
     )
-  if (!hasPipeline && declarationsOf(Object(wrapper.instance)).length > 0)
+  // Nest has no instance of a scoped factory provider until a request asks for one.
+  const { instance, token } = wrapper
+  if (!instance && typeof token === 'function' && declarationsOf(Object(token.prototype)).length > 0)
+    throw optionError(
+      'OPTION_INVALID',
+      `${String(wrapper.name)} has @Provide, @Consume or @Subscribe, but comes from a scoped useFactory; list the class itself in providers`,
+    )
+  if (!hasPipeline && declarationsOf(Object(instance)).length > 0)
     throw optionError(
       'OPTION_INVALID',
       `${String(wrapper.name)} has @Provide, @Consume or @Subscribe, but is transient or depends on a request-scoped provider; make it a singleton, or set the option pipeline: true of FenbuModule`,

@@ -95,6 +95,128 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
       })
     },
 
+    async 'fails if an interceptor fails and an outer one turns that into a value, but not after a retry'() {
+      let failures = 1
+      class Stock {
+        take() {
+          return 'taken'
+        }
+        retried() {
+          return 'taken'
+        }
+        handle() {}
+      }
+      const conflict = () => rxjs.throwError(() => new common.ConflictException('the commit failed'))
+      const commit = { intercept: (_context, next) => next.handle().pipe(rxjs.mergeMap(conflict)) }
+      const flaky = { intercept: (_context, next) => (failures-- > 0 ? conflict() : next.handle()) }
+      const retry = { intercept: (_context, next) => next.handle().pipe(rxjs.retry(1)) }
+      const envelope = {
+        intercept: (_context, next) => next.handle().pipe(rxjs.catchError(() => rxjs.of({}))),
+      }
+      Provide('stock', { methods: ['take', 'retried'] })(Stock)
+      for (const name of ['take', 'handle']) decorate(Stock, name, UseInterceptors(commit))
+      decorate(Stock, 'retried', UseInterceptors(retry, flaky))
+      const send = deadLetters(Stock, 'handle', 'uncommitted')
+
+      await withPipeline([Stock, global(APP_INTERCEPTOR, envelope)], async ({ app }) => {
+        await assert.rejects(app.service('stock').take(), status(409))
+        assert.deepEqual(await send(app, 1), ['the commit failed', 2])
+        assert.equal(await app.service('stock').retried(), 'taken')
+      })
+    },
+
+    async 'keeps a message until its method has ended, and starts no method, after an interceptor has given up'() {
+      const events = new EventEmitter()
+      const log = []
+      const givesUp = {
+        intercept: (_context, next) =>
+          rxjs.merge(
+            next.handle(),
+            rxjs
+              .fromEvent(events, 'timeout')
+              .pipe(rxjs.mergeMap(() => rxjs.throwError(() => new common.RequestTimeoutException()))),
+          ),
+      }
+      class Orders {
+        async handle(step) {
+          log.push(`start ${step}`)
+          await null
+          if (step === 'paid') {
+            events.emit('timeout')
+            // A round trip to the broker gives the next message its chance to start.
+            await this.app.queue('elsewhere').send(0)
+          }
+          log.push(`end ${step}`)
+          events.emit(step)
+        }
+        late() {
+          log.push('late')
+        }
+      }
+      const slowPipe = {
+        async transform() {
+          events.emit('timeout')
+          await once(events, 'refused')
+        },
+      }
+      Inject(fenbuNest.FENBU_APP)(Orders.prototype, 'app')
+      Reflect.decorate([Provide('orders', { methods: ['late'] }), UseInterceptors(givesUp)], Orders)
+      Consume('steps', { retryDelaysMs: [], onDead: () => log.push('dead') })(Orders.prototype, 'handle')
+      decorate(Orders, 'late', UsePipes(slowPipe))
+
+      await withPipeline([Orders], async ({ app }) => {
+        await assert.rejects(app.service('orders').late(1), status(408))
+        events.emit('refused')
+
+        const shipped = once(events, 'shipped')
+        await Promise.all([app.queue('steps').send('paid'), app.queue('steps').send('shipped'), shipped])
+        assert.deepEqual(log.slice(0, 2), ['start paid', 'end paid'])
+      })
+    },
+
+    async 'refuses to start with a method that has lost its decorators, or a scoped factory that would never consume'() {
+      class Base {
+        remove() {}
+      }
+      decorate(Base, 'remove', common.SetMetadata('roles', ['admin']))
+      Provide('base', { methods: ['remove'] })(Base)
+      class Overriding extends Base {
+        remove() {}
+      }
+      class Binding extends Base {
+        remove = this.remove.bind(this)
+      }
+      const refused = (pattern) => (error) => error.code === 'OPTION_INVALID' && pattern.test(error.message)
+      for (const type of [Overriding, Binding])
+        await assert.rejects(withPipeline([type], assert.fail), refused(/without its decorators \(roles\)/))
+
+      const scoped = { provide: Base, scope: Scope.REQUEST, useFactory: () => new Base() }
+      await assert.rejects(withPipeline([scoped], assert.fail), refused(/scoped useFactory/))
+    },
+
+    async 'does not offer a built-in class to pipes as a DTO, and runs filters in the async context of the guards'() {
+      const store = new AsyncLocalStorage()
+      const seen = []
+      class Dto {}
+      class Files {
+        save() {
+          throw new common.GoneException()
+        }
+      }
+      Reflect.defineMetadata('design:paramtypes', [Uint8Array, Map, Number, Dto], Files.prototype, 'save')
+      Provide('files', { methods: ['save'] })(Files)
+      const enhancers = [
+        global(APP_GUARD, { canActivate: () => store.enterWith('request 1') ?? true }),
+        global(APP_PIPE, { transform: (_value, { metatype }) => seen.push(metatype) }),
+        global(APP_FILTER, { catch: () => seen.push(store.getStore()) }),
+      ]
+
+      await withPipeline([Files, ...enhancers], async ({ app }) => {
+        await assert.rejects(app.service('files').save(new Uint8Array(1), new Map(), 1, {}), status(410))
+        assert.deepEqual(seen, [Object, Object, Number, Dto, 'request 1'])
+      })
+    },
+
     async 'lets a guard for HTTP read the metadata, and neither retries its refusal nor opens a breaker'() {
       let checks = 0
       class Accounts {

@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import {
   type CanActivate,
   type ExceptionFilter,
@@ -33,8 +33,12 @@ export class Execution {
   #isStream = false
   #isAdmitted = false
   #hasMethodStarted = false
-  /** The end of the latest run of the pipes and the method. An interceptor may run them several times, or never. */
-  #lastRun: Promise<Failure> | undefined
+  /** The end of each run of the pipes and the method. An interceptor may run them several times, or never. */
+  readonly #runs: Promise<Failure>[] = []
+  /** The latest error of an interceptor, unless an outer one has tried again since. */
+  #interceptorFailure: Failure
+  /** Runs a function in the async context that the guards have left, where a filter may look for a request id. */
+  #afterGuardsContext = <Result>(action: () => Result): Result => action()
   /** Number of values of a stream that have left the interceptors, and that the caller has not yet taken. */
   #untaken = 0
   #onTaken = (): void => {}
@@ -69,6 +73,9 @@ export class Execution {
       return result
     } catch (error) {
       throw await this.#failure(error)
+    } finally {
+      // An interceptor's timeout cannot stop the method. The next message of its key, and a shutdown, must wait for it.
+      if (this.#request.message) await Promise.all(this.#runs)
     }
   }
 
@@ -89,10 +96,14 @@ export class Execution {
 
   async #afterGuards<Result>(action: () => Result): Promise<Awaited<Result>> {
     const guards = this.#isAdmitted ? [] : await this.#method.enhancers<CanActivate>('guards', this.#scope)
-    for (const guard of guards) {
-      const answer = await guard.canActivate(this.#context)
-      const isAllowed = isObservable(answer) ? await lastValue(answer, this.#signal) : answer
-      if (!isAllowed) throw new ForbiddenException('Forbidden resource')
+    try {
+      for (const guard of guards) {
+        const answer = await guard.canActivate(this.#context)
+        const isAllowed = isObservable(answer) ? await lastValue(answer, this.#signal) : answer
+        if (!isAllowed) throw new ForbiddenException('Forbidden resource')
+      }
+    } finally {
+      this.#afterGuardsContext = AsyncLocalStorage.snapshot()
     }
     this.#isAdmitted = true
     return await action()
@@ -109,24 +120,35 @@ export class Execution {
           AsyncResource.bind((subscriber: Subscriber<unknown>) => this.#start(subscriber)),
         )
       const intercept = async () => interceptor.intercept(this.#context, { handle: () => from(index + 1) })
-      return defer(AsyncResource.bind(intercept)).pipe(mergeAll())
+      return defer(AsyncResource.bind(intercept)).pipe(
+        mergeAll(),
+        tap({
+          subscribe: () => (this.#interceptorFailure = undefined),
+          error: (error: unknown) => (this.#interceptorFailure = { error }),
+        }),
+      )
     }
     return from(0)
   }
 
   #start(subscriber: Subscriber<unknown>): void {
-    this.#lastRun = this.#run(subscriber).then(
+    const run = this.#run(subscriber).then(
       () => void subscriber.complete(),
       (error: unknown) => {
         subscriber.error(error)
         return { error }
       },
     )
+    this.#runs.push(run)
   }
 
   async #run(subscriber: Subscriber<unknown>): Promise<void> {
     const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
     const instance = await this.#scope.resolve(this.#method.owner)
+    // The pipes may have taken longer than the caller or an interceptor was willing to wait.
+    if (subscriber.closed)
+      throw rpcError('RPC_CANCELLED', `${this.#method.label} was abandoned before it started`)
+
     this.#hasMethodStarted = true
     const returned: unknown = Reflect.get(instance, this.#method.name).apply(instance, args)
     // A forwarded call is a promise and also a stream.
@@ -170,16 +192,17 @@ export class Execution {
    */
   async #checkSuccess(): Promise<void> {
     const { body, statusCode } = this.#response
-    if (this.#lastRun === undefined && statusCode >= 400) throw new HttpException(body, statusCode)
-    const failure = this.#lastRun && (await abortable(this.#lastRun, this.#signal))
+    const lastRun = this.#runs.at(-1)
+    const failure = this.#interceptorFailure ?? (lastRun && (await abortable(lastRun, this.#signal)))
     if (failure) throw failure.error
+    if (lastRun === undefined && statusCode >= 400) throw new HttpException(body, statusCode)
   }
 
   /** Runs the exception filter, and returns the error with which the call or message fails. */
   async #failure(error: unknown): Promise<unknown> {
     if (this.#signal.aborted && error === this.#signal.reason) return error
     const isRefusal = !this.#hasMethodStarted && isHttpAnswer(error)
-    const filtered = await this.#filtered(error)
+    const filtered = await this.#afterGuardsContext(() => this.#filtered(error))
     if (!isRefusal) return filtered
     if (this.#request.message === undefined || TEMPORARY_STATUSES.includes(error.getStatus())) return error
 

@@ -43,7 +43,8 @@ export class PipelineMethod {
     this.name = name
     this.handler = instance[name]
     this.#config = config
-    this.#types = parameterTypes(instance, name)
+    this.#types = parameterTypes(instance, name)?.map(typeForPipes)
+    this.#checkReplacedMethods()
 
     for (const [key, parameter] of Object.entries(decoratedParameters(instance, name))) {
       // As a plain parameter, `@Req()` would let the caller supply the request and its `user`.
@@ -113,6 +114,23 @@ export class PipelineMethod {
     return args
   }
 
+  /**
+   * A method that overrides or wraps another inherits `@Provide` and `@Consume`, but not the decorators of the other method,
+   * such as its guards and roles. It would be served without them.
+   */
+  #checkReplacedMethods(): void {
+    for (let at = Object.getPrototypeOf(this.owner.instance); at !== null; at = Object.getPrototypeOf(at)) {
+      const replaced: unknown = Object.getOwnPropertyDescriptor(at, this.name)?.value
+      if (typeof replaced !== 'function') continue
+      const lost = Reflect.getMetadataKeys(replaced).filter((key) => !Reflect.hasMetadata(key, this.handler))
+      if (lost.length > 0)
+        throw optionError(
+          'OPTION_INVALID',
+          `${this.label} replaces a method of ${nameOf(at)} without its decorators (${lost.map(String).join(', ')}), so they would not apply; repeat them on the overriding method, and do not bind the method in the constructor`,
+        )
+    }
+  }
+
   #bound(kind: EnhancerKind): readonly object[] {
     return [...enhancersOf(kind, this.type), ...enhancersOf(kind, this.handler)]
   }
@@ -132,4 +150,13 @@ export class PipelineMethod {
       `Nest has not created ${nameOf(enhancer)}, which ${this.label} uses; list the class ${nameOf(this.type)} itself in providers, without useClass, useFactory or useValue, and declare the method as a method and not as a property`,
     )
   }
+}
+
+/** The classes that pipes convert or skip by themselves. */
+const KNOWN_TO_PIPES: readonly unknown[] = [String, Number, Boolean, Date, Array]
+
+/** `ValidationPipe` takes any other class for a DTO, and would replace a `Map` or a `Uint8Array` with an empty one. */
+function typeForPipes(type: unknown): unknown {
+  const isBuiltIn = typeof type === 'function' && Reflect.get(globalThis, type.name) === type
+  return isBuiltIn && type !== Function && !KNOWN_TO_PIPES.includes(type) ? Object : type
 }
