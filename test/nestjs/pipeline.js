@@ -536,7 +536,8 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
 
       await withPipeline([Flaky], async ({ app }) => {
         const flaky = app.service('flaky')
-        for (const how of ['catch', 'race']) await assert.rejects(flaky.hidden(how), status(409))
+        await assert.rejects(flaky.hidden('catch'), status(409))
+        await assert.rejects(flaky.hidden('race'), { code: 'RPC_CANCELLED' })
         await assert.rejects(flaky.hidden('respond'), status(402))
         assert.deepEqual(await dead(app, 'catch'), ['taken', 2])
         assert.equal(await flaky.retried(), 'stored retried')
