@@ -89,7 +89,9 @@ it('has RPC, locks, leaders, ids, sessions, sagas and an outbox', async () => {
 
 it('applies local limits, and says that stored rules and shared limits need another engine', async () => {
   const warnings = []
-  onTestFinished(useLogger({ info() {}, warn: (_message, fields) => warnings.push(JSON.stringify(fields)), error() {} }))
+  onTestFinished(
+    useLogger({ info() {}, warn: (_message, fields) => warnings.push(JSON.stringify(fields)), error() {} }),
+  )
   const app = await open()
   await app.provide('sms', { send: () => 'sent' })
   const limit = { type: 'token-bucket', perSecond: 0.001 }

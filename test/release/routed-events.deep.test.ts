@@ -43,8 +43,7 @@ describe.each(Object.keys(BUILDS))('a %s relay with topics of the same names', (
       ]
       const released = await importFrom(BUILDS[version], 'fenbu/transaction')
       const log = (await openDatabase('sqlite')).url
-      const shop =
-        dialect === 'sqlite' ? await closing(released.openSqlite(url)) : client
+      const shop = dialect === 'sqlite' ? await closing(released.openSqlite(url)) : client
       const transactions = await closing(released.connect({ log, databases: { shop }, topics }))
       // 0733f47 has no keys.
       const own = version === '0733f47' ? ['own'] : ['own', 'own step']
