@@ -3,9 +3,10 @@ import { connect } from '../../src/mq/index.ts'
 import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
 import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 
-/** The user `shop` may configure only the queues and exchanges of its subscription. */
-const SHOP = { configure: '^created:', write: '.*', read: '.*' }
-const ALL = { ...SHOP, configure: '.*' }
+/** The permissions that the guide lists, for the subscription `created:shop` and the delays of its topic. */
+const OWN = '^created:shop|^created@users'
+const SHOP = { configure: OWN, write: `${OWN}|^users$|^amq\\.default$`, read: `${OWN}|^users$` }
+const ALL = { configure: '.*', write: '.*', read: '.*' }
 
 const BROKERS = {
   fenbu: () =>
@@ -44,9 +45,16 @@ it.each(Object.entries(BROKERS))(
     })
 
     const topic = mq.topic('created', { ...options, declareExchange: false })
-    const received = []
-    await topic.subscribe('shop', (event) => void received.push(event))
-    await topic.publish(2)
-    await expect.poll(() => received).toEqual([2])
+    const attempts = []
+    const dead = []
+    const fail = (_event, { attempt }) => {
+      attempts.push(attempt)
+      throw new Error('declined')
+    }
+    await topic.subscribe('shop', fail, { retryDelaysMs: [1], onDead() {} })
+    await topic.publish(2, { delayMs: 1 })
+    await expect.poll(() => attempts).toEqual([1, 2])
+    await owner.queue('created:shop.dead').consume((event) => void dead.push(event))
+    await expect.poll(() => dead).toEqual([2])
   },
 )

@@ -57,6 +57,42 @@ it('a relay whose topic has no custom route leaves the events of one alone, and 
   expect(outbox.problems).toEqual([expect.stringMatching(/events of .placed. within .* routing options/)])
 })
 
+it('refuses topics that share a name and differ only in their exchange', async () => {
+  const app = await closing(connect('embedded:'))
+  const db = new Libsql(':memory:')
+  const options = ['internal', 'partners'].map((exchange) => ({ exchange }))
+  const [internal, partners] = options.map((each) => app.topic('placed', each))
+  const duplicate = /a different one for each exchange/
+  await expect(openOutbox(db, { topics: [partners, internal] })).rejects.toThrow(duplicate)
+
+  const { log, left } = await openFileBank()
+  const topics = options.map((each) => ({ name: 'placed', ...each }))
+  const transactions = { log, databases: { left }, topics }
+  await expect(connect('embedded:', { transactions })).rejects.toThrow(duplicate)
+
+  const outbox = await closing(openOutbox(db, { topics: [internal, app.topic('placed', options[0])] }))
+  db.exec('begin')
+  await expect(outbox.publish(db, partners, 1)).rejects.toThrow(/exchange and routing options/)
+  db.exec('rollback')
+})
+
+it('stores the events of a key in one order, with and without declareExchange', async () => {
+  const app = await closing(connect('embedded:'))
+  const db = new Libsql(':memory:')
+  for (const declareExchange of [true, false]) {
+    const topic = app.topic('placed', { exchange: 'orders', ordered: true, declareExchange })
+    const outbox = await openOutbox(db, { topics: [topic] })
+    await outbox.close()
+    db.exec('begin')
+    await outbox.publish(db, topic, 1, { key: 'k' })
+    db.exec('commit')
+  }
+
+  expect(db.prepare('select distinct topic, key_hash from fenbu_event').all()).toMatchObject([
+    { topic: 'placed' },
+  ])
+})
+
 it('outbox.publish refuses a handle with another route, and headers that contradict the route', async () => {
   const app = await closing(connect('embedded:'))
   const db = new Libsql(':memory:')

@@ -9,6 +9,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { FieldTable } from '../../protocols/amqp/index.ts'
 import type { BrokerLink } from './broker-link.ts'
+import { ConsumerTopology } from './consumer-topology.ts'
 import type { Delivery } from './delivery.ts'
 import {
   type ConsumerCounters,
@@ -55,7 +56,11 @@ export abstract class BaseConsumer implements ConnectionListener {
   protected readonly processor: DeliveryProcessor
   /** The broker's last refusal, until a consumer has been accepted again. */
   protected refusal: FenbuError | undefined
+  readonly #topology: ConsumerTopology
   readonly #subscription: BackgroundTask
+  /** Retries the bindings that the broker has refused. */
+  readonly #rebinding: BackgroundTask
+  #wasAccepted = false
   #closing: Promise<void> | undefined
   #isClosing = false
   /** Number of promises given to `track` that are pending. */
@@ -77,16 +82,9 @@ export abstract class BaseConsumer implements ConnectionListener {
       }
     })
     this.started.catch(() => undefined)
-    this.#subscription = new BackgroundTask(dependencies.world, {
-      run: (signal) => this.#subscribe(signal),
-      timeoutMs: REQUESTS_TIMEOUT_MS,
-      backoffMs: RESUBSCRIBE_DELAY_MS,
-      backoffMsMax: 2 * RESUBSCRIBE_DELAY_MS,
-      reporter: {
-        failed: (error) => this.refused(isFenbuError(error) ? error : this.#unanswered(error)),
-        recovered: () => undefined,
-      },
-    })
+    this.#topology = new ConsumerTopology(setup.declaration)
+    this.#subscription = this.#linkTask((link) => this.#subscribe(link))
+    this.#rebinding = this.#linkTask((link) => this.#topology.retryRefused(link))
   }
 
   get counters(): ConsumerCounters {
@@ -97,7 +95,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   get problem(): string | undefined {
     if (this.refusal) return this.refusal.message
     const { link, problem } = this.dependencies.connection
-    if (link) return this.processor.problem
+    if (link) return this.processor.problem ?? this.#topology.problem
     return problem ? `not connected: ${problem}` : 'not connected'
   }
 
@@ -142,7 +140,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     return !this.#isClosing && !this.isPaused && this.running < this.setup.concurrency
   }
 
-  /** Declares the queues and consumes from them. Rejects with `MQ_…`. */
+  /** Consumes from the queues, which have been declared. Rejects with `MQ_…`. */
   protected abstract subscribe(link: BrokerLink): Promise<void>
   /** Starts as many deliveries as there are free slots. */
   protected abstract dispatch(): void
@@ -158,6 +156,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   /** Reports that the broker has accepted the consumer. */
   protected accepted(): void {
     this.refusal = undefined
+    this.#wasAccepted = true
     this.#started()
   }
 
@@ -195,19 +194,37 @@ export abstract class BaseConsumer implements ConnectionListener {
     })
   }
 
-  async #subscribe(signal: AbortSignal): Promise<void> {
+  async #subscribe(link: BrokerLink): Promise<void> {
+    await (this.#wasAccepted ? this.#topology.restore(link) : this.#topology.declare(link))
+    await this.subscribe(link)
+    this.accepted()
+  }
+
+  /** A task that makes requests on the current link, and is repeated until the broker accepts them. */
+  #linkTask(request: (link: BrokerLink) => Promise<void>): BackgroundTask {
+    return new BackgroundTask(this.dependencies.world, {
+      run: (signal) => this.#onLink(request, signal),
+      timeoutMs: REQUESTS_TIMEOUT_MS,
+      backoffMs: RESUBSCRIBE_DELAY_MS,
+      backoffMsMax: 2 * RESUBSCRIBE_DELAY_MS,
+      reporter: {
+        failed: (error) => this.refused(isFenbuError(error) ? error : this.#unanswered(error)),
+        recovered: () => undefined,
+      },
+    })
+  }
+
+  async #onLink(request: (link: BrokerLink) => Promise<void>, signal: AbortSignal): Promise<void> {
     const { link } = this.dependencies.connection
     if (link === undefined || link.isClosed) return
     this.dropOnAbort(link, signal)
-    // The queues may have been deleted since they were last declared.
-    link.topology.forget(this.setup.declaration)
     try {
-      await this.subscribe(link)
-      this.accepted()
+      await request(link)
     } catch (error) {
-      // The connection reports its own loss, and the next one wakes the task.
+      // The connection reports its own loss, and the next one wakes the subscription.
       if (!link.isClosed) throw error
     }
+    if (this.#topology.problem !== undefined) this.#rebinding.schedule(RESUBSCRIBE_DELAY_MS)
   }
 
   #unanswered(cause: unknown): FenbuError {
@@ -217,6 +234,7 @@ export abstract class BaseConsumer implements ConnectionListener {
 
   async #close(timeoutMs: number): Promise<void> {
     void this.#subscription.finish()
+    void this.#rebinding.finish()
     this.processor.stop()
     this.dependencies.connection.removeListener(this)
     this.#started(closedError())

@@ -7,7 +7,13 @@ import type { ReceivedMessage } from './content.ts'
 import { mqClientError } from './errors.ts'
 import { isExpired } from './expiry.ts'
 import type { Liveness } from './liveness.ts'
-import { brokerDeathOf, HEADER, isDeadLetter, markReceivedRoutes } from './message-headers.ts'
+import {
+  brokerDeathOf,
+  HEADER,
+  isDeadLetter,
+  markReceivedRoutes,
+  originalExchangeOf,
+} from './message-headers.ts'
 import { type AttemptIdentity, headersCrcOf } from './recent-attempts.ts'
 
 /** Metadata of a message, passed to its handler beside the body. */
@@ -30,6 +36,8 @@ export interface MessageContext {
   readonly type: string | undefined
   /** The routing key that the message was sent with: by default the name of the queue, partition or topic. */
   readonly routingKey: string
+  /** The exchange that the message was published to. Undefined if it was sent directly to a queue, or through `amq.topic`. */
+  readonly exchange?: string | undefined
   /** The ordering key, if the message was sent with one. */
   readonly key?: string | undefined
   readonly headers: Readonly<Record<string, FieldValue>>
@@ -179,6 +187,10 @@ export class Delivery implements MessageContext {
   get routingKey(): string {
     const first = this.message.properties.headers?.get(HEADER.ROUTING_KEY)
     return typeof first === 'string' ? first : this.message.method.fields.routingKey
+  }
+
+  get exchange(): string | undefined {
+    return originalExchangeOf(this.message)
   }
 
   get headers(): Readonly<Record<string, FieldValue>> {

@@ -108,6 +108,19 @@ class AttemptSignals {
 
 /** A copy, because a delivery that is retried in place changes while the handler of an earlier attempt may still read it. */
 function withSignal(context: MessageContext, signal: AbortSignal): MessageContext {
-  const { redelivered, attempt, messageId, sentAt, application, type, routingKey, key, headers } = context
-  return { signal, redelivered, attempt, messageId, sentAt, application, type, routingKey, key, headers }
+  const { redelivered, attempt, messageId, sentAt, application, type, routingKey, exchange, key, headers } =
+    context
+  return {
+    signal,
+    redelivered,
+    attempt,
+    messageId,
+    sentAt,
+    application,
+    type,
+    routingKey,
+    exchange,
+    key,
+    headers,
+  }
 }

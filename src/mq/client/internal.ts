@@ -8,6 +8,7 @@ export {
   brokerDeathOf,
   HEADER,
   isDeadLetter,
+  originHeaders,
 } from './message-headers.ts'
 export { ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './message-options.ts'
 export { membersName, partitionName, partitionOf } from './partitions.ts'

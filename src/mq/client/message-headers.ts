@@ -10,6 +10,8 @@ export const HEADER = {
   ATTEMPT: 'fenbu-attempt',
   /** The original routing key, since a copy is routed directly to its queue. */
   ROUTING_KEY: 'fenbu-routing-key',
+  /** The original exchange of a copy; see `originalExchangeOf`. */
+  EXCHANGE: 'fenbu-exchange',
   /** On a dead letter: the queue that it came from. */
   QUEUE: 'fenbu-queue',
   /** On a retry, a dead letter or a failure reply: the handler's error. */
@@ -95,6 +97,35 @@ export function brokerDeathOf({ headers }: MessageProperties): FieldTable | unde
   const deaths = headers?.get('x-death')
   if (!Array.isArray(deaths)) return undefined
   return deaths.find((death) => death instanceof Map && !WAITING_QUEUE.test(String(death.get('queue'))))
+}
+
+/** The exchange of a topic that names none. */
+export const TOPIC_EXCHANGE_DEFAULT = 'amq.topic'
+
+interface RoutedMessage {
+  readonly method: { readonly fields: { readonly exchange: string } }
+  readonly properties: MessageProperties
+}
+
+/**
+ * The exchange that a message was first published to. Undefined for the two that queues and topics use by default, so that the
+ * copies of their messages need no header for it.
+ */
+export function originalExchangeOf({ method, properties }: RoutedMessage): string | undefined {
+  const { headers } = properties
+  const exchange = headers?.has(HEADER.ROUTING_KEY)
+    ? headers.get(HEADER.EXCHANGE)
+    : method.fields.exchange || brokerDeathOf(properties)?.get('exchange')
+  return typeof exchange === 'string' && exchange !== '' && exchange !== TOPIC_EXCHANGE_DEFAULT
+    ? exchange
+    : undefined
+}
+
+/** The headers with which a copy of `message`, which is sent directly to a queue, keeps its routing key and exchange. */
+export function originHeaders(message: RoutedMessage, routingKey: string): [string, FieldValue][] {
+  const exchange = originalExchangeOf(message)
+  const headers: [string, FieldValue][] = [[HEADER.ROUTING_KEY, routingKey]]
+  return exchange === undefined ? headers : [...headers, [HEADER.EXCHANGE, exchange]]
 }
 
 /** True if a consumer or the broker has dead-lettered the message. */

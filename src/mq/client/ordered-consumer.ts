@@ -92,7 +92,6 @@ export class OrderedConsumer extends BaseConsumer {
   }
 
   protected async subscribe(link: BrokerLink): Promise<void> {
-    await link.topology.declare(this.setup.declaration)
     this.#link = link
     await Promise.all(this.#all.map((partition) => this.#subscribe(link, partition)))
   }

@@ -76,7 +76,6 @@ export class QueueConsumer extends BaseConsumer {
   }
 
   protected async subscribe(link: BrokerLink): Promise<void> {
-    await link.topology.declare(this.setup.declaration)
     const current = await openConsumerChannel(link, this.queue, this.dependencies, this.processor, {
       received: (delivery) => this.#received(delivery),
       closed: (reason) => {

@@ -131,12 +131,13 @@ export class QueueLayout {
   bindSteps(bindings: readonly Binding[]): readonly Step[] {
     const { name, partitions } = this
     const isUnordered = partitions.length === 0
-    const own = bindings.flatMap(({ exchange, routingKey, arguments: args, steps }): Step[] => [
-      ...steps,
+    const own = bindings.flatMap(({ exchange, routingKey, arguments: args, steps }, binding): Step[] => [
+      ...steps.map((step) => ({ ...step, binding })),
       isUnordered
-        ? { name: 'queue.bind', fields: { queue: name, exchange, routingKey, arguments: args } }
+        ? { name: 'queue.bind', binding, fields: { queue: name, exchange, routingKey, arguments: args } }
         : {
             name: 'exchange.bind',
+            binding,
             fields: { destination: `${name}.slots`, source: exchange, routingKey, arguments: args },
           },
     ])

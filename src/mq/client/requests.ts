@@ -10,6 +10,8 @@ import type { SendOptions } from './message-options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import { durableQueue } from './topology.ts'
 
+/** The start of the name of a reply queue, in every release. */
+const REPLIES_PREFIX = 'fenbu.replies.'
 /** `x-expires` of the reply queue: the broker deletes it this long after its client has gone, in ms. */
 const REPLIES_EXPIRE_MS = 600_000
 /** Prefetch and concurrency of the reply consumer. */
@@ -39,7 +41,7 @@ export class Requests {
 
   constructor(core: ClientCore) {
     this.#core = core
-    this.#queue = `fenbu.replies.${core.id}`
+    this.#queue = `${REPLIES_PREFIX}${core.id}`
   }
 
   /** Rejects as `ClientCore.send` does, and with `MQ_REPLY_TIMEOUT` and `MQ_REQUEST_FAILED`. */
@@ -171,13 +173,17 @@ export async function replyWithResult(
   }
 }
 
-/** Publishes a failure in the background, if the message is a request. If that reply is lost, the requester times out. */
+/**
+ * Publishes a failure in the background, if the message is a request of a fenbu client. Other clients do not know the error's
+ * header, and would take the empty body for a result. Without the reply, the requester times out.
+ */
 export function replyWithFailure(
   core: ClientCore,
   format: MessageFormat,
   delivery: Delivery,
   error: unknown,
 ): void {
+  if (!delivery.message.properties.replyTo?.startsWith(REPLIES_PREFIX)) return
   reply(core, format, delivery, { error }).catch(() => undefined)
 }
 

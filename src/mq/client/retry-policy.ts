@@ -14,6 +14,7 @@ import {
   brokerDeathOf,
   errorText,
   HEADER,
+  originHeaders,
   withHeaders,
 } from './message-headers.ts'
 import type { Destination } from './outgoing-message.ts'
@@ -202,7 +203,8 @@ function sameAttempt(delivery: Delivery): MessageProperties {
 }
 
 function copyOf(delivery: Delivery, dropped: readonly string[], added: Headers): MessageProperties {
-  return withHeaders(withoutHeaders(delivery, dropped), [[HEADER.ROUTING_KEY, delivery.routingKey], ...added])
+  const origin = originHeaders(delivery.message, delivery.routingKey)
+  return withHeaders(withoutHeaders(delivery, dropped), [...origin, ...added])
 }
 
 /** Also drops `userId`, which the broker checks against our login, and `expiration`, which would restart. */

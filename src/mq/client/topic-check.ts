@@ -6,11 +6,10 @@ export const TOPIC_CHECK: unique symbol = Symbol.for('fenbu.mq.topicCheck')
 
 /** Validates an event that is stored as JSON and published later. It needs no connection. */
 export interface TopicCheck {
-  /**
-   * Identifies the exchange, routing key and routing headers of a topic with a custom route. Undefined for a topic that publishes
-   * under its own name to a topic exchange that it declares.
-   */
-  readonly customRoute?: string | undefined
+  /** Identifies the exchange, routing key and routing headers. Absent in a topic from an earlier release. */
+  readonly route?: string
+  /** False for a topic that publishes under its own name to a topic exchange, which is all that an earlier release can do. */
+  readonly hasCustomRoute?: boolean
   /**
    * Fails as `publish` would for the parsed text, and returns the size of the body in bytes. The result is a promise only if
    * the schema is asynchronous.

@@ -1,4 +1,5 @@
 import { booleanOption, checkRecord, invalidOption } from '../../platform/base/index.ts'
+import { crc32 } from '../../platform/bytes/index.ts'
 import { EMPTY_TABLE, type FieldTable } from '../../protocols/amqp/index.ts'
 import {
   type Binding,
@@ -7,7 +8,7 @@ import {
   exchangeTypeOption,
   routingKeyOption,
 } from './exchanges.ts'
-import { isDeliveryHeader, ROUTE_HEADERS } from './message-headers.ts'
+import { isDeliveryHeader, ROUTE_HEADERS, TOPIC_EXCHANGE_DEFAULT } from './message-headers.ts'
 import type { SendOptions } from './message-options.ts'
 import { shortText } from './options.ts'
 import { tableOption } from './table-option.ts'
@@ -41,7 +42,6 @@ export const ROUTE_OPTIONS: readonly string[] = [
   'routingHeaders',
 ]
 
-const EXCHANGE_DEFAULT = 'amq.topic'
 const WILDCARD = /(?:^|\.)[*#](?:\.|$)/
 
 /** The exchange, routing key and headers with which a topic publishes. It is also the binding of the topic's subscriptions. */
@@ -54,13 +54,20 @@ export class TopicRoute implements Binding {
   readonly hasWildcard: boolean
   /** The routing key and headers as JSON; undefined if the name of the topic alone selects its messages. */
   readonly selector: string | undefined
-  /** See `TopicCheck.customRoute`. */
-  readonly custom: string | undefined
+  /** See `TopicCheck.route`. */
+  readonly identity: string
+  /** See `TopicCheck.hasCustomRoute`. */
+  readonly isCustom: boolean
+  /**
+   * The prefix of the delay queues. Each topic and route has its own, because RabbitMQ keeps the unroutable events of one in
+   * them, where they would stall the others.
+   */
+  readonly ladderName: string
   readonly #where: string
 
   /** Throws `OPTION_INVALID`. */
   constructor(where: string, name: string, options: RouteOptions) {
-    const exchange = shortText('exchange', options.exchange ?? EXCHANGE_DEFAULT)
+    const exchange = shortText('exchange', options.exchange ?? TOPIC_EXCHANGE_DEFAULT)
     const type = exchangeTypeOption(where, exchange, options.exchangeType) ?? 'topic'
     const isDeclared = booleanOption(where, 'declareExchange', options.declareExchange, true)
     const routingKey = options.routingKey === undefined ? name : routingKeyOption(options.routingKey)
@@ -83,8 +90,10 @@ export class TopicRoute implements Binding {
     const headers = [...this.arguments].sort(([a], [b]) => (a < b ? -1 : 1))
     const isByName = routingKey === name && headers.length === 0
     this.selector = isByName ? undefined : JSON.stringify([routingKey, headers])
-    const isStandard = isByName && type === 'topic' && isDeclared
-    this.custom = isStandard ? undefined : JSON.stringify([exchange, routingKey, headers])
+    this.identity = JSON.stringify([exchange, routingKey, headers])
+    this.isCustom = !isByName || type !== 'topic'
+    const suffix = this.selector === undefined ? '' : `.${checksumOf(this.selector)}`
+    this.ladderName = `${name}@${exchange}${suffix}`
   }
 
   /** Adds the routing headers to those of one event. Throws `OPTION_INVALID` if the event has another value for one. */
@@ -98,6 +107,10 @@ export class TopicRoute implements Binding {
     }
     return { ...headers, ...Object.fromEntries(this.arguments) }
   }
+}
+
+function checksumOf(text: string): string {
+  return crc32(new TextEncoder().encode(text)).toString(16).padStart(8, '0')
 }
 
 function routingHeadersOption(where: string, type: ExchangeType, given: unknown): FieldTable {

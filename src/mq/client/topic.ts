@@ -139,14 +139,15 @@ export class TopicHandle<Event> implements Topic<Event> {
       ),
       steps,
     }
-    const ladder = new DelayLadder(`${routingKey}@${exchange}`, this.#destination)
+    const ladder = new DelayLadder(this.#route.ladderName, this.#destination)
     this.#target = {
       name: this.#where,
       isOrdered: this.ordered,
       destination: ({ delayMs }) => (delayMs > 0 ? ladder.entry(delayMs) : this.#destination),
     }
     const check: TopicCheck = {
-      customRoute: this.#route.custom,
+      route: this.#route.identity,
+      hasCustomRoute: this.#route.isCustom,
       bodyBytes: (json, keyAndDelay, headers) => {
         if (this.#route.hasWildcard) throw this.#wildcardError()
         // Refuses headers that contradict the routing headers.
@@ -239,6 +240,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     )
     const route = this.#route
     // The topic's exchange comes first, so that its refusal leaves no queue behind.
+    const exchangeSteps = route.steps.map((step) => ({ ...step, binding: 0 }))
     const bindSteps = layout.bindSteps([{ ...route, steps: [] }, ...resolveBindings(where, bindings)])
     const { declaration } = layout
     const claim = new SubscriptionClaim({
@@ -258,7 +260,7 @@ export class TopicHandle<Event> implements Topic<Event> {
         queue: name,
         declaration: {
           ...declaration,
-          steps: [...route.steps, ...deadSteps, ...declaration.steps, ...bindSteps],
+          steps: [...exchangeSteps, ...deadSteps, ...declaration.steps, ...bindSteps],
           after: claim.record,
         },
         claim,

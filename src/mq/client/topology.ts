@@ -9,6 +9,8 @@ export type Step = {
 }['queue.declare' | 'exchange.declare' | 'queue.bind' | 'exchange.bind'] & {
   /** Translates the broker's refusal of this step. */
   readonly explain?: (error: FenbuError) => FenbuError
+  /** The number of the consumer's binding that alone needs this step. See `ConsumerTopology`. */
+  readonly binding?: number
 }
 
 /** Sends one step to the broker. Rejects with its refusal, after which further steps can run. */

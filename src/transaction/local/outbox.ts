@@ -15,7 +15,7 @@ import type { TransactionOf } from '../../platform/orm/internal.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
-import { customRouteOf, type EventTopic, topicCheckOf } from '../outbox/event-topic.ts'
+import { type EventTopic, haveDifferentRoutes } from '../outbox/event-topic.ts'
 import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
@@ -175,9 +175,9 @@ export class LocalOutbox implements Outbox<unknown> {
         topic?.name ?? topic,
         `the handle of one of ${[...this.#topics.keys()].map((name) => shown(name)).join(', ')}`,
       )
-    if (topicCheckOf(topic) && customRouteOf(topic) !== customRouteOf(known)) {
+    if (haveDifferentRoutes(topic, known)) {
       const allowed =
-        'a handle with the routing options of the one of that name that was passed to openOutbox'
+        'a handle with the exchange and routing options of the one of that name that was passed to openOutbox'
       throw invalidOption(where, 'topic', topic.name, allowed)
     }
     const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)

@@ -3,7 +3,7 @@
 import { invalidOption, shown, wholeNumberOption } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { jsonOf } from '../run/json.ts'
-import { type EventTopic, topicCheckOf } from './event-topic.ts'
+import { type EventTopic, haveDifferentRoutes, topicCheckOf } from './event-topic.ts'
 import { type PublishOptions, type StoredOptions, storedOptionsOf } from './stored-event.ts'
 
 /** The default message size limit of fenbu's broker and of RabbitMQ 4. */
@@ -25,11 +25,20 @@ export function resolveMaxEventBytes(where: string, given: number | undefined): 
   return wholeNumberOption(where, 'maxEventBytes', given, EVENT_BYTES_DEFAULT, 1, EVENT_BYTES_MAX)
 }
 
-/** The names are part of each poll, so one that the database refuses would stop the events of all topics. */
+/** Checks that a stored event can name each of the topics. */
 export function checkTopicNames(where: string, topics: readonly EventTopic[]): void {
-  for (const { name } of topics)
+  for (const topic of topics) {
+    const { name } = topic
+    // The names are part of each poll, so one that the database refuses would stop the events of all topics.
     if (typeof name !== 'string' || UNSTORABLE.test(name))
       throw invalidOption(where, 'the name of a topic', name, 'text without a NUL or a lone surrogate')
+
+    if (topics.some((other) => other.name === name && haveDifferentRoutes(topic, other))) {
+      const allowed =
+        'a different one for each exchange and route, because an event is stored with only this name; the option routingKey keeps the routing key'
+      throw invalidOption(where, 'the name of a topic', name, allowed)
+    }
+  }
 }
 
 /** Serialises and validates an event. Throws `OPTION_…`, `MQ_BODY_INVALID` or `TX_EVENT_TOO_LARGE`. */

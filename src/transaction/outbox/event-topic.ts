@@ -24,7 +24,13 @@ export function topicCheckOf(topic: EventTopic): TopicCheck | undefined {
   return (topic as { readonly [TOPIC_CHECK]?: TopicCheck })[TOPIC_CHECK]
 }
 
-/** See `TopicCheck.customRoute`. */
-export function customRouteOf(topic: EventTopic): string | undefined {
-  return topicCheckOf(topic)?.customRoute
+/** See `TopicCheck.hasCustomRoute`. */
+export function hasCustomRoute(topic: EventTopic): boolean {
+  return topicCheckOf(topic)?.hasCustomRoute === true
+}
+
+/** True if two handles are known to publish to different exchanges, or with different routing keys or headers. */
+export function haveDifferentRoutes(first: EventTopic, second: EventTopic): boolean {
+  const routes = [first, second].map((topic) => topicCheckOf(topic)?.route)
+  return !routes.includes(undefined) && routes[0] !== routes[1]
 }

@@ -1,7 +1,7 @@
 // The column `topic` of an outbox event. Every relay leases events by this column, so a prefix keeps an event from the relays
 // that would publish it wrongly. The prefixes begin with the wildcard `#`, because a topic with a wildcard has no events.
 
-import { customRouteOf, type EventTopic } from './event-topic.ts'
+import { type EventTopic, hasCustomRoute } from './event-topic.ts'
 
 /** Marks an event with headers, which a relay of 0.2.0 would drop. The later events of its key wait behind it. */
 const HEADERS_PREFIX = '#.headers.'
@@ -13,7 +13,7 @@ const ROUTE_PREFIX = '#.routed.'
 
 /** The column `topic` of a new event. */
 export function storedTopicOf(topic: EventTopic, hasHeaders: boolean): string {
-  if (customRouteOf(topic) !== undefined) return `${ROUTE_PREFIX}${topic.name}`
+  if (hasCustomRoute(topic)) return `${ROUTE_PREFIX}${topic.name}`
   return hasHeaders ? `${HEADERS_PREFIX}${topic.name}` : topic.name
 }
 
@@ -27,7 +27,7 @@ export function storedTopicsNamed(name: string): readonly string[] {
  * stored before the topic got it: those that have failed for lack of `exchangeType` would otherwise wait forever.
  */
 export function relayedTopicsOf(topic: EventTopic): readonly string[] {
-  if (customRouteOf(topic) !== undefined) return storedTopicsNamed(topic.name)
+  if (hasCustomRoute(topic)) return storedTopicsNamed(topic.name)
   return [topic.name, `${HEADERS_PREFIX}${topic.name}`]
 }
 

@@ -101,8 +101,8 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
     it('returns a retry and a replayed dead letter only to the subscription that failed', async () => {
       const { peer, exchange, topic, atPeer } = await openExisting()
       const attempts = []
-      const failTwice = (_event, { attempt, routingKey }) => {
-        if (attempts.push([attempt, routingKey]) <= 2) throw new Error('not yet')
+      const failTwice = (_event, { attempt, routingKey, exchange }) => {
+        if (attempts.push([attempt, routingKey, exchange]) <= 2) throw new Error('not yet')
       }
       const { queue } = await topic.subscribe('failing', failTwice, { retryDelaysMs: [1], onDead() {} })
 
@@ -110,7 +110,7 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       await expect.poll(() => attempts).toHaveLength(2)
       await expect.poll(() => count(`${queue}.dead`).catch(() => 0)).toBe(1)
       expect(await fenbu('mq', 'replay', queue, '--url', url())).toMatchObject({ exitCode: 0 })
-      await expect.poll(() => attempts).toEqual([1, 2, 1].map((attempt) => [attempt, match.key]))
+      await expect.poll(() => attempts).toEqual([1, 2, 1].map((attempt) => [attempt, match.key, exchange]))
 
       await peer.publish(exchange, match, 'last')
       await expect.poll(() => atPeer.map(([, event]) => event)).toEqual(['first', 'last'])
@@ -165,6 +165,11 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       'a queue': (mq, bindings, handler) => mq.queue(fresh(), { bindings }).consume(handler),
       'an ordered queue': (mq, bindings, handler) =>
         mq.queue(fresh(), { bindings, ordered: true, partitions: 2 }).consume(handler),
+      'a subscription to an exchange that is lost too': (mq, bindings, handler) => {
+        const options = { exchangeType: 'headers', routingHeaders: { d: 1 }, declareExchange: false }
+        const topic = mq.topic(fresh(), { exchange: bindings[0].exchange, ...options })
+        return topic.subscribe('ours', handler, { bindings })
+      },
       'a subscription': (mq, bindings, handler) => mq.topic(fresh()).subscribe('ours', handler, { bindings }),
       async 'an existing queue'(mq, bindings, handler, channel) {
         const { queue } = await channel.assertQueue(fresh(), { maxPriority: 3 })
@@ -180,8 +185,8 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       const client = await startCrashableClient(scene.broker.port, { reconnectDelayMsMax: 20 })
       onTestFinished(() => client.close())
       const bindings = [
-        { exchange: ours, exchangeType: 'direct', routingKey: 'paid' },
         { exchange: theirs, arguments: { 'x-match': 'any', a: 1, b: 1 } },
+        { exchange: ours, exchangeType: 'direct', routingKey: 'paid' },
       ]
       const received = []
       await consume(client.mq, bindings, (body) => void received.push(body), peer.channel)
@@ -200,12 +205,83 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       for (const exchange of [ours, theirs]) await peer.channel.deleteExchange(exchange)
       client.reconnect()
       await expect.poll(problem).toContain(theirs)
+      await peer.publish(ours, { key: 'paid' }, 'meanwhile')
+      await expect.poll(() => received).toContain('meanwhile')
       await declareTheirs()
       await expect.poll(problem).toBeUndefined()
 
       await peer.publish(ours, { key: 'paid' }, 'by key again')
       await peer.publish(theirs, { key: '', headers: { a: 1 } }, 'by header again')
       await expect.poll(() => received).toEqual(expect.arrayContaining(['by key again', 'by header again']))
+    })
+  })
+
+  describe(`${name}: a shared exchange or queue`, () => {
+    it('delivers the delayed events of a topic while those of another have no subscriber', async () => {
+      const mq = open()
+      const options = { exchange: fresh(), exchangeType: 'headers', routingKey: '', requireSubscriber: false }
+      const [unheard, heard] = ['a', 'b'].map((kind) =>
+        mq.topic(fresh(), { ...options, routingHeaders: { kind } }),
+      )
+      const received = []
+      await heard.subscribe('ours', (event) => void received.push(event))
+
+      // RabbitMQ stops dead-lettering from a queue that has 32 unroutable messages.
+      await Promise.all(Array.from({ length: 40 }, (_, at) => unheard.publish(at, { delayMs: 1 })))
+      await heard.publish('heard', { delayMs: 1 })
+      await expect.poll(() => received).toEqual(['heard'])
+    })
+
+    it('sends results, but no failure, to a requester of another library', async () => {
+      const { channel } = await openPeer()
+      const { queue: replyTo } = await channel.assertQueue('', { exclusive: true })
+      const replies = []
+      await channel.consume(replyTo, ({ content }) => void replies.push(String(content)), { noAck: true })
+      const queue = open().queue(fresh())
+      const handler = (body) => {
+        if (body === 'fail') throw new Error('declined')
+        return body
+      }
+      await queue.consume(handler, { retryDelaysMs: [], onDead() {} })
+
+      channel.sendToQueue(queue.name, Buffer.from('"fail"'), { replyTo })
+      await channel.waitForConfirms()
+      await expect(queue.request('fail')).rejects.toMatchObject({ code: 'MQ_REQUEST_FAILED' })
+      channel.sendToQueue(queue.name, Buffer.from('5'), { replyTo })
+      await expect.poll(() => replies).toEqual(['5'])
+    })
+
+    it('names no exchange for a default route, in the context or in a retry', async () => {
+      const topic = open().topic(fresh())
+      const seen = []
+      const failOnce = (_event, { exchange, headers }) => {
+        if (seen.push(exchange ?? headers['fenbu-exchange']) === 1) throw new Error('not yet')
+      }
+      await topic.subscribe('ours', failOnce, { retryDelaysMs: [1] })
+
+      await topic.publish(1)
+      await expect.poll(() => seen).toEqual([undefined, undefined])
+    })
+
+    it('keeps the exchange of a message that the broker has dead-lettered, through a replay', async () => {
+      const peer = await openPeer()
+      const exchange = fresh()
+      const options = {
+        maxLength: 1,
+        whenFull: 'dead-letter',
+        bindings: [{ exchange, exchangeType: 'fanout' }],
+      }
+      const queue = open().queue(fresh(), options)
+      const received = []
+      const consumer = await queue.consume((body, context) => void received.push([body, context.exchange]))
+      await consumer.pause()
+      for (const body of [1, 2]) await peer.publish(exchange, { key: '' }, body)
+      await expect.poll(() => count(`${queue.name}.dead`)).toBe(1)
+      await consumer.resume()
+      await expect.poll(() => received).toHaveLength(1)
+
+      expect(await fenbu('mq', 'replay', queue.name, '--url', url())).toMatchObject({ exitCode: 0 })
+      await expect.poll(() => received).toEqual([2, 1].map((body) => [body, exchange]))
     })
   })
 

@@ -1,4 +1,4 @@
-import { UNBUFFERED_ACKS_MAX } from '../../../mq/client/internal.ts'
+import { originHeaders, UNBUFFERED_ACKS_MAX } from '../../../mq/client/internal.ts'
 import type { Channel, FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../../mq/index.ts'
 import { isFenbuError, shownError, sleep, withTimeout } from '../../../platform/base/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'
@@ -151,7 +151,7 @@ export async function safeDeliveryCount(client: MqClient, queue: string): Promis
 export function requeuedProperties(message: Read): MessageProperties {
   const { userId: _user, headers: given = EMPTY_TABLE, ...properties } = message.properties
   const headers = new Map<string, FieldValue>([
-    ['fenbu-routing-key', message.method.fields.routingKey],
+    ...originHeaders(message, message.method.fields.routingKey),
     ...[...withWireTypes(given)].filter(([name]) => !DROPPED_HEADERS.includes(name)),
     ['fenbu-requeued', true],
   ])

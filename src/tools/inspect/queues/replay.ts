@@ -3,6 +3,7 @@ import {
   BROKER_HEADERS,
   HEADER,
   mqClientError,
+  originHeaders,
   partitionOf,
 } from '../../../mq/client/internal.ts'
 import type { MessageProperties, MqClient } from '../../../mq/index.ts'
@@ -60,10 +61,10 @@ export function copiedProperties(
       'the properties of a message cannot be decoded; remove it with fenbu mq get --remove, or skip it with a filter',
     )
   const { userId: _user, headers: given = EMPTY_TABLE, ...properties } = message.properties
-  const headers = new Map([...withWireTypes(given)].filter(([name]) => isKept(name))).set(
-    HEADER.ROUTING_KEY,
-    routingKey,
-  )
+  const headers = new Map([
+    ...[...withWireTypes(given)].filter(([name]) => isKept(name)),
+    ...originHeaders(message, routingKey),
+  ])
   if (mayBeHandled) headers.set(HEADER.REPLAYS, (Number(given.get(HEADER.REPLAYS)) || 0) + 1)
   return { ...properties, headers }
 }
