@@ -14,7 +14,8 @@ const BROKERS = {
       mq: {
         users: [
           { name: 'guest', password: 'guest', permissions: { '/': ALL } },
-          { name: 'shop', password: 'secret', permissions: { '/': SHOP } },
+          // For the dead-letter exchange of a retry queue, fenbu's broker checks the empty name.
+          { name: 'shop', password: 'secret', permissions: { '/': { ...SHOP, write: `${SHOP.write}|^$` } } },
         ],
       },
     }),
