@@ -4,19 +4,16 @@ import type { AnyServiceDefinition, DefinedProvideOptions, ProvideOptions } from
 /** A service or a consumer that a class declares. */
 export type Declaration =
   | { readonly type: 'service'; readonly service: string | AnyServiceDefinition; readonly options: object }
-  | {
-      readonly type: 'queue'
-      readonly method: PropertyKey
-      readonly name: string
-      readonly options: ConsumeOptions
-    }
-  | {
-      readonly type: 'topic'
-      readonly method: PropertyKey
-      readonly name: string
-      readonly subscriber: string
-      readonly options: SubscribeOptions
-    }
+  | (Consumer & { readonly type: 'queue'; readonly options: ConsumeOptions })
+  | (Consumer & { readonly type: 'topic'; readonly subscriber: string; readonly options: SubscribeOptions })
+
+interface Consumer {
+  readonly method: PropertyKey
+  /** The method as the decorator has seen it. Another decorator may have replaced it since. */
+  readonly decorated: unknown
+  /** The name of the queue or topic. */
+  readonly name: string
+}
 
 /** By prototype. Metadata on a method would be lost when another decorator replaces the method. */
 const declared = new WeakMap<object, readonly Declaration[]>()
@@ -34,7 +31,8 @@ export function Provide(service: string | AnyServiceDefinition, options: object 
 
 /** Makes the method the handler of a queue. It receives the body and the `MessageContext`. */
 export function Consume(queue: string, options: ConsumeOptions = {}): MethodDecorator {
-  return (prototype, method) => declare(prototype, { type: 'queue', method, name: queue, options })
+  return (prototype, method, descriptor) =>
+    declare(prototype, { type: 'queue', method, decorated: descriptor?.value, name: queue, options })
 }
 
 /** Makes the method a subscriber of a topic. Processes that use the same `subscriber` name share its messages. */
@@ -43,14 +41,28 @@ export function Subscribe(
   subscriber: string,
   options: SubscribeOptions = {},
 ): MethodDecorator {
-  return (prototype, method) =>
-    declare(prototype, { type: 'topic', method, name: topic, subscriber, options })
+  return (prototype, method, descriptor) =>
+    declare(prototype, {
+      type: 'topic',
+      method,
+      decorated: descriptor?.value,
+      name: topic,
+      subscriber,
+      options,
+    })
 }
 
-/** The declarations of an instance or prototype, including inherited ones. */
+/** The declarations of an instance or prototype, including inherited ones. One that a subclass repeats counts once, with its new options. */
 export function declarationsOf(instance: object): readonly Declaration[] {
   const parent: object | null = Object.getPrototypeOf(instance)
-  return [...(declared.get(instance) ?? []), ...(parent === null ? [] : declarationsOf(parent))]
+  const own = declared.get(instance) ?? []
+  const inherited = parent === null ? [] : declarationsOf(parent)
+  return [...own, ...inherited.filter((old) => !own.some((each) => isSameConsumer(each, old)))]
+}
+
+function isSameConsumer(a: Declaration, b: Declaration): boolean {
+  if (a.type === 'service' || b.type === 'service' || a.method !== b.method || a.name !== b.name) return false
+  return a.type === 'topic' && b.type === 'topic' ? a.subscriber === b.subscriber : a.type === b.type
 }
 
 /** The names of the methods that a declaration makes callable. `provide` reports a list that is missing or invalid. */

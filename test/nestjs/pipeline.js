@@ -174,6 +174,110 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
       })
     },
 
+    async 'neither accepts nor continues the work of an inner interceptor that an outer one has given up'() {
+      const events = new EventEmitter()
+      const log = []
+      const givesUp = {
+        intercept: (_context, next) => rxjs.race(next.handle(), rxjs.fromEvent(events, 'timeout')),
+      }
+      const firstOnly = { intercept: (_context, next) => next.handle().pipe(rxjs.take(1)) }
+      const transaction = {
+        async intercept(_context, next) {
+          await null
+          events.emit('timeout', 'a fallback')
+          await new Promise(setImmediate)
+          try {
+            return rxjs.of(await rxjs.lastValueFrom(next.handle()))
+          } finally {
+            log.push('rolled back')
+          }
+        },
+      }
+      class Orders {
+        write() {
+          log.push('written')
+        }
+        never() {
+          return new rxjs.Observable(() => void events.emit('timeout', 'a fallback'))
+        }
+      }
+      Reflect.decorate(
+        [Provide('orders', { methods: ['never'] }), UseInterceptors(firstOnly, givesUp)],
+        Orders,
+      )
+      decorate(Orders, 'write', UseInterceptors(transaction))
+      const send = deadLetters(Orders, 'write', 'given up')
+
+      await withPipeline([Orders], async ({ app }) => {
+        await assert.rejects(app.service('orders').never(), { code: 'RPC_CANCELLED' })
+        assert.match((await send(app, 1))[0], /stopped waiting/)
+        assert.deepEqual(log, ['rolled back', 'rolled back'])
+      })
+    },
+
+    async 'shares the request scope with a guard that resolves a provider by the request'() {
+      class Tenant {}
+      Injectable({ scope: Scope.REQUEST })(Tenant)
+      class TenantGuard {
+        async canActivate(context) {
+          const request = context.switchToHttp().getRequest()
+          const tenant = await this.moduleRef.resolve(Tenant, core.ContextIdFactory.getByRequest(request))
+          tenant.id = request.headers.tenant
+          return true
+        }
+      }
+      Inject(core.ModuleRef)(TenantGuard.prototype, 'moduleRef')
+      class Rows {
+        tenantId() {
+          return this.tenant.id
+        }
+      }
+      Inject(Tenant)(Rows.prototype, 'tenant')
+      Reflect.decorate([Provide('rows', { methods: ['tenantId'] }), UseGuards(TenantGuard)], Rows)
+
+      await withPipeline([Rows, Tenant], async ({ app }) => {
+        const of = (tenant) => app.service('rows').with({ metadata: { tenant } }).tenantId()
+        assert.deepEqual(await Promise.all([of('a'), of('b')]), ['a', 'b'])
+      })
+    },
+
+    async 'refuses a call in whose argument a pipe has emptied a byte array'() {
+      class Files {
+        save({ file }) {
+          return file.bytes.length
+        }
+      }
+      Provide('files', { methods: ['save'] })(Files)
+      const pipe = {
+        transform: ({ file, keeps }) => ({ file: { bytes: keeps ? file.bytes.slice() : new Uint8Array() } }),
+      }
+
+      await withPipeline([Files, global(APP_PIPE, pipe)], async ({ app }) => {
+        const file = { bytes: new Uint8Array(2) }
+        assert.equal(await app.service('files').save({ file, keeps: true }), 2)
+        await assert.rejects(app.service('files').save({ file }), { message: /argument 1\.file\.bytes/ })
+      })
+    },
+
+    async 'starts one consumer for an override that repeats @Consume and leaves out decorators for HTTP'() {
+      class Base {
+        handle() {}
+      }
+      class Derived extends Base {
+        handle() {}
+      }
+      decorate(
+        Base,
+        'handle',
+        Consume('repeated'),
+        common.Get('path'),
+        common.SetMetadata('swagger/apiOperation', {}),
+      )
+      decorate(Derived, 'handle', Consume('repeated'))
+
+      await withPipeline([Derived], async ({ app }) => assert.equal(app.mq.status.consumers.length, 1))
+    },
+
     async 'refuses to start with a method that has lost its decorators, or a scoped factory that would never consume'() {
       class Base {
         remove() {}
@@ -187,7 +291,16 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
         remove = this.remove.bind(this)
       }
       const refused = (pattern) => (error) => error.code === 'OPTION_INVALID' && pattern.test(error.message)
-      for (const type of [Overriding, Binding])
+      class Wrapping {
+        remove() {}
+      }
+      const wrap = (_prototype, _name, { value }) => ({ value: (...args) => value(...args) })
+      Object.defineProperty(
+        Wrapping.prototype,
+        'remove',
+        decorate(Wrapping, 'remove', wrap, Consume('wrapped'), common.SetMetadata('roles', [])),
+      )
+      for (const type of [Overriding, Binding, Wrapping])
         await assert.rejects(withPipeline([type], assert.fail), refused(/without its decorators \(roles\)/))
 
       const scoped = { provide: Base, scope: Scope.REQUEST, useFactory: () => new Base() }

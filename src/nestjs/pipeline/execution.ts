@@ -7,20 +7,19 @@ import {
   HttpException,
   type NestInterceptor,
 } from '@nestjs/common'
-import { defer, mergeAll, Observable, type Subscriber, tap } from 'rxjs'
-import { abortable, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
+import { type Observable, type Subscriber, tap } from 'rxjs'
+import { isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
 import { isObservable, warn } from '../../platform/telemetry/index.ts'
 import { rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
+import { abandoned, Interception, type IsAbandoned } from './interception.ts'
 import type { PipelineMethod } from './method.ts'
 import { executionContext, type FenbuRequest, RecordedResponse } from './request.ts'
 import { RequestScope } from './scope.ts'
 
 /** The statuses with which a guard asks the sender to try again: Request Timeout and Too Many Requests. */
 const TEMPORARY_STATUSES = [408, 429]
-
-type Failure = { readonly error: unknown } | undefined
 
 /** One call or message on its way through guards, interceptors, pipes, the method and exception filters. */
 export class Execution {
@@ -33,10 +32,9 @@ export class Execution {
   #isStream = false
   #isAdmitted = false
   #hasMethodStarted = false
-  /** The end of each run of the pipes and the method. An interceptor may run them several times, or never. */
-  readonly #runs: Promise<Failure>[] = []
-  /** The latest error of an interceptor, unless an outer one has tried again since. */
-  #interceptorFailure: Failure
+  #hasRun = false
+  /** Undefined until the guards have passed. */
+  #interception: Interception | undefined
   /** Runs a function in the async context that the guards have left, where a filter may look for a request id. */
   #afterGuardsContext = <Result>(action: () => Result): Result => action()
   /** Number of values of a stream that have left the interceptors, and that the caller has not yet taken. */
@@ -75,7 +73,7 @@ export class Execution {
       throw await this.#failure(error)
     } finally {
       // An interceptor's timeout cannot stop the method. The next message of its key, and a shutdown, must wait for it.
-      if (this.#request.message) await Promise.all(this.#runs)
+      if (this.#request.message) await this.#interception?.ended()
     }
   }
 
@@ -112,42 +110,18 @@ export class Execution {
   /** The pipes and the method, inside their interceptors. */
   async #intercepted(): Promise<Observable<unknown>> {
     const interceptors = await this.#method.enhancers<NestInterceptor>('interceptors', this.#scope)
-    // Each part runs in the async context in which `handle` was called, where an interceptor may have added a store.
-    const from = (index: number): Observable<unknown> => {
-      const interceptor = interceptors[index]
-      if (interceptor === undefined)
-        return new Observable(
-          AsyncResource.bind((subscriber: Subscriber<unknown>) => this.#start(subscriber)),
-        )
-      const intercept = async () => interceptor.intercept(this.#context, { handle: () => from(index + 1) })
-      return defer(AsyncResource.bind(intercept)).pipe(
-        mergeAll(),
-        tap({
-          subscribe: () => (this.#interceptorFailure = undefined),
-          error: (error: unknown) => (this.#interceptorFailure = { error }),
-        }),
-      )
-    }
-    return from(0)
-  }
-
-  #start(subscriber: Subscriber<unknown>): void {
-    const run = this.#run(subscriber).then(
-      () => void subscriber.complete(),
-      (error: unknown) => {
-        subscriber.error(error)
-        return { error }
-      },
+    this.#interception = new Interception(interceptors, this.#context, (subscriber, isAbandoned) =>
+      this.#run(subscriber, isAbandoned),
     )
-    this.#runs.push(run)
+    return this.#interception.values()
   }
 
-  async #run(subscriber: Subscriber<unknown>): Promise<void> {
+  async #run(subscriber: Subscriber<unknown>, isAbandoned: IsAbandoned): Promise<void> {
+    this.#hasRun = true
     const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
     const instance = await this.#scope.resolve(this.#method.owner)
     // The pipes may have taken longer than the caller or an interceptor was willing to wait.
-    if (subscriber.closed)
-      throw rpcError('RPC_CANCELLED', `${this.#method.label} was abandoned before it started`)
+    if (isAbandoned()) throw abandoned()
 
     this.#hasMethodStarted = true
     const returned: unknown = Reflect.get(instance, this.#method.name).apply(instance, args)
@@ -186,16 +160,11 @@ export class Execution {
     }
   }
 
-  /**
-   * Interceptors for HTTP often turn an error into a value, or send a response themselves. Taking that for success would
-   * acknowledge a message, or commit a saga, whose work has not been done.
-   */
+  /** An interceptor for HTTP may have hidden a failure, or have sent an error response instead of running the method. */
   async #checkSuccess(): Promise<void> {
+    await this.#interception?.checkSuccess(this.#signal)
     const { body, statusCode } = this.#response
-    const lastRun = this.#runs.at(-1)
-    const failure = this.#interceptorFailure ?? (lastRun && (await abortable(lastRun, this.#signal)))
-    if (failure) throw failure.error
-    if (lastRun === undefined && statusCode >= 400) throw new HttpException(body, statusCode)
+    if (!this.#hasRun && statusCode >= 400) throw new HttpException(body, statusCode)
   }
 
   /** Runs the exception filter, and returns the error with which the call or message fails. */

@@ -7,6 +7,7 @@ import {
 } from '@nestjs/common'
 import type { ApplicationConfig } from '@nestjs/core'
 import { optionError } from '../../platform/base/index.ts'
+import { declarationsOf } from '../decorators.ts'
 import type { Wrapper } from '../listed-handles.ts'
 import {
   type DecoratedParameter,
@@ -16,11 +17,15 @@ import {
   nameOf,
   parameterTypes,
 } from '../metadata.ts'
+import { emptiedPath } from './emptied-values.ts'
 import type { FenbuRequest } from './request.ts'
 import { globalEnhancers, type RequestScope } from './scope.ts'
 
 /** The keys of `@Body` (and `@Payload`), `@Query` and `@Param`, which stand for data that the sender chooses. */
 const SENDER_DATA = /^[345]:/
+
+/** The metadata of routes and of Swagger, which has no effect on calls and messages. */
+const HTTP_ONLY_KEYS = /^(?:path|method|__httpCode__|swagger\/.*)$/
 
 /** A decorated method with its enhancers and parameters. The constructor refuses a method that could not run with all of them. */
 export class PipelineMethod {
@@ -106,12 +111,30 @@ export class PipelineMethod {
       if (!isContext && !isCallback && !isOmitted) {
         // `ValidationPipe` skips the type `custom`, as it does for HTTP.
         const metadata = { type: factory ? 'custom' : 'body', metatype, data, schema } as ArgumentMetadata
-        for (const pipe of [...pipes, ...((await this.#resolve(own, scope)) as PipeTransform[])])
-          value = await pipe.transform(value, metadata)
+        const all = [...pipes, ...((await this.#resolve(own, scope)) as PipeTransform[])]
+        value = await this.#piped(value, all, metadata, index)
       }
       args.push(value)
     }
     return args
+  }
+
+  async #piped(
+    given: unknown,
+    pipes: readonly PipeTransform[],
+    metadata: ArgumentMetadata,
+    index: number,
+  ): Promise<unknown> {
+    let value = given
+    for (const pipe of pipes) value = await pipe.transform(value, metadata)
+
+    // The value of a custom decorator is the application's own, and may have cycles.
+    const emptied = metadata.type === 'body' ? emptiedPath(given, value, `argument ${index + 1}`) : undefined
+    if (emptied === undefined) return value
+    throw optionError(
+      'OPTION_INVALID',
+      `a pipe of ${this.label} has emptied the Map or byte array ${emptied}; make it a parameter of its own, or give the property @Transform(({ obj, key }) => obj[key])`,
+    )
   }
 
   /**
@@ -119,14 +142,22 @@ export class PipelineMethod {
    * such as its guards and roles. It would be served without them.
    */
   #checkReplacedMethods(): void {
-    for (let at = Object.getPrototypeOf(this.owner.instance); at !== null; at = Object.getPrototypeOf(at)) {
-      const replaced: unknown = Object.getOwnPropertyDescriptor(at, this.name)?.value
+    const { instance } = this.owner
+    const versions = declarationsOf(instance).flatMap((each) =>
+      each.type !== 'service' && each.method === this.name ? [each.decorated] : [],
+    )
+    for (let at = Object.getPrototypeOf(instance); at !== null; at = Object.getPrototypeOf(at))
+      versions.push(Object.getOwnPropertyDescriptor(at, this.name)?.value)
+
+    for (const replaced of versions) {
       if (typeof replaced !== 'function') continue
-      const lost = Reflect.getMetadataKeys(replaced).filter((key) => !Reflect.hasMetadata(key, this.handler))
+      const lost = Reflect.getMetadataKeys(replaced).filter(
+        (key) => !HTTP_ONLY_KEYS.test(String(key)) && !Reflect.hasMetadata(key, this.handler),
+      )
       if (lost.length > 0)
         throw optionError(
           'OPTION_INVALID',
-          `${this.label} replaces a method of ${nameOf(at)} without its decorators (${lost.map(String).join(', ')}), so they would not apply; repeat them on the overriding method, and do not bind the method in the constructor`,
+          `${this.label} has been overridden, bound or wrapped without its decorators (${lost.map(String).join(', ')}), so they would not apply; repeat them on an overriding method, and write a decorator that wraps the method below them`,
         )
     }
   }

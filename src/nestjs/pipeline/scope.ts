@@ -24,31 +24,52 @@ export function isSingleton(wrapper: Wrapper): boolean {
   return wrapper.isDependencyTreeStatic() && !wrapper.isTransient
 }
 
-/** Resolves the providers of one call or message. Request-scoped ones are shared within it. */
+/** The property under which Nest looks for the scope of a request. It is not exported, so a probe records which one Nest reads. */
+const CONTEXT_ID_KEY = ((): PropertyKey => {
+  let key: PropertyKey = ''
+  const get = (_target: object, property: PropertyKey): ContextId => {
+    key = property
+    return ContextIdFactory.create()
+  }
+  ContextIdFactory.getByRequest(new Proxy({}, { get }))
+  return key
+})()
+
+/**
+ * Resolves the providers of one call or message. Request-scoped ones are shared within it, also with application code that
+ * finds the scope through `ContextIdFactory.getByRequest`.
+ */
 export class RequestScope {
   readonly #owner: Wrapper
   readonly #request: FenbuRequest
-  #contextId: ContextId | undefined
 
   /** `owner` is the provider or controller that has the method. */
   constructor(owner: Wrapper, request: FenbuRequest) {
     this.#owner = owner
     this.#request = request
+    // Most calls need no scope, so it is created at its first use.
+    Object.defineProperty(request, CONTEXT_ID_KEY, { configurable: true, get: () => this.#register() })
   }
 
   async resolve(wrapper: Wrapper): Promise<object> {
     if (isSingleton(wrapper)) return wrapper.instance
-    const moduleRef = wrapper.host?.providers.get(ModuleRef)?.instance as ModuleRef
-    this.#contextId ??= this.#register(moduleRef)
-    return await moduleRef.resolve(wrapper.token, this.#contextId, { strict: true })
+    const contextId = ContextIdFactory.getByRequest(this.#request)
+    return await moduleRefOf(wrapper).resolve(wrapper.token, contextId, { strict: true })
   }
 
   /** As for an HTTP request, durable providers get the payload of the application's `ContextIdStrategy`. */
-  #register(moduleRef: ModuleRef): ContextId {
+  #register(): ContextId {
+    Reflect.deleteProperty(this.#request, CONTEXT_ID_KEY)
     const contextId = ContextIdFactory.getByRequest(this.#request)
+    Object.defineProperty(this.#request, CONTEXT_ID_KEY, { value: contextId })
+
     const { payload } = contextId
     const injected = this.#owner.isDependencyTreeDurable() ? payload : Object.assign(this.#request, payload)
-    moduleRef.registerRequestByContextId(injected, contextId)
+    moduleRefOf(this.#owner).registerRequestByContextId(injected, contextId)
     return contextId
   }
+}
+
+function moduleRefOf(wrapper: Wrapper): ModuleRef {
+  return wrapper.host?.providers.get(ModuleRef)?.instance as ModuleRef
 }

@@ -1,0 +1,109 @@
+import { AsyncResource } from 'node:async_hooks'
+import type { ExecutionContext, NestInterceptor } from '@nestjs/common'
+import { from, mergeAll, Observable, type Subscriber } from 'rxjs'
+import { abortable } from '../../platform/base/index.ts'
+import { rpcError } from '../../rpc/internal.ts'
+
+/** True once nothing waits for this work any more, as after a timeout. */
+export type IsAbandoned = () => boolean
+
+/** Runs the pipes and the method, and passes the method's values to `subscriber`. */
+export type RunMethod = (subscriber: Subscriber<unknown>, isAbandoned: IsAbandoned) => Promise<void>
+
+/**
+ * The interceptors of one call or message, around its method.
+ *
+ * Interceptors for HTTP often turn an error or a timeout into a value. Taking that for success would acknowledge a message, or
+ * commit a saga, whose work has not been done. So each level, which is an interceptor or the method, is watched here: it has
+ * failed if it ends with an error, or if the level around it unsubscribes before its first value.
+ */
+export class Interception {
+  readonly #interceptors: readonly NestInterceptor[]
+  readonly #context: ExecutionContext
+  readonly #runMethod: RunMethod
+  /** Every call of an interceptor and every run of the method. An interceptor may start the inner levels several times, or never. */
+  readonly #work: { readonly ended: Promise<unknown>; readonly isAbandoned: IsAbandoned }[] = []
+  /** The latest failure of a level, unless an interceptor has tried again since. */
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(interceptors: readonly NestInterceptor[], context: ExecutionContext, runMethod: RunMethod) {
+    this.#interceptors = interceptors
+    this.#context = context
+    this.#runMethod = runMethod
+  }
+
+  /** The values that leave the outermost interceptor. */
+  values(): Observable<unknown> {
+    return this.#level(0, () => false)
+  }
+
+  /** Call it after `values` has completed. Rejects with a failure that an interceptor has hidden. */
+  async checkSuccess(signal: AbortSignal): Promise<void> {
+    // An interceptor may have answered while the method is still running.
+    for (const { ended, isAbandoned } of this.#work) if (!isAbandoned()) await abortable(ended, signal)
+    if (this.#failure) throw this.#failure.error
+  }
+
+  /** Resolves when all work has ended, including abandoned work that could not be stopped. */
+  async ended(): Promise<void> {
+    for (const { ended } of this.#work) await ended
+  }
+
+  #level(index: number, isAbandonedAbove: IsAbandoned): Observable<unknown> {
+    const subscribe = (subscriber: Subscriber<unknown>) => {
+      // An interceptor that awaits the inner levels with a promise continues after it has been unsubscribed.
+      if (isAbandonedAbove()) return subscriber.error(abandoned())
+      this.#failure = undefined
+
+      let hasAnswered = false
+      let hasFailed = false
+      const isAbandoned = (): boolean => hasFailed || isAbandonedAbove()
+      const fail = (error: unknown): void => {
+        if (!isAbandoned()) this.#failure = { error }
+        hasFailed = true
+      }
+      subscriber.add(() => {
+        if (!hasAnswered && !hasFailed) fail(abandoned())
+      })
+
+      return this.#start(index, isAbandoned).subscribe({
+        next(value) {
+          hasAnswered = true
+          subscriber.next(value)
+        },
+        complete() {
+          hasAnswered = true
+          subscriber.complete()
+        },
+        error(error: unknown) {
+          fail(error)
+          subscriber.error(error)
+        },
+      })
+    }
+
+    // Each level runs in the async context in which `handle` was called, where an interceptor may have added a store.
+    return new Observable(AsyncResource.bind(subscribe))
+  }
+
+  #start(index: number, isAbandoned: IsAbandoned): Observable<unknown> {
+    const interceptor = this.#interceptors[index]
+    if (interceptor === undefined)
+      return new Observable((subscriber) => {
+        const ended = this.#runMethod(subscriber, isAbandoned).then(
+          () => subscriber.complete(),
+          (error: unknown) => subscriber.error(error),
+        )
+        this.#work.push({ ended, isAbandoned })
+      })
+
+    const handle = () => this.#level(index + 1, isAbandoned)
+    const intercepting = (async () => interceptor.intercept(this.#context, { handle }))()
+    this.#work.push({ ended: Promise.allSettled([intercepting]), isAbandoned })
+    return from(intercepting).pipe(mergeAll())
+  }
+}
+
+export function abandoned(): Error {
+  return rpcError('RPC_CANCELLED', 'an interceptor or the caller stopped waiting for the method')
+}
