@@ -14,8 +14,7 @@ const BROKERS = {
       mq: {
         users: [
           { name: 'guest', password: 'guest', permissions: { '/': ALL } },
-          // For the dead-letter exchange of a retry queue, fenbu's broker checks the empty name.
-          { name: 'shop', password: 'secret', permissions: { '/': { ...SHOP, write: `${SHOP.write}|^$` } } },
+          { name: 'shop', password: 'secret', permissions: { '/': SHOP } },
         ],
       },
     }),

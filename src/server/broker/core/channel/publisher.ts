@@ -150,7 +150,7 @@ export class Publisher {
 
   #open(name: string): Exchange {
     const { host, connection } = this.#channel
-    connection.checkPermission('write', name === '' ? 'amq.default' : name, 'exchange')
+    connection.checkPermission('write', name, 'exchange')
     const exchange = host.exchanges.get(name)
     if (exchange === undefined) throw mqError('MQ_NOT_FOUND', `no exchange '${name}' in vhost '${host.name}'`)
     if (exchange.isInternal)

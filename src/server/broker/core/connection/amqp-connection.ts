@@ -191,7 +191,9 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
   }
 
   /** Throws `MQ_ACCESS_REFUSED` unless the user has this permission on the queue or exchange. */
-  checkPermission(access: Access, name: string, what: 'queue' | 'exchange'): void {
+  checkPermission(access: Access, given: string, what: 'queue' | 'exchange'): void {
+    // As in RabbitMQ, permissions know the default exchange by this name.
+    const name = what === 'exchange' && given === '' ? 'amq.default' : given
     if (this.#handshake.user.may(access, this.host.name, name)) return
     throw mqError(
       'MQ_ACCESS_REFUSED',
