@@ -249,12 +249,16 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
       }
       Provide('files', { methods: ['save'] })(Files)
       const pipe = {
-        transform: ({ file, keeps }) => ({ file: { bytes: keeps ? file.bytes.slice() : new Uint8Array() } }),
+        transform({ file: { bytes }, keeps, spreads }) {
+          if (spreads) return { file: { bytes: { ...bytes } } }
+          return { file: { bytes: keeps ? bytes.slice() : new Uint8Array() } }
+        },
       }
 
       await withPipeline([Files, global(APP_PIPE, pipe)], async ({ app }) => {
         const file = { bytes: new Uint8Array(2) }
         assert.equal(await app.service('files').save({ file, keeps: true }), 2)
+        await assert.rejects(app.service('files').save({ file, spreads: true }), { code: 'OPTION_INVALID' })
         await assert.rejects(app.service('files').save({ file }), { message: /argument 1\.file\.bytes/ })
       })
     },

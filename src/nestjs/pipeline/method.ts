@@ -133,7 +133,7 @@ export class PipelineMethod {
     if (emptied === undefined) return value
     throw optionError(
       'OPTION_INVALID',
-      `a pipe of ${this.label} has emptied the Map or byte array ${emptied}; make it a parameter of its own, or give the property @Transform(({ obj, key }) => obj[key])`,
+      `a pipe of ${this.label} has emptied or converted the Map or byte array ${emptied}; make it a parameter of its own, or set transform: true and give the property @Transform(({ obj, key }) => obj[key])`,
     )
   }
 
