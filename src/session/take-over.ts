@@ -23,7 +23,7 @@ import type { TakeOverOptions } from './options.ts'
 import { LEGACY_LIFETIME_MS_MAX, unavailable } from './records.ts'
 
 const DAY_MS = 86_400_000
-/** Instances that still run connect-redis may extend its key for this long after the take-over. */
+/** Instances that still run connect-redis may extend its key for this long after the takeover. */
 const ROLLOUT_MS = 7 * DAY_MS
 
 const ACL_DENIED = /\bNOPERM\b/
@@ -40,7 +40,7 @@ interface LegacySession {
   parse(): Promise<Snapshot>
 }
 
-/** The keys of connect-redis. A take-over leaves them in place, for instances that have not been upgraded yet. */
+/** The keys of connect-redis. A takeover leaves them in place, for instances that have not been upgraded yet. */
 export class LegacyStore {
   /** The places where the keys may be. connect-redis may or may not have had the key prefix of the URL. */
   readonly #clients: RedisEngine[]

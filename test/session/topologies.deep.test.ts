@@ -59,7 +59,7 @@ describe('on Redis Cluster', () =>
 describe('on Redis with Sentinel', () => {
   const running = describeTopology(startRealSentinel, (options) => new Redis(options))
 
-  test('a replicated session survives a fail-over, and a copy from before it still merges', async () => {
+  test('a replicated session survives a failover, and a copy from before it still merges', async () => {
     const sessions = await clientsOf({ redis: running.redis })({ timeoutMs: 1_000 })
     const session = await sessions.create({ userId: 7 })
     const primary = await running.servers.primaryOf()

@@ -10,7 +10,7 @@ test('the shopper stays logged in, with the cart, while the gateway and the serv
     expect.poll(
       async () => {
         const reply = await ada.send(...request)
-        // A request may fail during a fail-over, but none may find the shopper logged out.
+        // A request may fail during a failover, but none may find the shopper logged out.
         if (reply.user === null) logouts++
         return reply
       },

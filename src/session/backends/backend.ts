@@ -27,7 +27,7 @@ export interface Write {
   /** True for a tombstone: no write that changes the user will follow. */
   readonly isFinal: boolean
   /**
-   * For a store at its memory limit that can still be made to write. `force` is for logouts, take-overs and writes that need no
+   * For a store at its memory limit that can still be made to write. `force` is for logouts, takeovers and writes that need no
    * more room, and `skip` for a write that may be reported as done without being stored.
    */
   readonly whenFull: 'refuse' | 'force' | 'skip'

@@ -77,7 +77,7 @@ export function redisTls(redis: string | RedisClient, tls: TlsOptions | undefine
   return isSecureRedis(redis) ? tls : undefined
 }
 
-/** Warns if neither the store nor the Redis of a take-over is a URL to which the option `tls` applies. */
+/** Warns if neither the store nor the Redis of a takeover is a URL to which the option `tls` applies. */
 export function warnOfUnusedTls(targets: readonly (SessionsTarget | undefined)[]): void {
   const takesTls = (to: unknown): boolean =>
     isSecureRedis(to) || (typeof to === 'string' && /^fenbu:/i.test(to))

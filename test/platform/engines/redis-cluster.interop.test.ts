@@ -1,4 +1,4 @@
-// A Redis Cluster whose first shard hangs, as it does between the failure of its machine and the fail-over.
+// A Redis Cluster whose first shard hangs, as it does between the failure of its machine and the failover.
 import { Cluster } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { govern, openLimitStore, openRuleStore, rulesFromUrl } from '../../../src/governance/index.ts'

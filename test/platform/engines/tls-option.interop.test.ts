@@ -79,7 +79,7 @@ it('a Redis with a public certificate works, with a warning, beside a tls that i
   expect(stderr).toContain(`${secureUrl} is verified with the default authorities and without the option tls`)
 })
 
-it('the tls of sessions reaches the Redis of a take-over', async () => {
+it('the tls of sessions reaches the Redis of a takeover', async () => {
   const warnings = collectWarnings()
   await command(redis.port, 'set', 'sess:old', '{"userId":"ada"}')
   await using sessions = await connectSessions(redis.url, { tls: CLIENT_TLS, takeOver: { from: secureUrl } })

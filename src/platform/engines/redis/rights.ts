@@ -8,7 +8,7 @@ import { redisScript } from './scripts.ts'
 /** The commands that each module needs beyond those of its connection. `docs/reference/engines.md` has the same lists. */
 export const REDIS_COMMANDS: Readonly<Record<string, string>> = {
   sessions: 'getrange mget pexpire pttl set time zadd zrange zrem zremrangebyscore zscore',
-  'take-over': 'del get pttl',
+  takeover: 'del get pttl',
   locks:
     'del exists pexpireat publish sadd sismember srem subscribe time unsubscribe zadd zrange zrangebyscore zrem zscore',
   ids: 'config|get hdel hget hset',

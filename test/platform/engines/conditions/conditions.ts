@@ -54,7 +54,7 @@ export const CONDITIONS = {
       refusal(workload, setup, scenario, (name) => !READS.includes(name)),
   },
 
-  'planned fail-over': {
+  'planned failover': {
     async run(workload: Workload, { replicate, failOver, losesWrites = false }) {
       const calls = await workload.prepare()
       await replicate?.()

@@ -34,7 +34,7 @@ const text = (length: number) => randomBytes(length / 2).toString('hex')
 
 export const MODULES = {
   sessions,
-  'take-over': takeOver,
+  takeover: takeOver,
   locks,
   ids,
   registry,

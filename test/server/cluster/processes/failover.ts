@@ -17,7 +17,7 @@ type Side = 'survivor' | 'victim'
 
 /**
  * Kills or freezes the leader, and checks that the client can write again and that no acknowledged write was lost. The
- * duration of a fail-over is measured by `npm run bench -- coordination`, and bounded on virtual time in
+ * duration of a failover is measured by `npm run bench -- coordination`, and bounded on virtual time in
  * `test/protocols/consensus/fail-over.sim.test.ts`.
  */
 export async function expectFailover(

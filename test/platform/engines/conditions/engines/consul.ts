@@ -14,7 +14,7 @@ export const CONSUL: EngineTable = {
     'full store': 'It has no quota.',
     'read-only store': 'It has no such mode.',
     'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
-    'planned fail-over': 'Not tested. It needs three servers.',
+    'planned failover': 'Not tested. It needs three servers.',
     compaction: 'Its clients do not read a history.',
     'documented rights': {
       async start(own) {

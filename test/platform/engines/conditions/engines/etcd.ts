@@ -26,7 +26,7 @@ export const ETCD: EngineTable = {
     },
     'read-only store': 'It refuses writes only when it is full.',
     'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
-    'planned fail-over': {
+    'planned failover': {
       async start(own) {
         const { members } = own(await startRealEtcdCluster())
         const urls = members.map(({ host }) => `etcd://${host}`)

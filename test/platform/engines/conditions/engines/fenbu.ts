@@ -57,7 +57,7 @@ export const FENBU: EngineTable = {
     },
     'read-only store': 'It refuses writes only when it is full.',
     'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
-    'planned fail-over': {
+    'planned failover': {
       async start(own) {
         const cluster = await startBrokerCluster()
         own({ stop: () => cluster.stop() })

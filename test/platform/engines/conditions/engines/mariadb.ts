@@ -36,7 +36,7 @@ export const MARIADB: EngineTable = {
       },
     },
     'lagging standby': 'Not tested. It needs a replica, and a proxy that switches.',
-    'planned fail-over': 'Not tested. It needs a replica, and a proxy that switches.',
+    'planned failover': 'Not tested. It needs a replica, and a proxy that switches.',
     compaction: {
       async start(own) {
         const { url } = await start(own)

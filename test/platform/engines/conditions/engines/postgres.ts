@@ -26,7 +26,7 @@ export const POSTGRES: EngineTable = {
         return { url, begin: () => setReadOnly(url, 'on'), end: () => setReadOnly(url, 'off') }
       },
     },
-    'planned fail-over': {
+    'planned failover': {
       async start(own) {
         const primary = await start(own)
         const replica = own(await startRealPostgresReplica(primary))

@@ -16,7 +16,7 @@ export const RABBITMQ: EngineTable = {
     'full store': ELSEWHERE,
     'read-only store': 'It has no such mode.',
     'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
-    'planned fail-over': ELSEWHERE,
+    'planned failover': ELSEWHERE,
     compaction: 'Its clients do not read a history.',
     'documented rights': {
       async start(own) {

@@ -25,7 +25,7 @@ async function start(own, settings = [], build = undefined) {
 
 export const REDIS: EngineTable = {
   name: 'Redis',
-  modules: ['sessions', 'take-over', 'locks', 'ids', 'registry', 'rules', 'limits'],
+  modules: ['sessions', 'takeover', 'locks', 'ids', 'registry', 'rules', 'limits'],
   conditions: {
     ...commonConditions(start),
     'full store': {
@@ -45,11 +45,11 @@ export const REDIS: EngineTable = {
       },
     },
     'lagging standby': 'Replication is asynchronous, so a replica that lags loses acknowledged writes.',
-    'planned fail-over': {
+    'planned failover': {
       without: ['ids'],
       async start(own) {
         const { sentinelUrl, ports, failOver } = own(await startRealSentinel())
-        // A busy machine must not cause a fail-over of its own.
+        // A busy machine must not cause a failover of its own.
         await command(ports.sentinel, 'sentinel', 'set', 'shop', 'down-after-milliseconds', 120_000)
         return {
           url: sentinelUrl,
@@ -112,7 +112,7 @@ const clusterUrl = (ports) => `redis://${ports.map((port) => `127.0.0.1:${port}`
 
 export const REDIS_CLUSTER: EngineTable = {
   name: 'Redis Cluster',
-  modules: ['sessions', 'take-over', 'locks', 'registry', 'rules', 'limits'],
+  modules: ['sessions', 'takeover', 'locks', 'registry', 'rules', 'limits'],
   conditions: {
     'silent connection': { start: startRelayedCluster },
     'lost reply': { start: startRelayedCluster },
@@ -140,10 +140,10 @@ export const REDIS_CLUSTER: EngineTable = {
       },
     },
     'lagging standby': 'Replication is asynchronous, so a replica that lags loses acknowledged writes.',
-    'planned fail-over': {
+    'planned failover': {
       async start(own) {
         const { url, ports } = await startCluster(own, { replicas: true })
-        // A manual fail-over that takes more than 5 s is abandoned.
+        // A manual failover that takes more than 5 s is abandoned.
         const promote = (port) =>
           eventually('the promotion', async () => {
             await command(port, 'cluster', 'failover').catch(() => {})

@@ -34,7 +34,7 @@ export const SQLITE: EngineTable = {
       },
     },
     'lagging standby': NO_SERVER,
-    'planned fail-over': NO_SERVER,
+    'planned failover': NO_SERVER,
     compaction: {
       async start(own) {
         const { url, exec } = await start(own)

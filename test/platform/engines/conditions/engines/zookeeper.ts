@@ -17,7 +17,7 @@ export const ZOOKEEPER: EngineTable = {
     'full store': 'Its quotas only warn by default. With a full disk it stops.',
     'read-only store': 'A server in read-only mode accepts only clients that ask for that mode.',
     'lagging standby': 'A server that lacks an acknowledged write cannot be elected.',
-    'planned fail-over': 'Not tested. It needs three servers.',
+    'planned failover': 'Not tested. It needs three servers.',
     compaction: 'Its clients do not read a history.',
     // All modules have the same rights, and so share a user.
     'documented rights': {
