@@ -9,6 +9,7 @@ import { isStepToken, queueToken, topicToken } from './injection.ts'
 import { checkListedTopics, handleFor, type Wrapper } from './listed-handles.ts'
 import type { Pipeline } from './pipeline/pipeline.ts'
 import { isSingleton } from './pipeline/scope.ts'
+import { checkSharedQueues } from './shared-queues.ts'
 import { warnOfSkippedGuards } from './skipped-guards.ts'
 
 /** Starts the decorated services and consumers, and shuts the application down with Nest. */
@@ -60,8 +61,9 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     try {
       for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
-      checkListedTopics(wrappers)
+      checkListedTopics(wrappers, this.#app)
       const instances = instancesOf(wrappers)
+      checkSharedQueues(instances.values())
       for (const [instance, wrapper] of instances)
         if (isSingleton(wrapper)) this.#drainBeforeDestroying(instance)
       if (this.#pipeline === undefined) warnOfSkippedGuards([...instances.keys()], this.#config)

@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DiscoveryService } from '@nestjs/core'
+import type { App } from '../app/index.ts'
+import { TOPIC_CHECK, type TopicCheck } from '../mq/client/shared.ts'
 import { optionError } from '../platform/base/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import { isTopicToken } from './injection.ts'
@@ -16,27 +18,34 @@ export function listedWith<Handle extends object>(options: object, handle: Handl
   return handle
 }
 
-/** The options that say how a topic uses its exchange. */
-const ROUTE_OPTIONS = ['exchangeType', 'declareExchange', 'routingKey', 'routingHeaders']
-
 /**
- * Reports a topic that one module lists with an exchange of its own, and another by its name alone. The second module would
- * subscribe on that exchange, but publish to the default one. With only `exchange` it is a warning, because a module that
- * merely subscribes may rely on that.
+ * Reports a topic that one module lists without an exchange, while another module or `transactions.topics` gives it one. That
+ * module would use the default exchange unnoticed. With only the option `exchange` it is a warning, because a module that merely
+ * subscribes may rely on the other entry.
  */
-export function checkListedTopics(wrappers: readonly Wrapper[]): void {
-  const topics = wrappers.filter(({ token }) => isTopicToken(token))
-  const bare = new Set(
-    topics.filter(({ instance }) => !listedOptions.has(instance)).map(({ token }) => token),
-  )
-
-  for (const { token, instance } of topics.filter((each) => bare.has(each.token))) {
+export function checkListedTopics(wrappers: readonly Wrapper[], app: App): void {
+  const listed = wrappers.filter(({ token, instance }) => isTopicToken(token) && checkOf(instance))
+  for (const { token, instance } of listed) {
     const options = listedOptions.get(instance) ?? {}
-    const has = (option: string): boolean => Reflect.get(options, option) !== undefined
-    const problem = `forFeature lists ${String(token)} with its exchange in one module and by its name alone in another, which would publish to the default exchange; list it with the same options in both, or give them only in transactions.topics`
-    if (ROUTE_OPTIONS.some(has)) throw optionError('OPTION_INVALID', problem)
-    if (has('exchange')) warn(problem, { type: 'FenbuNestOptions' })
+    if (Reflect.get(options, 'exchange') !== undefined) continue
+
+    // Without options, `app.topic` returns the handle of `transactions.topics`, if there is one.
+    const handles = listed.filter((each) => each.token === token).map((each) => each.instance)
+    const others = [...handles, app.topic(instance.name)]
+      .map(checkOf)
+      .filter((other) => other?.route !== checkOf(instance)?.route)
+    // A custom route of its own is deliberate.
+    if (others.length === 0 || checkOf(instance)?.hasCustomRoute) continue
+
+    const problem = `forFeature lists ${String(token)} without the exchange that it has in another module or in transactions.topics, so it would use another one; give every entry the same exchange and routing options, or give them only in transactions.topics and list just the name`
+    if (others.some((other) => other?.hasCustomRoute)) throw optionError('OPTION_INVALID', problem)
+    warn(problem, { type: 'FenbuNestOptions' })
   }
+}
+
+/** Undefined for a test's substitute. */
+function checkOf(topic: unknown): TopicCheck | undefined {
+  return Object(topic)[TOPIC_CHECK]
 }
 
 /**

@@ -3,6 +3,7 @@ import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Consume, FENBU_APP, FenbuModule, Subscribe } from '../../src/nestjs/index.ts'
+import { openFileBank } from '../transaction/file-bank.ts'
 
 it('passes the exchange of a topic and the bindings of a queue or subscription on', async () => {
   const received = []
@@ -74,16 +75,53 @@ it.each([false, true])(
   },
 )
 
-it('refuses the bare name of a topic that another module lists with a route', async () => {
-  const fanout = { name: 'created', exchange: 'users', exchangeType: 'fanout' }
-  await expect(start({}, moduleWith(fanout), moduleWith('created'))).rejects.toMatchObject({
-    code: 'OPTION_INVALID',
-    message: expect.stringContaining('by its name alone'),
-  })
+const FANOUT = { name: 'created', exchange: 'users', exchangeType: 'fanout' }
+const NO_EXCHANGE = { code: 'OPTION_INVALID', message: expect.stringContaining('without the exchange') }
+
+it.each(['created', { name: 'created' }, { name: 'created', requireSubscriber: false }])(
+  'refuses the entry %j for a topic that another module lists with a route',
+  async (entry) => {
+    await expect(start({}, moduleWith(FANOUT), moduleWith(entry))).rejects.toMatchObject(NO_EXCHANGE)
+  },
+)
+
+it('accepts only the name, or the same route, for a topic whose route is in transactions.topics', async () => {
+  const transactions = async () => {
+    const { log, left } = await openFileBank()
+    return { transactions: { log, databases: { left }, topics: [FANOUT] } }
+  }
+  await expect(start(await transactions(), moduleWith({ name: 'created' }))).rejects.toMatchObject(
+    NO_EXCHANGE,
+  )
+  await start(await transactions(), moduleWith('created'), moduleWith(FANOUT))
 })
 
-it('warns of the bare name of a topic that another module lists with only an exchange', async () => {
+async function warningsOf(...modules) {
   const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  await start({ logger }, moduleWith({ name: 'created', exchange: 'users' }), moduleWith('created'))
-  expect(JSON.stringify(logger.warn.mock.calls)).toContain('by its name alone')
+  await start({ logger }, ...modules)
+  return JSON.stringify(logger.warn.mock.calls)
+}
+
+it('warns of the bare name of a topic that another module lists with only an exchange', async () => {
+  const modules = [moduleWith({ name: 'created', exchange: 'users' }), moduleWith('created')]
+  expect(await warningsOf(...modules)).toContain('without the exchange')
+})
+
+it('warns of two methods on one queue, and refuses them if they expect their own bindings', async () => {
+  const moduleOf = (decoratorFor) => {
+    class Notices {
+      sms() {}
+      email() {}
+    }
+    for (const method of ['sms', 'email']) decoratorFor(method)(Notices.prototype, method)
+    class Feature {}
+    Module({ providers: [Notices] })(Feature)
+    return Feature
+  }
+  const problem = 'Notices.sms and Notices.email both consume'
+  expect(await warningsOf(moduleOf(() => Consume('notices')))).toContain(problem)
+
+  const bound = (routingKey) =>
+    Subscribe('notices', 'sender', { bindings: [{ exchange: 'amq.direct', routingKey }] })
+  await expect(start({}, moduleOf(bound))).rejects.toThrow(problem)
 })

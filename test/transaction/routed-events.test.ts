@@ -76,6 +76,19 @@ it('refuses topics that share a name and differ only in their exchange', async (
   db.exec('rollback')
 })
 
+it('refuses a second outbox on the same tables whose topic of the same name has another route', async () => {
+  const app = await closing(connect('embedded:'))
+  const db = new Libsql(':memory:')
+  const on = (exchange) => ({ topics: [app.topic('created', { ...FANOUT, exchange })] })
+
+  const users = await openOutbox(db, on('users'))
+  await expect(openOutbox(db, on('orders'))).rejects.toThrow(/a different one for each exchange/)
+  await closing(openOutbox(new Libsql(':memory:'), on('orders')))
+
+  await users.close()
+  await closing(openOutbox(db, on('orders')))
+})
+
 it('stores the events of a key in one order, with and without declareExchange', async () => {
   const app = await closing(connect('embedded:'))
   const db = new Libsql(':memory:')

@@ -234,7 +234,7 @@ function explained(
     return mqClientError('MQ_NOT_REPLICATED', what, { cause })
   }
   if (isOtherType || count === 0 || queue !== name) {
-    const what = `${where}: ${JSON.stringify(queue)} exists with other options; give every process the same ordered, replicated, maxLength, whenFull, keepExpired and arguments, or move its messages to a new queue with \`fenbu mq move\` (${cause.message})`
+    const what = `${where}: ${JSON.stringify(queue)} exists with other options; give every process the same ordered, replicated, maxLength, whenFull, keepExpired and arguments, set declare: false if another application declares it, or move its messages to a new queue with \`fenbu mq move\` (${cause.message})`
     return mqError('MQ_PRECONDITION_FAILED', what, { cause })
   }
   const present = /current is .*fenbu-partitions-(\d+)/.exec(cause.message)?.[1]

@@ -78,6 +78,9 @@ const CLOSE_MS = 2_000
 /** Longest interval at which `problems` is checked for the log, in ms. */
 const LOG_MS = 1_000
 
+/** The open outboxes of each client. Those in one schema share their tables, and so relay each other's events. */
+const openOutboxes = new WeakMap<object, Set<OutboxOptions>>()
+
 /**
  * Opens a transactional outbox on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
  * It needs neither a decision log nor prepared transactions.
@@ -111,11 +114,34 @@ export async function openOutbox<Client extends object>(
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
   const database = await LocalDatabase.open(where, client, options, ['fenbu_outbox', 'fenbu_event'])
   await reaching(where, () => checkReadsEvents(database))
+
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
-  return new LocalOutbox(database, byName, { pollMs, leaseMs, maxEventBytes }, NODE_WORLD).open(where)
+  const outbox = new LocalOutbox(database, byName, { pollMs, leaseMs, maxEventBytes }, NODE_WORLD)
+  try {
+    outbox.onClosed = registerOutbox(where, client, options)
+  } catch (error) {
+    database.close()
+    throw error
+  }
+  return await outbox.open(where).catch((error: unknown) => {
+    outbox.onClosed()
+    throw error
+  })
+}
+
+/** Checks the topics against those of the other outboxes on the same tables. Returns a function that undoes the registration. */
+function registerOutbox(where: string, client: object, { schema, topics }: OutboxOptions): () => void {
+  const open = openOutboxes.get(client) ?? new Set()
+  for (const other of open) if (other.schema === schema) checkTopicNames(where, [...topics, ...other.topics])
+
+  const entry = { topics, ...(schema !== undefined && { schema }) }
+  openOutboxes.set(client, open.add(entry))
+  return () => void open.delete(entry)
 }
 
 export class LocalOutbox implements Outbox<unknown> {
+  /** Called when the relay has stopped. */
+  onClosed: () => void = () => {}
   readonly #database: LocalDatabase
   readonly #relay: TableRelay
   /** Logs the problems. It uses no connection, so it also runs while the relay waits for a silent one. */
@@ -234,6 +260,7 @@ export class LocalOutbox implements Outbox<unknown> {
     // A batch that is still in flight is sent again after its lease.
     await Promise.all([this.#relay.stop(), this.#logging.stop()])
     this.#database.close()
+    this.onClosed()
   }
 
   #problems(): ReadonlyMap<string, unknown> {

@@ -120,7 +120,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
         'topic',
         topic.name,
         this.#topics.has(topic.name)
-          ? 'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it'
+          ? 'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it, and in NestJS an entry of forFeature with only the name'
           : 'one of the topics passed to connect()',
       )
 
