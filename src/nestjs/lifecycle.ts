@@ -3,6 +3,7 @@ import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
 import type { Queue, Topic } from '../mq/client/index.ts'
 import { type AsyncClosable, optionError } from '../platform/base/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 import { declarationsOf } from './decorators.ts'
 import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
 import { isStepToken, queueToken, topicToken } from './injection.ts'
@@ -59,6 +60,12 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
 
   async onApplicationBootstrap(): Promise<void> {
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
+    if (wrappers.filter(({ token }) => token === Lifecycle).length > 1)
+      warn(
+        'FenbuModule.forRoot is imported more than once, so modules may inject the handles of another connection, and each connection starts every service and consumer; import it once, and open a second broker with connect of fenbu/mq',
+        { type: 'FenbuNestOptions' },
+      )
+
     try {
       for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
       checkListedTopics(wrappers, this.#app)

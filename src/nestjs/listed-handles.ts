@@ -9,12 +9,13 @@ import { isTopicToken } from './injection.ts'
 /** A provider or controller, as `DiscoveryService` lists it. */
 export type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]
 
-/** The options of the queue and topic handles that `forFeature` lists with any. */
+/** The queue and topic handles that `forFeature` has made, with their options. */
 const listedOptions = new WeakMap<object, object>()
 
 /** Records the options with which `forFeature` made a handle, and returns the handle. */
 export function listedWith<Handle extends object>(options: object, handle: Handle): Handle {
-  if (Object.keys(options).length > 0) listedOptions.set(handle, options)
+  // A test's substitute for the application may return no handle.
+  if (Object(handle) === handle) listedOptions.set(handle, options)
   return handle
 }
 
@@ -24,26 +25,32 @@ export function listedWith<Handle extends object>(options: object, handle: Handl
  * subscribes may rely on the other entry.
  */
 export function checkListedTopics(wrappers: readonly Wrapper[], app: App): void {
-  const listed = wrappers.filter(({ token, instance }) => isTopicToken(token) && checkOf(instance))
+  // A test may have replaced the others.
+  const listed = wrappers.filter(({ token, instance }) => isTopicToken(token) && listedOptions.has(instance))
+  const hasExchange = (topic: object): boolean =>
+    Reflect.get(listedOptions.get(topic) ?? {}, 'exchange') !== undefined
+
   for (const { token, instance } of listed) {
-    const options = listedOptions.get(instance) ?? {}
-    if (Reflect.get(options, 'exchange') !== undefined) continue
+    if (hasExchange(instance)) continue
 
-    // Without options, `app.topic` returns the handle of `transactions.topics`, if there is one.
-    const handles = listed.filter((each) => each.token === token).map((each) => each.instance)
-    const others = [...handles, app.topic(instance.name)]
-      .map(checkOf)
-      .filter((other) => other?.route !== checkOf(instance)?.route)
-    // A custom route of its own is deliberate.
-    if (others.length === 0 || checkOf(instance)?.hasCustomRoute) continue
+    // Without options, `app.topic` returns the handle of `transactions.topics` each time, and otherwise a new one.
+    const inModules = listed.filter((each) => each.token === token).map((each) => each.instance)
+    const inTransactions = app.topic(instance.name)
+    const others = [
+      ...inModules.filter(hasExchange),
+      ...(inTransactions === app.topic(instance.name) ? [inTransactions] : []),
+    ]
+    const routes = others.map(checkOf).filter((other) => other?.route !== checkOf(instance)?.route)
+    if (routes.length === 0) continue
 
-    const problem = `forFeature lists ${String(token)} without the exchange that it has in another module or in transactions.topics, so it would use another one; give every entry the same exchange and routing options, or give them only in transactions.topics and list just the name`
-    if (others.some((other) => other?.hasCustomRoute)) throw optionError('OPTION_INVALID', problem)
+    const problem = `forFeature lists ${String(token)} without the exchange that it has elsewhere, so it would use another one; if transactions.topics has the topic, list only its name, and otherwise give every entry the same exchange and routing options`
+    if ([...routes, checkOf(instance)].some((each) => each?.hasCustomRoute))
+      throw optionError('OPTION_INVALID', problem)
     warn(problem, { type: 'FenbuNestOptions' })
   }
 }
 
-/** Undefined for a test's substitute. */
+/** Undefined if a test has replaced the application. */
 function checkOf(topic: unknown): TopicCheck | undefined {
   return Object(topic)[TOPIC_CHECK]
 }
@@ -54,7 +61,9 @@ function checkOf(topic: unknown): TopicCheck | undefined {
  */
 export function handleFor(consumer: Wrapper, token: string, wrappers: readonly Wrapper[]): unknown {
   const listed = wrappers.filter((each) => each.token === token)
-  const configured = listed.filter(({ instance }) => listedOptions.has(instance))
+  const configured = listed.filter(
+    ({ instance }) => Object.keys(listedOptions.get(instance) ?? {}).length > 0,
+  )
   const eligible = configured.length > 0 ? configured : listed
   const own = eligible.filter(({ host }) => host !== undefined && consumer.host?.imports.has(host))
 
@@ -66,8 +75,8 @@ export function handleFor(consumer: Wrapper, token: string, wrappers: readonly W
   )
   if (chosen === undefined) return undefined
 
-  const options = listedOptions.get(chosen.instance)
-  if (others.some(({ instance }) => !isDeepStrictEqual(listedOptions.get(instance), options)))
+  const options = listedOptions.get(chosen.instance) ?? {}
+  if (others.some(({ instance }) => !isDeepStrictEqual(listedOptions.get(instance) ?? {}, options)))
     warn(
       `forFeature lists ${token} with different options, and ${String(consumer.name)} consumes with those of ${importerOf(chosen)}; list it once in the module of ${String(consumer.name)}`,
       { type: 'FenbuNestOptions' },

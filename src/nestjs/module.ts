@@ -161,9 +161,11 @@ export class FenbuModule {
       }),
       ...topics.map((entry) => {
         // Without options, `app.topic` returns the handle of `transactions.topics`.
-        if (typeof entry === 'string') return fromApp(topicToken(entry), (app) => app.topic(entry))
-        const { name, ...more } = entry
-        return fromApp(topicToken(name), (app) => listedWith(more, app.topic(name, more)))
+        const { name, ...more } = typeof entry === 'string' ? { name: entry } : entry
+        const isBare = Object.keys(more).length === 0
+        return fromApp(topicToken(name), (app) =>
+          listedWith(more, isBare ? app.topic(name) : app.topic(name, more)),
+        )
       }),
       ...(locks ? [fromApp(FENBU_LOCKS, (app) => app.locks)] : []),
       ...(transactions || steps.length > 0 ? [fromApp(FENBU_TRANSACTIONS, (app) => app.transactions)] : []),

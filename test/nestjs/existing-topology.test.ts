@@ -2,7 +2,7 @@ import 'reflect-metadata'
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Consume, FENBU_APP, FenbuModule, Subscribe } from '../../src/nestjs/index.ts'
+import { Consume, FENBU_APP, FenbuModule, Subscribe, topicToken } from '../../src/nestjs/index.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
 
 it('passes the exchange of a topic and the bindings of a queue or subscription on', async () => {
@@ -78,22 +78,29 @@ it.each([false, true])(
 const FANOUT = { name: 'created', exchange: 'users', exchangeType: 'fanout' }
 const NO_EXCHANGE = { code: 'OPTION_INVALID', message: expect.stringContaining('without the exchange') }
 
-it.each(['created', { name: 'created' }, { name: 'created', requireSubscriber: false }])(
-  'refuses the entry %j for a topic that another module lists with a route',
-  async (entry) => {
-    await expect(start({}, moduleWith(FANOUT), moduleWith(entry))).rejects.toMatchObject(NO_EXCHANGE)
-  },
-)
+it.each([
+  'created',
+  { name: 'created' },
+  { name: 'created', requireSubscriber: false },
+  { name: 'created', routingKey: 'k' },
+])('refuses the entry %j for a topic that another module lists with a route', async (entry) => {
+  await expect(start({}, moduleWith(FANOUT), moduleWith(entry))).rejects.toMatchObject(NO_EXCHANGE)
+})
 
 it('accepts only the name, or the same route, for a topic whose route is in transactions.topics', async () => {
   const transactions = async () => {
     const { log, left } = await openFileBank()
     return { transactions: { log, databases: { left }, topics: [FANOUT] } }
   }
-  await expect(start(await transactions(), moduleWith({ name: 'created' }))).rejects.toMatchObject(
-    NO_EXCHANGE,
+  await expect(
+    start(await transactions(), moduleWith({ name: 'created', requireSubscriber: false })),
+  ).rejects.toMatchObject(NO_EXCHANGE)
+  await start(
+    await transactions(),
+    moduleWith('created'),
+    moduleWith({ name: 'created' }),
+    moduleWith(FANOUT),
   )
-  await start(await transactions(), moduleWith('created'), moduleWith(FANOUT))
 })
 
 async function warningsOf(...modules) {
@@ -124,4 +131,22 @@ it('warns of two methods on one queue, and refuses them if they expect their own
   const bound = (routingKey) =>
     Subscribe('notices', 'sender', { bindings: [{ exchange: 'amq.direct', routingKey }] })
   await expect(start({}, moduleOf(bound))).rejects.toThrow(problem)
+})
+
+it('does not check the substitute of a topic, even one that has every property', async () => {
+  class Mocked {}
+  const automock = new Proxy({}, { get: (_target, key) => (key === 'then' ? undefined : vi.fn()) })
+  Module({ providers: [{ provide: topicToken('created'), useValue: automock }] })(Mocked)
+  expect(await warningsOf(moduleWith(FANOUT), Mocked)).toBe('[]')
+})
+
+it('has no warning for a topic with a routing key on the default exchange', async () => {
+  expect(await warningsOf(moduleWith({ name: 'created', routingKey: 'k' }))).toBe('[]')
+})
+
+it('warns of a second forRoot', async () => {
+  const warn = vi.fn()
+  const logger = { debug() {}, info() {}, warn, error() {} }
+  await start({ logger }, FenbuModule.forRoot({ url: 'embedded:', logger }))
+  expect(JSON.stringify(warn.mock.calls)).toContain('imported more than once')
 })

@@ -128,15 +128,10 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
     async 'keeps a message until its method has ended, and starts no method, after an interceptor has given up'() {
       const events = new EventEmitter()
       const log = []
-      const givesUp = {
-        intercept: (_context, next) =>
-          rxjs.merge(
-            next.handle(),
-            rxjs
-              .fromEvent(events, 'timeout')
-              .pipe(rxjs.mergeMap(() => rxjs.throwError(() => new common.RequestTimeoutException()))),
-          ),
-      }
+      const timeout = rxjs
+        .fromEvent(events, 'timeout')
+        .pipe(rxjs.mergeMap(() => rxjs.throwError(() => new common.RequestTimeoutException())))
+      const givesUp = { intercept: (_context, next) => next.handle().pipe(rxjs.takeUntil(timeout)) }
       class Orders {
         async handle(step) {
           log.push(`start ${step}`)
@@ -212,6 +207,63 @@ export function pipeline({ common, core, rxjs, fenbuMq, fenbuNest, fenbuRpc, ser
         await assert.rejects(app.service('orders').never(), { code: 'RPC_CANCELLED' })
         assert.match((await send(app, 1))[0], /stopped waiting/)
         assert.deepEqual(log, ['rolled back', 'rolled back'])
+      })
+    },
+
+    async 'shows an outer interceptor the failure that an inner one hides, and fails work that is cut off'() {
+      const events = new EventEmitter()
+      const cached = []
+      const cache = {
+        intercept: (_context, next) => next.handle().pipe(rxjs.tap((value) => cached.push(value))),
+      }
+      const envelope = {
+        intercept: (_context, next) => next.handle().pipe(rxjs.catchError(() => rxjs.of('failed'))),
+      }
+      const cuts = {
+        intercept: (_context, next) => next.handle().pipe(rxjs.takeUntil(rxjs.fromEvent(events, 'timeout'))),
+      }
+      const first = { intercept: async (_context, next) => rxjs.of(await rxjs.firstValueFrom(next.handle())) }
+      class Orders {
+        fails() {
+          throw new common.ConflictException()
+        }
+        twoSteps() {
+          return rxjs.concat(
+            rxjs.of('reserved'),
+            new rxjs.Observable(() => void setImmediate(() => events.emit('timeout'))),
+          )
+        }
+        single() {
+          return rxjs.of('done')
+        }
+      }
+      Provide('orders', { methods: ['fails', 'twoSteps', 'single'] })(Orders)
+      decorate(Orders, 'fails', UseInterceptors(cache, envelope))
+      decorate(Orders, 'twoSteps', UseInterceptors(cuts))
+      decorate(Orders, 'single', UseInterceptors(first))
+
+      await withPipeline([Orders], async ({ app }) => {
+        await assert.rejects(app.service('orders').fails(), status(409))
+        assert.deepEqual(cached, [])
+        await assert.rejects(app.service('orders').twoSteps(), { code: 'RPC_CANCELLED' })
+        assert.equal(await app.service('orders').single(), 'done')
+      })
+    },
+
+    async 'passes the body that a guard has replaced, also with an idempotency key'() {
+      class Rows {
+        list({ tenant }, limit) {
+          return `${tenant} ${limit}`
+        }
+      }
+      Provide('rows', { methods: ['list'] })(Rows)
+      const forcesTenant = {
+        canActivate: (context) => (context.switchToHttp().getRequest().body = { tenant: 'own' }),
+      }
+
+      await withPipeline([Rows, global(APP_GUARD, forcesTenant)], async ({ app }) => {
+        for (const options of [{}, { idempotencyKey: 'k' }])
+          assert.equal(await app.service('rows').with(options).list({ tenant: 'other' }, 5), 'own 5')
       })
     },
 

@@ -45,21 +45,21 @@ export class Execution {
     this.#method = method
     this.#request = request
     this.#context = executionContext(method.type, method.handler, request, this.#response)
-    this.#scope = new RequestScope(method.owner, request)
+    this.#scope = new RequestScope(method, request)
     this.#signal = signal
   }
 
   /** Runs only the guards, ahead of `result` or `stream`, and then `next` in the async context that they have left. */
-  async admit<Result>(next: () => Promise<Result>): Promise<Result> {
+  async admit<Result>(next: (args: readonly unknown[]) => Promise<Result>): Promise<Result> {
     const proceed = await this.#afterGuards(() => AsyncResource.bind(next)).catch(async (error: unknown) => {
       throw await this.#failure(error)
     })
-    return await proceed()
+    return await proceed(this.#request.args)
   }
 
   /** Replaces the arguments that the guards have seen with those that the service's schemas have made of them. */
   withArguments(args: readonly unknown[]): this {
-    Object.assign(this.#request, { args, body: args[0] })
+    Object.assign(this.#request, { args })
     return this
   }
 

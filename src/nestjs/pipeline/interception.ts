@@ -15,7 +15,7 @@ export type RunMethod = (subscriber: Subscriber<unknown>, isAbandoned: IsAbandon
  *
  * Interceptors for HTTP often turn an error or a timeout into a value. Taking that for success would acknowledge a message, or
  * commit a saga, whose work has not been done. So each level, which is an interceptor or the method, is watched here: it has
- * failed if it ends with an error, or if the level around it unsubscribes before its first value.
+ * failed if it ends with an error, or if the level around it unsubscribes while waiting for it, as `timeout` does.
  */
 export class Interception {
   readonly #interceptors: readonly NestInterceptor[]
@@ -55,30 +55,33 @@ export class Interception {
       if (isAbandonedAbove()) return subscriber.error(abandoned())
       this.#failure = undefined
 
-      let hasAnswered = false
+      // True while the level around may unsubscribe without harm: at the end, and in reaction to a value, as `take(1)` does.
+      let mayLeave = false
       let hasFailed = false
       const isAbandoned = (): boolean => hasFailed || isAbandonedAbove()
       const fail = (error: unknown): void => {
         if (!isAbandoned()) this.#failure = { error }
         hasFailed = true
+        subscriber.error(error)
       }
       subscriber.add(() => {
-        if (!hasAnswered && !hasFailed) fail(abandoned())
+        if (!mayLeave && !hasFailed) fail(abandoned())
       })
 
+      // A failure that this level has hidden goes outward again, so that a cache does not store its substitute.
+      const unlessFailed = (pass: () => void): void => {
+        if (this.#failure) {
+          fail(this.#failure.error)
+          return
+        }
+        mayLeave = true
+        pass()
+        mayLeave = subscriber.closed
+      }
       return this.#start(index, isAbandoned).subscribe({
-        next(value) {
-          hasAnswered = true
-          subscriber.next(value)
-        },
-        complete() {
-          hasAnswered = true
-          subscriber.complete()
-        },
-        error(error: unknown) {
-          fail(error)
-          subscriber.error(error)
-        },
+        next: (value) => unlessFailed(() => subscriber.next(value)),
+        complete: () => unlessFailed(() => subscriber.complete()),
+        error: fail,
       })
     }
 

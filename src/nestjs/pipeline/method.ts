@@ -27,6 +27,8 @@ const SENDER_DATA = /^[345]:/
 /** The metadata of routes and of Swagger, which has no effect on calls and messages. */
 const HTTP_ONLY_KEYS = /^(?:path|method|__httpCode__|swagger\/.*)$/
 
+const KINDS: readonly EnhancerKind[] = ['guards', 'interceptors', 'pipes', 'filters']
+
 /** A decorated method with its enhancers and parameters. The constructor refuses a method that could not run with all of them. */
 export class PipelineMethod {
   /** `Class.method`, for messages. */
@@ -61,9 +63,8 @@ export class PipelineMethod {
       this.#parameters.set(parameter.index, parameter)
     }
 
-    const kinds = ['guards', 'interceptors', 'pipes', 'filters'] as const
     const parameterPipes = [...this.#parameters.values()].flatMap(({ pipes = [] }) => pipes)
-    for (const enhancer of [...kinds.flatMap((kind) => this.#bound(kind)), ...parameterPipes])
+    for (const enhancer of [...KINDS.flatMap((kind) => this.#bound(kind)), ...parameterPipes])
       if (typeof enhancer === 'function') this.#providerOf(enhancer)
   }
 
@@ -75,6 +76,13 @@ export class PipelineMethod {
       (pipe) =>
         (typeof pipe === 'function' ? Object.create(pipe.prototype ?? null) : pipe) instanceof ValidationPipe,
     )
+  }
+
+  /** True if all scoped providers of a call are durable. Nest counts the global enhancers only for controllers. */
+  get isDurable(): boolean {
+    const scoped = KINDS.flatMap((kind) => globalEnhancers(this.#config, kind)[1])
+    const all = [this.owner, ...scoped].filter((wrapper) => !wrapper.isDependencyTreeStatic())
+    return all.length > 0 && all.every((wrapper) => wrapper.isDependencyTreeDurable())
   }
 
   /** In Nest's order: global, class, method. The global ones are read each time, because `useGlobalGuards` may come late. */

@@ -33,7 +33,7 @@ export class Pipeline implements Handlers {
     const call = currentCall()
     const execution = new Execution(method, requestOf(incoming.args, call, undefined), call.signal)
     this.#admitted.set(call, execution)
-    return execution.admit(() => next())
+    return execution.admit((args) => next({ args }))
   }
 
   forMessages(owner: Wrapper, name: PropertyKey): MessageHandler<unknown> {

@@ -26,7 +26,19 @@ export function requestOf(
 ): FenbuRequest {
   const entries = Object.entries(call?.metadata ?? message?.headers ?? {})
   const headers = Object.fromEntries(entries.map(([name, value]) => [name.toLowerCase(), value]))
-  return { headers, body: args[0], args, call, message }
+  // An enhancer for HTTP may replace the body, for example to force a tenant. The method must then get that one.
+  return {
+    headers,
+    args,
+    call,
+    message,
+    get body() {
+      return this.args[0]
+    },
+    set body(value: unknown) {
+      Reflect.set(this, 'args', [value, ...this.args.slice(1)])
+    },
+  }
 }
 
 /**

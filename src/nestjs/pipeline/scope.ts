@@ -35,17 +35,22 @@ const CONTEXT_ID_KEY = ((): PropertyKey => {
   return key
 })()
 
+interface ScopedMethod {
+  /** The provider or controller that has the method. */
+  readonly owner: Wrapper
+  readonly isDurable: boolean
+}
+
 /**
  * Resolves the providers of one call or message. Request-scoped ones are shared within it, also with application code that
  * finds the scope through `ContextIdFactory.getByRequest`.
  */
 export class RequestScope {
-  readonly #owner: Wrapper
+  readonly #method: ScopedMethod
   readonly #request: FenbuRequest
 
-  /** `owner` is the provider or controller that has the method. */
-  constructor(owner: Wrapper, request: FenbuRequest) {
-    this.#owner = owner
+  constructor(method: ScopedMethod, request: FenbuRequest) {
+    this.#method = method
     this.#request = request
     // Most calls need no scope, so it is created at its first use.
     Object.defineProperty(request, CONTEXT_ID_KEY, { configurable: true, get: () => this.#register() })
@@ -64,8 +69,8 @@ export class RequestScope {
     Object.defineProperty(this.#request, CONTEXT_ID_KEY, { value: contextId })
 
     const { payload } = contextId
-    const injected = this.#owner.isDependencyTreeDurable() ? payload : Object.assign(this.#request, payload)
-    moduleRefOf(this.#owner).registerRequestByContextId(injected, contextId)
+    const injected = this.#method.isDurable ? payload : Object.assign(this.#request, payload)
+    moduleRefOf(this.#method.owner).registerRequestByContextId(injected, contextId)
     return contextId
   }
 }
