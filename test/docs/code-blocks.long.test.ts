@@ -78,7 +78,10 @@ describe('every command in the documentation', () => {
   const commands = blocks
     .filter(({ language }) => language === 'sh')
     .flatMap((block) =>
-      block.code.split('\n').map((command) => ({ title: `${name(block)} ${command}`, command })),
+      block.code
+        .replaceAll('\\\n', ' ')
+        .split('\n')
+        .map((command) => ({ title: `${name(block)} ${command}`, command })),
     )
     .map(({ title, command }) => ({ title, command: command.replace(/(^|\s+)#.*/, '') }))
     .flatMap(({ title, command }) => command.split(/&&|; /).map((part) => ({ title, command: part.trim() })))
@@ -93,14 +96,14 @@ describe('every command in the documentation', () => {
     if (program === 'npm' && first === 'run')
       expect(Object.keys(title.startsWith('examples/nestjs') ? nestScripts : scripts)).toContain(second)
     else if (first === 'start' || first === 'demo') expect(unknown(SHOP_HELP)).toEqual([])
-    else if (program === 'npm') expect(['ci', 'i', 'init', 'install', 'pack', 'test']).toContain(first)
+    else if (program === 'npm') expect(['ci', 'i', 'init', 'install', 'pack', 'pkg', 'test']).toContain(first)
     else if (program === 'fenbu') {
       const help = await fenbu(...words.slice(1, named), '--help')
       expect(help).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(`Usage: fenbu ${first}`) })
       expect(unknown(help.stdout)).toEqual([])
     } else
       expect(
-        'git cd cp echo mkdir curl apt-get node tsc sleep export prisma openssl kubectl'.split(' '),
+        'git cd cp echo mkdir curl apt-get node tsc tsx sleep export prisma psql openssl kubectl'.split(' '),
       ).toContain(program)
   })
 })
