@@ -61,6 +61,8 @@ export interface LayoutSetup {
   readonly where: string
   readonly name: string
   readonly isOrdered: boolean
+  /** Default true. Only a queue that is not ordered can be non-durable. */
+  readonly isDurable?: boolean
   /** Further arguments of the queue or of each partition. */
   readonly arguments: FieldTable
   /** The allowed values of `whenFull`; the first is the default. */
@@ -85,7 +87,7 @@ export class QueueLayout {
 
   /** Throws `OPTION_INVALID`. */
   constructor(setup: LayoutSetup, options: LayoutOptions) {
-    const { where, name, isOrdered } = setup
+    const { where, name, isOrdered, isDurable = true } = setup
     const isReplicated = booleanOption(where, 'replicated', options.replicated, false)
     const count = partitionCount(where, options.partitions, isOrdered)
     const limits = limitArguments(setup, options, isReplicated)
@@ -110,13 +112,13 @@ export class QueueLayout {
     this.partitions = Array.from({ length: count }, (_, at) => partitionName(name, at))
     this.arguments = new Map([...setup.arguments, ...derived])
     this.deadArguments = type
-    const steps = isOrdered
+    const steps: Step[] = isOrdered
       ? [
           partitionRecord(name, count, type),
           durableQueue(membersName(name), type),
           ...this.partitions.map((one) => durableQueue(one, this.arguments)),
         ]
-      : [durableQueue(name, this.arguments)]
+      : [{ name: 'queue.declare', fields: { queue: name, durable: isDurable, arguments: this.arguments } }]
     // A classic dead-letter queue should be refused now, not when the first message fails.
     const checksDead = isReplicated && !name.endsWith('.dead') && !setup.arguments.has('x-expires')
     if (checksDead || limits.has('x-dead-letter-exchange')) steps.push(durableQueue(`${name}.dead`, type))
@@ -228,6 +230,10 @@ function explained(
 ): FenbuError {
   if (!isFenbuError(cause, 'MQ_PRECONDITION_FAILED') || !cause.message.includes('inequivalent arg'))
     return cause
+  if (cause.message.includes("'durable'")) {
+    const what = `${where}: ${JSON.stringify(queue)} exists with another durability; give its queue handle the option durable as the other application does (${cause.message})`
+    return mqError('MQ_PRECONDITION_FAILED', what, { cause })
+  }
   const isOtherType = cause.message.includes("'x-queue-type'")
   if (isOtherType && isReplicated) {
     const what = `${where}: ${JSON.stringify(queue)} exists as a classic queue and cannot become replicated; move its messages to a new queue with \`fenbu mq move\``

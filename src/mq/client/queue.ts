@@ -43,6 +43,11 @@ export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, Layo
   /** Default true: creates the queue if it does not exist. With false the queue must exist, with any arguments. */
   readonly declare?: boolean
   /**
+   * Default true. Set it to false only to share a queue that another application declares as non-durable: a restart of the
+   * broker loses such a queue with its confirmed messages. It excludes `ordered`, `replicated` and `declare: false`.
+   */
+  readonly durable?: boolean
+  /**
    * Bindings to exchanges. A consumer makes them when it starts and after each reconnect; a sender does not. None is ever
    * removed. Default none.
    */
@@ -92,6 +97,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       'ordered',
       'arguments',
       'declare',
+      'durable',
       'bindings',
     ])
     this.name = shortText('the name of a queue', name, SUFFIX_BYTES_MAX)
@@ -101,10 +107,11 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     this.#format = new MessageFormat(where, resolved, core.stamp)
     const { arguments: own = {} } = options
     const isOrdered = booleanOption(where, 'ordered', options.ordered, false)
+    const isDurable = durableOption(where, options)
     const { onReplicated } = core
     const args = tableOption(where, 'arguments', own)
     this.#layout = new QueueLayout(
-      { where, name, isOrdered, arguments: args, whenFull: WHEN_FULL, onReplicated },
+      { where, name, isOrdered, isDurable, arguments: args, whenFull: WHEN_FULL, onReplicated },
       options,
     )
     const declaration = booleanOption(where, 'declare', options.declare, true)
@@ -182,6 +189,13 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       throw isFenbuError(error, 'MQ_HANDLER_TIMEOUT') ? nonRetryable(error) : error
     }
   }
+}
+
+function durableOption(where: string, { durable, ordered, replicated, declare }: QueueOptions): boolean {
+  if (booleanOption(where, 'durable', durable, true)) return true
+  if (ordered || replicated || declare === false)
+    throw invalidOption(where, 'durable', durable, 'none with ordered, replicated or declare: false')
+  return false
 }
 
 /** The check that a queue exists. Options that only a declaration can ensure are refused. */

@@ -232,6 +232,31 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       await expect.poll(() => received).toEqual(['heard'])
     })
 
+    it('shares a non-durable queue, and declares it again after the broker has lost it', async () => {
+      const peer = await openPeer()
+      const [name, exchange] = [fresh(), fresh()]
+      await peer.channel.assertExchange(exchange, 'fanout')
+      await peer.channel.assertQueue(name, { durable: false })
+      const mq = open()
+      await expect(mq.queue(name).send(1)).rejects.toMatchObject({
+        code: 'MQ_PRECONDITION_FAILED',
+        message: expect.stringContaining('the option durable'),
+      })
+      for (const other of [{ ordered: true }, { replicated: true }, { declare: false }])
+        expect(() => mq.queue(name, { durable: false, ...other })).toThrow(/durable/)
+
+      const received = []
+      const queue = mq.queue(name, { durable: false, bindings: [{ exchange }] })
+      await queue.consume((body) => void received.push(body))
+      await peer.channel.deleteQueue(name)
+
+      const publishAndRead = () => peer.publish(exchange, { key: '' }, 'again').then(() => received)
+      await expect.poll(publishAndRead).toContain('again')
+      await expect(peer.channel.assertQueue(name, { durable: false })).resolves.toMatchObject({
+        consumerCount: 1,
+      })
+    })
+
     it('sends results, but no failure, to a requester of another library', async () => {
       const { channel } = await openPeer()
       const { queue: replyTo } = await channel.assertQueue('', { exclusive: true })
