@@ -9,7 +9,7 @@ import * as fenbuNest from '../../src/nestjs/index.ts'
 import * as fenbuRpc from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { conventions } from './conventions.js'
-import { pipeline } from './pipeline.js'
+import { pipeline } from './pipeline/index.js'
 
 describe('FenbuModule', () => {
   let server: TestServer

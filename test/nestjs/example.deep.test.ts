@@ -78,8 +78,8 @@ it.each([10, 11, 12])(
       [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer', 'libsql', '@types/node@20'],
       other,
     )
-    for (const file of ['application.js', 'conventions.js', 'pipeline.js', 'installed-version.js'])
-      cpSync(join('test/nestjs', file), join(other, file))
+    for (const file of ['application.js', 'conventions.js', 'pipeline', 'installed-version.js'])
+      cpSync(join('test/nestjs', file), join(other, file), { recursive: true })
     expect(run('node', ['installed-version.js'], other)).toBe('passed\n')
 
     const programs = samples.filter(({ output }) => output !== undefined)

@@ -12,7 +12,7 @@ import { startServer } from 'fenbu/testing'
 import * as rxjs from 'rxjs'
 import { applications } from './application.js'
 import { conventions } from './conventions.js'
-import { pipeline } from './pipeline.js'
+import { pipeline } from './pipeline/index.js'
 
 const server = await startServer()
 const given = { common, core, rxjs, fenbu, fenbuMq, fenbuNest, fenbuRpc, serverUrl: () => server.url }

@@ -1,0 +1,16 @@
+// The option `pipeline`, for any version of Nest. The gate passes the installed packages, and the deep test the others.
+import { decorators } from './decorators.js'
+import { filters } from './filters.js'
+import { guards } from './guards.js'
+import { pipelineHelpers } from './helpers.js'
+import { interceptors } from './interceptors.js'
+import { pipes } from './pipes.js'
+import { scope } from './scope.js'
+import { streams } from './streams.js'
+
+/** Returns the tests by title. They share the server whose URL `serverUrl` returns. */
+export function pipeline(given) {
+  const helpers = pipelineHelpers(given)
+  const subjects = [decorators, guards, pipes, interceptors, filters, scope, streams]
+  return Object.assign({}, ...subjects.map((subject) => subject(given, helpers)))
+}
