@@ -2,25 +2,19 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { codeBlocks } from '../docs/markdown.ts'
 import { freePort } from '../free-port.ts'
 import { attempt, env, packCopy, run } from '../packaging/empty-project.ts'
+import { expectDocumentedOutput, guideSamples } from './guide-samples.ts'
 
 const INSTALL_MS = 1_200_000
 const INSTALL = ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--prefer-offline']
 const folder = mkdtempSync(join(tmpdir(), 'fenbu-nestjs-'))
 const project = join(folder, 'example')
 let tarball = ''
-
-/** The blocks that need Nest's compiler options. Those with an output are complete programs. */
-const samples = ['docs/guide/nestjs.md', 'docs/guide/testing.md']
-  .flatMap(codeBlocks)
-  .flatMap(({ language, code }, at, blocks) => {
-    const output = blocks[at + 1]?.language === 'text' ? `${blocks[at + 1].code}\n` : undefined
-    return language === 'typescript' ? [{ code, output }] : []
-  })
+const { programs, fragments } = guideSamples()
 
 beforeAll(() => {
   tarball = packCopy(folder)
@@ -31,7 +25,6 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 it('compiles with the fragments of the guide', () => {
-  const fragments = samples.filter(({ output }) => output === undefined)
   expect(fragments.length).toBeGreaterThan(0)
   for (const [at, { code }] of fragments.entries()) writeFileSync(join(project, `src/guide-${at}.ts`), code)
   expect(attempt('npx', ['tsc', '--noEmit'], project)).toMatchObject({ status: 0, stdout: '' })
@@ -82,13 +75,6 @@ it.each([10, 11, 12])(
       cpSync(join('test/nestjs', file), join(other, file), { recursive: true })
     expect(run('node', ['installed-version.js'], other)).toBe('passed\n')
 
-    const programs = samples.filter(({ output }) => output !== undefined)
-    for (const [at, { code }] of programs.entries()) writeFileSync(join(other, `guide-${at}.ts`), code)
-    const flags = '--strict --skipLibCheck --experimentalDecorators --emitDecoratorMetadata --types node'
-    const target = '--target es2023 --module nodenext'
-    const files = programs.map((_program, at) => `guide-${at}.ts`)
-    run(resolve('node_modules/.bin/tsc'), [...`${flags} ${target}`.split(' '), ...files], other)
-    for (const [at, { output }] of programs.entries())
-      expect(run('node', [`guide-${at}.js`], other)).toBe(output)
+    expectDocumentedOutput(programs, other)
   },
 )
