@@ -14,7 +14,7 @@ export const help = `--only LIST      the shops, of fenbu and baseline; the base
 --seconds N      length of a round
 --rounds N       timed rounds of each case
 --warm-up N      seconds of load before the first round, but at most 10,000 orders
---statements     lists the statements per order on standard error; recording their texts slows SQLite slightly
+--statements     lists the round trips per order on standard error; on SQLite the statements, which slows it slightly
 --profile DIR    writes a .cpuprofile of every process, from one further round of each case
 --memory         instead: heap and RSS of every process over many orders (default mode: saga)
 --orders N       with --memory: the number of orders (default: 100000)`

@@ -16,7 +16,7 @@ export function sqliteOf(runFolder) {
     },
     async countStatements(ask) {
       await ask('startCounting')
-      return async () => (await ask('stopCounting')).flat()
+      return async () => ({ statements: (await ask('stopCounting')).flat() })
     },
     async close() {
       for (const file of Object.values(files)) file.close()
@@ -54,16 +54,18 @@ export async function postgresOf(server, run) {
         .map(({ pid }) => ({ name: 'postgres', pid })),
     rowsIn: async (side, table) =>
       Number((await client.query(`select count(*) from ${side}_${run}.${table}`)).rows[0].count),
-    async countStatements() {
+    async countStatements(ask) {
       await track('top')
       await admin.query('select pg_stat_statements_reset()')
+      await ask('startCountingRoundTrips')
       return async () => {
+        const roundTrips = (await ask('stopCounting')).flat()
         const { rows } = await admin.query(
           'select query, calls from pg_stat_statements join pg_database on oid = dbid where datname = $1',
           [run],
         )
         await track('none')
-        return rows.map(({ query, calls }) => [query, Number(calls)])
+        return { statements: rows.map(({ query, calls }) => [query, Number(calls)]), roundTrips }
       }
     },
     async close() {

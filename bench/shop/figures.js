@@ -34,19 +34,22 @@ export function timedFigures(rounds) {
   }
 }
 
-export function countedFigures({ orders, statements, fsyncs }) {
+export function countedFigures({ orders, statements, roundTrips, fsyncs }) {
+  const perOrder = (counts) => rounded(sum(counts.map(([, count]) => count)) / orders)
   return {
-    statementsPerOrder: rounded(sum(statements.map(([, count]) => count)) / orders),
+    statementsPerOrder: perOrder(statements),
+    roundTripsPerOrder: roundTrips ? perOrder(roundTrips) : null,
     fsyncsPerOrder: fsyncs ? byRole([fsyncs], orders) : null,
   }
 }
 
-/** One line for each statement of a counted round, the most frequent first. */
-export function statementLines({ orders, statements }) {
+/** One line for each round trip of a counted round, or for each statement on SQLite, the most frequent first. */
+export function statementLines({ orders, statements, roundTrips }) {
   const counts = new Map()
-  for (const [text, count] of statements) {
+  for (const [text, count] of roundTrips ?? statements) {
     const shape = text
       .replace(/'[^']*'/g, "'…'")
+      .replace(/fenbu_[0-9a-f]{8}_/g, 'fenbu_')
       .replace(/\s+/g, ' ')
       .trim()
       .slice(0, 160)

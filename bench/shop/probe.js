@@ -31,6 +31,12 @@ const COMMANDS = {
       observe(statement, method, (self) => count(self.sourceSQL ?? texts.get(self) ?? 'unknown'))
   },
 
+  /** Wraps each copy of `pg` that the process has loaded. One call of `query` is one round trip. */
+  startCountingRoundTrips() {
+    for (const path of Object.keys(require.cache).filter((each) => each.endsWith('/pg/lib/client.js')))
+      observe(require(path).prototype, 'query', (_, config) => count(config.text ?? config))
+  },
+
   stopCounting() {
     for (const undo of restore.splice(0)) undo()
     const counts = [...statements]

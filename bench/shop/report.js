@@ -36,7 +36,7 @@ function comparison({ ratios, oneItemRatios }) {
 function throughput({ cases }) {
   return {
     caption:
-      'CPU time, statements and fsyncs are per order, over all processes; `--json` has them for each process:',
+      'CPU time, statements, round trips and fsyncs are per order, over all processes; `--json` has them for each process:',
     head: [
       'database',
       'shop',
@@ -45,6 +45,7 @@ function throughput({ cases }) {
       'median ms',
       'CPU ms',
       'statements',
+      'round trips',
       'fsyncs',
       'failed',
     ],
@@ -56,6 +57,7 @@ function throughput({ cases }) {
       one.p50Ms,
       one.cpuMsPerOrder.total,
       one.statementsPerOrder,
+      cell(one.roundTripsPerOrder),
       cell(one.fsyncsPerOrder?.total),
       one.failed,
     ]),
@@ -114,7 +116,8 @@ The shops stay up and take turns, after a warm-up of 10,000 orders or 30 s (12 s
 threads of the shop and of PostgreSQL, without the load generator. PostgreSQL has default settings.
 
 Statements and fsyncs are counted in a further round that is not timed: SQLite's statements by wrapping the driver, PostgreSQL's by
-\`pg_stat_statements\`, both with \`begin\` and \`commit\`; \`fsync\` and \`fdatasync\` calls by \`perf stat\`, where it may use tracepoints.
+\`pg_stat_statements\`, both with \`begin\` and \`commit\`; \`fsync\` and \`fdatasync\` calls by \`perf stat\`, where it may use tracepoints. A round trip is
+one call of the \`query\` method of \`pg\`, which may send several statements.
 
 The shop by hand (\`bench/shop/baseline\`) has the same gateway, providers, shipper and broker, and the same tables and SQL. It uses
 \`node:http\` with keep-alive, amqplib with confirms, and plain durable commits (SQLite: WAL with \`synchronous = full\`). It is not atomic,

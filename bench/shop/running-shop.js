@@ -80,7 +80,7 @@ export class RunningShop {
     return { ...placed, ...usage, orders: bodies.length, ms }
   }
 
-  /** A round in which statements are counted by text, and fsyncs by process name if that is possible. */
+  /** A round in which statements and round trips are counted by text, and fsyncs by process name if that is possible. */
   async countedRound(load) {
     const stopStatements = await this.#database.countStatements((command) => this.#ask(command))
     const stopFsyncs = await countFsyncs(this.#allProcesses())
@@ -88,7 +88,7 @@ export class RunningShop {
     const { orders } = await this.round(load).finally(async () => {
       fsyncs = await stopFsyncs?.()
     })
-    return { orders, fsyncs, statements: await stopStatements() }
+    return { orders, fsyncs, ...(await stopStatements()) }
   }
 
   /** A round that writes a `.cpuprofile` for each process into the folder. */
