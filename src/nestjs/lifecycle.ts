@@ -95,14 +95,18 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     return this.#app.close()
   }
 
-  /** Never rejects: `close` reports a failed drain. */
   #stop(): Promise<void> {
-    this.#stopping ??= Promise.allSettled([this.#app.drain()]).then(async () => {
-      // A test's substitute for the application has only the public methods.
-      await Promise.allSettled([this.#app.resignLeaders?.()])
-      await Promise.allSettled(this.#databaseUsers.map((user) => user.close()))
-    })
+    this.#stopping ??= this.#finishWork()
     return this.#stopping
+  }
+
+  /** Never rejects: `close` reports a failed drain. */
+  async #finishWork(): Promise<void> {
+    const drained = Promise.allSettled([this.#app.drain()])
+    await Promise.all([drained, this.#pipeline?.waitForMethods(drained)])
+    // A test's substitute for the application has only the public methods.
+    await Promise.allSettled([this.#app.resignLeaders?.()])
+    await Promise.allSettled(this.#databaseUsers.map((user) => user.close()))
   }
 
   /** Nest destroys global modules last. By then a provider may have closed the database that a handler is using. */

@@ -104,7 +104,7 @@ export class FenbuModule {
           throw invalidOption('FenbuModule', 'pipeline', pipeline, 'true or false')
         if (!pipeline) return await connect(url, { ...more, logger })
 
-        const handlers = new Pipeline(config)
+        const handlers = new Pipeline(config, more.drainTimeoutMs)
         const interceptors = [...(more.provide?.interceptors ?? []), handlers.guardKeyedCalls]
         const connected = await connect(url, { ...more, logger, provide: { ...more.provide, interceptors } })
         pipelines.set(connected, handlers)

@@ -8,8 +8,8 @@ import {
   type NestInterceptor,
 } from '@nestjs/common'
 import { type Observable, type Subscriber, tap } from 'rxjs'
-import { isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
-import { isObservable, warn } from '../../platform/telemetry/index.ts'
+import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
+import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
 import { rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
@@ -63,18 +63,23 @@ export class Execution {
     return this
   }
 
-  /** Resolves with the last value that leaves the interceptors. */
+  /** Resolves with the last value that leaves the interceptors. An abort reaches them only as an error of the method. */
   async result(): Promise<unknown> {
     try {
-      const result = await lastValue(await this.#afterGuards(() => this.#intercepted()), this.#signal)
+      const result = await lastValue(await this.#afterGuards(() => this.#intercepted()), undefined)
       await this.#checkSuccess()
       return result
     } catch (error) {
       throw await this.#failure(error)
     } finally {
-      // An interceptor's timeout cannot stop the method. The next message of its key, and a shutdown, must wait for it.
-      if (this.#request.message) await this.#interception?.ended()
+      // The next message of its key must not overtake the method.
+      if (this.#request.message) await this.ended()
     }
+  }
+
+  /** Resolves when the method has ended. That may be later than `result`, because an interceptor's timeout cannot stop it. */
+  async ended(): Promise<void> {
+    await this.#interception?.ended()
   }
 
   /** Yields every value that leaves the interceptors. */
@@ -110,8 +115,11 @@ export class Execution {
   /** The pipes and the method, inside their interceptors. */
   async #intercepted(): Promise<Observable<unknown>> {
     const interceptors = await this.#method.enhancers<NestInterceptor>('interceptors', this.#scope)
-    this.#interception = new Interception(interceptors, this.#context, (subscriber, isAbandoned) =>
-      this.#run(subscriber, isAbandoned),
+    this.#interception = new Interception(
+      interceptors,
+      this.#context,
+      this.#signal,
+      (subscriber, isAbandoned) => this.#run(subscriber, isAbandoned),
     )
     return this.#interception.values()
   }
@@ -121,6 +129,7 @@ export class Execution {
     const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
     const instance = await this.#scope.resolve(this.#method.owner)
     // The pipes may have taken longer than the caller or an interceptor was willing to wait.
+    this.#signal.throwIfAborted()
     if (isAbandoned()) throw abandoned()
 
     this.#hasMethodStarted = true
@@ -128,16 +137,7 @@ export class Execution {
     // A forwarded call is a promise and also a stream.
     const result = this.#isStream && isAsyncIterable(returned) ? returned : await returned
 
-    if (isObservable(result))
-      return await new Promise<void>((resolve, reject) => {
-        if (subscriber.closed) return resolve()
-        const next = (value: unknown) => subscriber.next(value)
-        const subscription = result.subscribe({ next, error: reject, complete: resolve })
-        subscriber.add(() => {
-          subscription.unsubscribe()
-          resolve()
-        })
-      })
+    if (isObservable(result)) return await this.#subscribe(result, subscriber)
     if (!isAsyncIterable(result) || this.#request.message) return subscriber.next(result)
     if (this.#isStream) return await this.#forward(result, subscriber)
     // An interceptor would take the stream for one value, and a serializer would not see its items.
@@ -145,6 +145,21 @@ export class Execution {
       'RPC_METHODS_INVALID',
       `${this.#method.label} returned a stream; with pipeline: true, write it as an async generator or declare it with stream`,
     )
+  }
+
+  /** Passes on the values of a method's Observable. An abort unsubscribes, and is the method's error. */
+  async #subscribe(values: Subscribable, subscriber: Subscriber<unknown>): Promise<void> {
+    if (subscriber.closed) return
+    await abortableWait<void>(this.#signal, (resolve, reject) => {
+      const next = (value: unknown) => subscriber.next(value)
+      const subscription = values.subscribe({ next, error: reject, complete: resolve })
+      const unsubscribe = (): void => subscription.unsubscribe()
+      subscriber.add(() => {
+        unsubscribe()
+        resolve()
+      })
+      return unsubscribe
+    })
   }
 
   /** An Observable cannot be paused, so the next value is read only when the caller has taken the earlier ones. */
@@ -162,7 +177,7 @@ export class Execution {
 
   /** An interceptor for HTTP may have hidden a failure, or have sent an error response instead of running the method. */
   async #checkSuccess(): Promise<void> {
-    await this.#interception?.checkSuccess(this.#signal)
+    await this.#interception?.checkSuccess()
     const { body, statusCode } = this.#response
     if (!this.#hasRun && statusCode >= 400) throw new HttpException(body, statusCode)
   }

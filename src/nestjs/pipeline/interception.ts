@@ -1,11 +1,13 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { ExecutionContext, NestInterceptor } from '@nestjs/common'
 import { from, mergeAll, Observable, type Subscriber } from 'rxjs'
-import { abortable } from '../../platform/base/index.ts'
 import { rpcError } from '../../rpc/internal.ts'
 
 /** True once nothing waits for this work any more, as after a timeout. */
 export type IsAbandoned = () => boolean
+
+/** Ends a level with an error. */
+type Fail = (error: unknown) => void
 
 /** Runs the pipes and the method, and passes the method's values to `subscriber`. */
 export type RunMethod = (subscriber: Subscriber<unknown>, isAbandoned: IsAbandoned) => Promise<void>
@@ -16,19 +18,29 @@ export type RunMethod = (subscriber: Subscriber<unknown>, isAbandoned: IsAbandon
  * Interceptors for HTTP often turn an error or a timeout into a value. Taking that for success would acknowledge a message, or
  * commit a saga, whose work has not been done. So each level, which is an interceptor or the method, is watched here: it has
  * failed if it ends with an error, or if the level around it unsubscribes while waiting for it, as `timeout` does.
+ *
+ * As in HTTP, a caller that stops waiting does not unsubscribe the interceptors. One that has begun a transaction must still see
+ * the method's result or error, or it would neither commit nor roll back.
  */
 export class Interception {
   readonly #interceptors: readonly NestInterceptor[]
   readonly #context: ExecutionContext
   readonly #runMethod: RunMethod
+  readonly #signal: AbortSignal
   /** Every call of an interceptor and every run of the method. An interceptor may start the inner levels several times, or never. */
   readonly #work: { readonly ended: Promise<unknown>; readonly isAbandoned: IsAbandoned }[] = []
   /** The latest failure of a level, unless an interceptor has tried again since. */
   #failure: { readonly error: unknown } | undefined
 
-  constructor(interceptors: readonly NestInterceptor[], context: ExecutionContext, runMethod: RunMethod) {
+  constructor(
+    interceptors: readonly NestInterceptor[],
+    context: ExecutionContext,
+    signal: AbortSignal,
+    runMethod: RunMethod,
+  ) {
     this.#interceptors = interceptors
     this.#context = context
+    this.#signal = signal
     this.#runMethod = runMethod
   }
 
@@ -38,9 +50,9 @@ export class Interception {
   }
 
   /** Call it after `values` has completed. Rejects with a failure that an interceptor has hidden. */
-  async checkSuccess(signal: AbortSignal): Promise<void> {
+  async checkSuccess(): Promise<void> {
     // An interceptor may have answered while the method is still running.
-    for (const { ended, isAbandoned } of this.#work) if (!isAbandoned()) await abortable(ended, signal)
+    for (const { ended, isAbandoned } of this.#work) if (!isAbandoned()) await ended
     if (this.#failure) throw this.#failure.error
   }
 
@@ -49,8 +61,11 @@ export class Interception {
     for (const { ended } of this.#work) await ended
   }
 
-  #level(index: number, isAbandonedAbove: IsAbandoned): Observable<unknown> {
+  #level(index: number, isAbandonedAbove: IsAbandoned, failAbove?: Fail): Observable<unknown> {
     const subscribe = (subscriber: Subscriber<unknown>) => {
+      // The method does not start again after an abort, so an interceptor that retries without a limit would never end.
+      if (this.#signal.aborted && this.#failure) failAbove?.(this.#failure.error)
+
       // An interceptor that awaits the inner levels with a promise continues after it has been unsubscribed.
       if (isAbandonedAbove()) return subscriber.error(abandoned())
       this.#failure = undefined
@@ -59,7 +74,7 @@ export class Interception {
       let mayLeave = false
       let hasFailed = false
       const isAbandoned = (): boolean => hasFailed || isAbandonedAbove()
-      const fail = (error: unknown): void => {
+      const fail: Fail = (error) => {
         if (!isAbandoned()) this.#failure = { error }
         hasFailed = true
         subscriber.error(error)
@@ -78,7 +93,7 @@ export class Interception {
         pass()
         mayLeave = subscriber.closed
       }
-      return this.#start(index, isAbandoned).subscribe({
+      return this.#start(index, isAbandoned, fail).subscribe({
         next: (value) => unlessFailed(() => subscriber.next(value)),
         complete: () => unlessFailed(() => subscriber.complete()),
         error: fail,
@@ -89,7 +104,7 @@ export class Interception {
     return new Observable(AsyncResource.bind(subscribe))
   }
 
-  #start(index: number, isAbandoned: IsAbandoned): Observable<unknown> {
+  #start(index: number, isAbandoned: IsAbandoned, fail: Fail): Observable<unknown> {
     const interceptor = this.#interceptors[index]
     if (interceptor === undefined)
       return new Observable((subscriber) => {
@@ -100,7 +115,7 @@ export class Interception {
         this.#work.push({ ended, isAbandoned })
       })
 
-    const handle = () => this.#level(index + 1, isAbandoned)
+    const handle = () => this.#level(index + 1, isAbandoned, fail)
     const intercepting = (async () => interceptor.intercept(this.#context, { handle }))()
     this.#work.push({ ended: Promise.allSettled([intercepting]), isAbandoned })
     return from(intercepting).pipe(mergeAll())

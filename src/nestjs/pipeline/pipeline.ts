@@ -1,5 +1,7 @@
 import type { ApplicationConfig } from '@nestjs/core'
 import type { MessageHandler } from '../../mq/client/index.ts'
+import { withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { CurrentCall, ProvideOptions, ProviderInterceptor } from '../../rpc/index.ts'
 import { currentCall } from '../../rpc/internal.ts'
@@ -9,6 +11,9 @@ import { Execution } from './execution.ts'
 import { PipelineMethod } from './method.ts'
 import { requestOf } from './request.ts'
 
+/** The drain time of calls if the application has set none, in ms. */
+const DRAIN_MS = 10_000
+
 /** Makes the handlers of an application with `pipeline: true`. */
 export class Pipeline implements Handlers {
   readonly #config: ApplicationConfig
@@ -17,9 +22,13 @@ export class Pipeline implements Handlers {
   readonly #provided = new Map<string, PipelineMethod>()
   /** The calls whose guards have run in `guardKeyedCalls`. */
   readonly #admitted = new WeakMap<CurrentCall, Execution>()
+  /** The ends of the methods whose calls an interceptor has answered, such as with a timeout. */
+  readonly #running = new Set<Promise<void>>()
+  readonly #drainTimeoutMs: number
 
-  constructor(config: ApplicationConfig) {
+  constructor(config: ApplicationConfig, drainTimeoutMs: number = DRAIN_MS) {
     this.#config = config
+    this.#drainTimeoutMs = drainTimeoutMs
   }
 
   /**
@@ -56,11 +65,17 @@ export class Pipeline implements Handlers {
       const admitted = this.#admitted.get(call)?.withArguments(args)
       return admitted ?? new Execution(method, requestOf(args, call, undefined), call.signal)
     }
-    if (!isStream) return (...args) => execution(args).result()
+    if (!isStream) return (...args) => this.#answer(execution(args))
     // `provide` recognises a streaming method by its being an async generator.
     return async function* (...args) {
       yield* execution(args).stream()
     }
+  }
+
+  /** Waits for the methods that outlive their calls, which the application's `drain` does not know. Call it when that begins. */
+  async waitForMethods(drain: Promise<unknown>): Promise<void> {
+    const ended = drain.then(() => Promise.all(this.#running))
+    await withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs, ended, () => {})
   }
 
   /** It is one warning, because the log drops a burst of them. */
@@ -70,6 +85,15 @@ export class Pipeline implements Handlers {
       `ValidationPipe checks nothing for ${[...this.#unvalidated].join(', ')}, because the compiler has not emitted the types of the parameters. Give each method a decorator, such as @UsePipes(), and compile with emitDecoratorMetadata`,
       { type: 'FenbuSkippedValidation' },
     )
+  }
+
+  async #answer(execution: Execution): Promise<unknown> {
+    try {
+      return await execution.result()
+    } finally {
+      const ended: Promise<void> = execution.ended().then(() => void this.#running.delete(ended))
+      this.#running.add(ended)
+    }
   }
 
   #methodOf(owner: Wrapper, name: PropertyKey): PipelineMethod {

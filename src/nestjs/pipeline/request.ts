@@ -17,6 +17,10 @@ export interface FenbuRequest {
   readonly call: CurrentCall | undefined
   /** Undefined for a call. */
   readonly message: MessageContext | undefined
+  /** Returns one of `headers`, whatever the case of `name`, as in Express. */
+  get(name: string): unknown
+  /** The same as `get`. */
+  header(name: string): unknown
 }
 
 export function requestOf(
@@ -26,12 +30,16 @@ export function requestOf(
 ): FenbuRequest {
   const entries = Object.entries(call?.metadata ?? message?.headers ?? {})
   const headers = Object.fromEntries(entries.map(([name, value]) => [name.toLowerCase(), value]))
+  const header = (name: string): unknown =>
+    Object.hasOwn(headers, name.toLowerCase()) ? headers[name.toLowerCase()] : undefined
   // An enhancer for HTTP may replace the body, for example to force a tenant. The method must then get that one.
   return {
     headers,
     args,
     call,
     message,
+    header,
+    get: header,
     get body() {
       return this.args[0]
     },

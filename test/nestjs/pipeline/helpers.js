@@ -29,7 +29,7 @@ export function pipelineHelpers({ common, core, fenbuNest, serverUrl }) {
     canActivate(context) {
       if (this.reflector.getAllAndOverride('public', [context.getHandler(), context.getClass()])) return true
       const request = context.switchToHttp().getRequest()
-      const [, user] = request.headers.authorization?.split(' ') ?? []
+      const [, user] = request.get('Authorization')?.split(' ') ?? []
       if (user === undefined) throw new common.UnauthorizedException()
       request.user = user
       return true

@@ -1,4 +1,5 @@
 // The option `pipeline`, for any version of Nest. The gate passes the installed packages, and the deep test the others.
+import { cancellation } from './cancellation.js'
 import { decorators } from './decorators.js'
 import { filters } from './filters.js'
 import { guards } from './guards.js'
@@ -11,6 +12,6 @@ import { streams } from './streams.js'
 /** Returns the tests by title. They share the server whose URL `serverUrl` returns. */
 export function pipeline(given) {
   const helpers = pipelineHelpers(given)
-  const subjects = [decorators, guards, pipes, interceptors, filters, scope, streams]
+  const subjects = [decorators, guards, pipes, interceptors, cancellation, filters, scope, streams]
   return Object.assign({}, ...subjects.map((subject) => subject(given, helpers)))
 }

@@ -1,0 +1,140 @@
+import assert from 'node:assert/strict'
+import { EventEmitter, once } from 'node:events'
+
+/** Returns the tests of calls and messages whose sender stops waiting, by title. */
+export function cancellation({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
+  const { UseInterceptors } = common
+  const { Consume, Provide } = fenbuNest
+  const { withPipeline, decorate, status } = helpers
+
+  const aborted = (signal) => signal.aborted || once(signal, 'abort')
+
+  /** The usual interceptor for a transaction of TypeORM. `connect` stands for the wait for a pooled connection. */
+  function transactional(connect = () => {}) {
+    const events = new EventEmitter()
+    const log = []
+    const interceptor = {
+      async intercept(context, next) {
+        await connect(context)
+        log.push('begin')
+        return next.handle().pipe(
+          rxjs.tap({ complete: () => log.push('commit'), error: () => log.push('rollback') }),
+          rxjs.finalize(() => events.emit('released', log.splice(0))),
+        )
+      },
+    }
+    return { interceptor, log, released: async () => (await once(events, 'released'))[0] }
+  }
+
+  return {
+    async 'lets an interceptor commit or roll back after the caller has cancelled'() {
+      let cancel
+      const cancelAndWait = () => {
+        cancel.abort()
+        return aborted(fenbuRpc.currentCall().signal)
+      }
+      const { interceptor, log, released } = transactional(
+        (context) => context.getHandler().name === 'queued' && cancelAndWait(),
+      )
+      const retries = { intercept: (_context, next) => next.handle().pipe(rxjs.retry()) }
+      class Bank {
+        async transfer() {
+          log.push('debit')
+          await cancelAndWait()
+          log.push('credit')
+        }
+        queued() {
+          log.push('started')
+        }
+        observable() {
+          return new rxjs.Observable(() => {
+            cancel.abort()
+            return () => log.push('unsubscribed')
+          })
+        }
+      }
+      const methods = ['transfer', 'queued', 'observable']
+      Reflect.decorate([Provide('bank', { methods }), UseInterceptors(interceptor, retries)], Bank)
+
+      await withPipeline([Bank], async ({ app }) => {
+        const logOf = async (method) => {
+          cancel = new AbortController()
+          const call = app.service('bank').with({ signal: cancel.signal })[method]()
+          return (await Promise.all([released(), assert.rejects(call)]))[0]
+        }
+        assert.deepEqual(await logOf('transfer'), ['begin', 'debit', 'credit', 'commit'])
+        assert.deepEqual(await logOf('queued'), ['begin', 'rollback'])
+        assert.deepEqual(await logOf('observable'), ['begin', 'unsubscribed', 'rollback'])
+      })
+    },
+
+    async 'lets an interceptor commit after the timeout of a message'() {
+      const { interceptor, log, released } = transactional()
+      class Bank {
+        async handle(_body, { signal }) {
+          await aborted(signal)
+          log.push('credit')
+        }
+      }
+      Consume('slow transfers', { handlerTimeoutMs: 500, retryDelaysMs: [], onDead() {} })(
+        Bank.prototype,
+        'handle',
+      )
+      decorate(Bank, 'handle', UseInterceptors(interceptor))
+
+      await withPipeline([Bank], async ({ app }) => {
+        const [steps] = await Promise.all([released(), app.queue('slow transfers').send(1)])
+        assert.deepEqual(steps, ['begin', 'credit', 'commit'])
+      })
+    },
+
+    async 'stores the result of a key whose first caller has timed out'() {
+      let runs = 0
+      class Bank {
+        async pay() {
+          runs++
+          await aborted(fenbuRpc.currentCall().signal)
+          return 'paid'
+        }
+        ping() {}
+      }
+      Provide('bank', { methods: ['pay', 'ping'] })(Bank)
+
+      await withPipeline([Bank], async ({ app }) => {
+        const bank = app.service('bank').with({ idempotencyKey: 'payment-1' })
+        await app.service('bank').ping()
+        await assert.rejects(bank.with({ timeoutMs: 500 }).pay(), { code: 'RPC_DEADLINE_EXCEEDED' })
+        assert.deepEqual([await bank.pay(), runs], ['paid', 1])
+      })
+    },
+
+    async 'shuts down only after a method that an interceptor has given up'() {
+      const events = new EventEmitter()
+      const log = []
+      const timeout = rxjs
+        .fromEvent(events, 'timeout')
+        .pipe(rxjs.mergeMap(() => rxjs.throwError(() => new common.RequestTimeoutException())))
+      class Bank {
+        async transfer() {
+          await null
+          events.emit('timeout')
+          await once(events, 'drained')
+          await new Promise(setImmediate)
+          log.push('credit')
+        }
+        onModuleDestroy() {
+          log.push('destroyed')
+        }
+      }
+      const givesUp = { intercept: (_context, next) => next.handle().pipe(rxjs.takeUntil(timeout)) }
+      Reflect.decorate([Provide('bank', { methods: ['transfer'] }), UseInterceptors(givesUp)], Bank)
+
+      await withPipeline([Bank], async ({ app }) => {
+        await assert.rejects(app.service('bank').transfer(), status(408))
+        await app.drain()
+        setImmediate(() => events.emit('drained'))
+      })
+      assert.deepEqual(log, ['credit', 'destroyed'])
+    },
+  }
+}
