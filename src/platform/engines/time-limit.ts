@@ -8,7 +8,7 @@ export function withinTime<Value>(
   timers: Timers = peerTimers,
 ): Promise<Value> {
   const onTimeout = (): never => {
-    throw new TimeLimitError(`no answer within ${timeoutMs} ms`)
+    throw noAnswerWithin(timeoutMs)
   }
   return withTimeout(timers, timeoutMs, promise, onTimeout, signal)
 }
@@ -30,5 +30,9 @@ export function idleTimers(bytesReceived: () => number | undefined): Timers {
   }
 }
 
-/** The timeout error of `withinTime`. */
+/** The timeout error of a driver call. */
 export class TimeLimitError extends Error {}
+
+export function noAnswerWithin(timeoutMs: number): TimeLimitError {
+  return new TimeLimitError(`no answer within ${timeoutMs} ms`)
+}

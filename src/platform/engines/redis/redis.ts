@@ -1,8 +1,8 @@
-import { withoutCredentials } from '../../base/index.ts'
-import { type Address, keepAlive, type TlsOptions } from '../../host/index.ts'
+import { abortableWait, withoutCredentials } from '../../base/index.ts'
+import { type Address, keepAlive, peerTimers, type TlsOptions } from '../../host/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError } from '../errors.ts'
-import { idleTimers, TimeLimitError, withinTime } from '../time-limit.ts'
+import { idleTimers, noAnswerWithin, TimeLimitError } from '../time-limit.ts'
 import type { RedisClient } from './client.ts'
 import { answeringNode, findSeed, primariesOf, primaryOf, reloadSlots } from './cluster.ts'
 import {
@@ -39,6 +39,16 @@ const KEY_NOT_LOCAL = /non local key/
 
 interface Scanning extends RedisClient {
   scan(cursor: string, ...options: (string | number)[]): Promise<[cursor: string, keys: string[]]>
+}
+
+interface FailedCommand<Reply> {
+  readonly connection: RedisConnection
+  readonly client: RedisClient
+  readonly command: (client: RedisClient) => Promise<Reply>
+  readonly options: EngineCallOptions
+  readonly describe: (() => RedisRequest) | undefined
+  /** True if the reply to another command, which has `isLarge`, was arriving meanwhile. */
+  readonly isBehindLargeReply: boolean
 }
 
 export interface RedisEngine extends Engine {
@@ -164,7 +174,7 @@ class Redis implements RedisEngine {
     return (this.#lastCluster && primaryOf(this.#lastCluster, this.#keyPrefix + key)) ?? ''
   }
 
-  async run(
+  run(
     script: RedisScript,
     keys: readonly string[],
     args: readonly string[],
@@ -182,15 +192,13 @@ class Redis implements RedisEngine {
       key: this.#keyPrefix + (keys[0] ?? ''),
     })
     const connection = this.#connectionFor(options)
-    try {
-      return await this.#send(connection, evaluate, options, describe)
-    } catch (error) {
+    return this.#send(connection, evaluate, options, describe).catch((error: unknown) => {
       const cause = (error as Error | undefined)?.cause
       // After a failover the address leads to the new primary, and so does a new client.
       const mayReachPrimary = isNotPrimary(cause) && !connection.has(used)
       if (!mayReachPrimary && !(script.onCluster && KEY_NOT_LOCAL.test(String(cause)))) throw error
-      return await this.#send(connection, evaluate, options, describe)
-    }
+      return this.#send(connection, evaluate, options, describe)
+    })
   }
 
   async subscribe(channel: string, listener: () => void): Promise<() => void> {
@@ -323,49 +331,71 @@ class Redis implements RedisEngine {
     })
   }
 
-  async #send<Reply>(
+  /** Sends a command and waits for its reply, its timeout or its signal. Every command takes this path, so it is a single wait. */
+  #send<Reply>(
     connection: RedisConnection,
     command: (client: RedisClient) => Promise<Reply>,
     options: EngineCallOptions = {},
     describe?: () => RedisRequest,
   ): Promise<Reply> {
     const { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge } = options
-    if (this.#isClosed) throw closedError(this.url)
-    const client = connection.client()
-    connection.begin(client)
-    // A lone command is written at once.
-    if (this.#inFlight++ > 0) this.#corker.hold(client)
-    const timers = isLarge ? idleTimers(() => bytesReceivedBy(client)) : undefined
-    if (isLarge) this.#largeInFlight++
-    const received = this.#largeInFlight > 0 ? bytesReceivedBy(client) : undefined
-    try {
-      return await withinTime(this.#inDatabase(client, command), { timeoutMs, signal }, timers)
-    } catch (cause) {
-      signal?.throwIfAborted()
-      const { message } = cause as Error
-      if (client === this.#borrowed && NOT_CONNECTED.test(message)) {
-        connection.discard(client)
-        return await this.#send(connection, command, options, describe)
+    return abortableWait(signal, (resolve) => {
+      if (this.#isClosed) throw closedError(this.url)
+      const client = connection.client()
+      // A lone command is written at once.
+      if (this.#inFlight > 0) this.#corker.hold(client)
+      const reply = this.#inDatabase(client, command)
+
+      connection.begin(client)
+      this.#inFlight++
+      if (isLarge) this.#largeInFlight++
+      const received = this.#largeInFlight > 0 ? bytesReceivedBy(client) : undefined
+
+      // A command that fails after its caller has stopped waiting must not be sent again.
+      let isAwaited = true
+      const fail = (cause: unknown): void => {
+        if (!isAwaited) return
+        const isBehindLargeReply = !isLarge && received !== undefined && received !== bytesReceivedBy(client)
+        const failed = { connection, client, command, options, describe, isBehindLargeReply }
+        resolve(this.#recover(failed, cause as Error))
       }
-      const isDuplicate = connection === this.#renewals || connection === this.#substitute
-      if (isDuplicate && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
-        this.#isDuplicateRefused = true
-        connection.discard(client)
-        return await this.#send(this.#commands, command, options, describe)
+      const timers = isLarge ? idleTimers(() => bytesReceivedBy(client)) : peerTimers
+      const timer = timers.after(timeoutMs, () => fail(noAnswerWithin(timeoutMs)))
+      reply.then(resolve, fail)
+
+      return () => {
+        isAwaited = false
+        timer.cancel()
+        if (client.isCluster && client.status === 'ready' && connection === this.#connectionFor())
+          this.#lastCluster = client
+        connection.end(client)
+        this.#inFlight--
+        if (isLarge) this.#largeInFlight--
       }
-      const isBehindLargeReply = !isLarge && received !== undefined && received !== bytesReceivedBy(client)
-      // The second kind of timeout is the `commandTimeout` of the application's client.
-      if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
-        this.#replaceSilent(connection, client, timeoutMs)
-      if (isNotPrimary(cause)) connection.leaveReplica(client)
-      throw redisFailure(this.url, cause as Error, this.#socketErrors.get(client), describe?.())
-    } finally {
-      if (client.isCluster && client.status === 'ready' && connection === this.#connectionFor())
-        this.#lastCluster = client
-      connection.end(client)
-      this.#inFlight--
-      if (isLarge) this.#largeInFlight--
+    })
+  }
+
+  /** Replaces a client that the failure shows to be bad. Sends the command again if that client could not take it, and rejects otherwise. */
+  async #recover<Reply>(failed: FailedCommand<Reply>, cause: Error): Promise<Reply> {
+    const { connection, client, command, options, describe, isBehindLargeReply } = failed
+    const { message } = cause
+    if (client === this.#borrowed && NOT_CONNECTED.test(message)) {
+      connection.discard(client)
+      return await this.#send(connection, command, options, describe)
     }
+
+    const isDuplicate = connection === this.#renewals || connection === this.#substitute
+    if (isDuplicate && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
+      this.#isDuplicateRefused = true
+      connection.discard(client)
+      return await this.#send(this.#commands, command, options, describe)
+    }
+
+    // The second kind of timeout is the `commandTimeout` of the application's client.
+    if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
+      this.#replaceSilent(connection, client, options.timeoutMs ?? CALL_TIMEOUT_MS)
+    if (isNotPrimary(cause)) connection.leaveReplica(client)
+    throw redisFailure(this.url, cause, this.#socketErrors.get(client), describe?.())
   }
 
   #inDatabase<Reply>(client: RedisClient, command: (client: RedisClient) => Promise<Reply>): Promise<Reply> {
