@@ -127,5 +127,8 @@ export function report({ perSecond, ratios, versions }) {
       ['redlock', ratios.redlock1, ratios.redlock64],
     ],
   )
-  return `${figures}\n\n${compared}`
+  const cause =
+    'On Redis both sides need two round trips. One at a time, redlock is faster because it sets and deletes one key with four commands,\n' +
+    'while fenbu keeps a queue in two sorted sets with eight, and sets timers for the wait, the lease and each request.'
+  return `${figures}\n\n${compared}\n\n${cause}`
 }

@@ -75,8 +75,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     id: 'lock release waits for the engine after the lease has ended',
     file: 'src/lock/session/keep-alive-session.ts',
-    find: 'return expiry.onEnd(resolve)',
-    replace: 'return () => {}',
+    find: 'expiry.onEnd(() => resolve())',
+    replace: '() => {}',
     why: 'The finally block of a request would hang for as long as the outage lasts.',
     tests: ['test/lock/entry-renewals.test.ts'],
     title: 'a release waits for the engine',

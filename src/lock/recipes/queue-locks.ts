@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import {
   checkFunction,
   checkOptions,
@@ -44,6 +44,9 @@ const PERMITS_MAX = 1_000
 const NAMES_MAX = 100
 const WORKERS_DEFAULT = 1_024
 const WORKERS_MAX = 2 ** 22
+/** The id of an entry is 64 random bits in hex. */
+const ID_DIGITS = 16
+const IDS_PER_BATCH = 64
 
 /** Implements `Locks` on any `LockEngine`. */
 export class QueueLocks implements Locks<FencedLease> {
@@ -322,10 +325,14 @@ function closedError(): Error {
   return lockError('LOCK_CLOSED', 'the locks were closed')
 }
 
-/** 64 random bits in hex. `randomUUID` is cheaper than `randomBytes`, because Node caches its entropy. */
+/** Random hex digits that no entry has used. One call of `randomBytes` for each id would cost more than the rest of a lock. */
+let unusedDigits = ''
+
 function newEntryId(): string {
-  const uuid = randomUUID()
-  return uuid.slice(0, 8) + uuid.slice(-8)
+  unusedDigits ||= randomBytes((IDS_PER_BATCH * ID_DIGITS) / 2).toString('hex')
+  const id = unusedDigits.slice(0, ID_DIGITS)
+  unusedDigits = unusedDigits.slice(ID_DIGITS)
+  return id
 }
 
 function hasDuplicates(names: readonly string[]): boolean {

@@ -1,4 +1,4 @@
-import { abortableWait, onAbort } from '../../platform/base/index.ts'
+import { abortableWait, onAbort, type Timer } from '../../platform/base/index.ts'
 import type { LockWorld } from '../world.ts'
 import { CancellationToken } from './cancellation-token.ts'
 
@@ -10,7 +10,8 @@ export class WaitLimit {
   queued = false
   /** The error of the latest attempt to enqueue. */
   lastFailure: unknown
-  readonly #end: () => void
+  readonly #timer: Timer | undefined
+  readonly #removeListeners: (() => void)[]
 
   /**
    * `timeoutError` creates the error of a timeout. A `timeoutMs` of 0 sets no timer: callers treat it as a try-lock.
@@ -23,16 +24,11 @@ export class WaitLimit {
     timeoutError: (limit: WaitLimit) => Error,
   ) {
     const cancel = (reason: unknown): void => this.cancellation.cancel(() => reason)
-    const removers = [closed.onCancel(cancel), ...signals.map((signal) => onAbort(signal, cancel))]
-    const timer =
-      timeoutMs > 0 && Number.isFinite(timeoutMs)
-        ? world.timers.after(timeoutMs, () => cancel(timeoutError(this)))
-        : undefined
+    this.#removeListeners = [closed.onCancel(cancel)]
+    for (const signal of signals) this.#removeListeners.push(onAbort(signal, cancel))
+    if (timeoutMs > 0 && Number.isFinite(timeoutMs))
+      this.#timer = world.timers.after(timeoutMs, () => cancel(timeoutError(this)))
     this.timeoutMs = timeoutMs
-    this.#end = () => {
-      timer?.cancel()
-      for (const remove of removers) remove()
-    }
   }
 
   /** Settles like the promise, or rejects if the wait is cancelled first. */
@@ -44,6 +40,7 @@ export class WaitLimit {
   }
 
   end(): void {
-    this.#end()
+    this.#timer?.cancel()
+    for (const remove of this.#removeListeners) remove()
   }
 }

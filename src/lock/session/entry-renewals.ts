@@ -2,6 +2,7 @@ import { BackgroundTask } from '../../platform/base/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Moment, QueueEntry } from '../core/index.ts'
 import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
+import { EntryMap } from './entry-map.ts'
 import { Expiry } from './expiry.ts'
 import type { Enqueued, OwnEntry, RenewEntries } from './lock-session.ts'
 
@@ -38,7 +39,7 @@ export class EntryRenewals {
   readonly #session: Expiry
   readonly #ttlMs: number
   readonly #world: LockWorld
-  readonly #byId = new Map<string, RenewedEntry>()
+  readonly #entries = new EntryMap<RenewedEntry>()
   readonly #task: BackgroundTask
 
   /** Each confirmed entry extends `session`, whose end also ends all entries. */
@@ -59,7 +60,7 @@ export class EntryRenewals {
     this.#task.schedule(intervalMs)
     session.onEnd((reason) => {
       void this.#task.stop(reason)
-      for (const { expiry, problem } of [...this.#byId.values()])
+      for (const { expiry, problem } of this.#entries.values())
         expiry.expire('its session has ended', problem ?? reason)
     })
   }
@@ -68,35 +69,42 @@ export class EntryRenewals {
    * Starts renewing an entry whose enqueue was sent at `sentAt` and is confirmed. Returns undefined if the entry is too old to
    * be renewed in time. On a failure, repeat the enqueue.
    */
-  async add(own: OwnEntry, sentAt: Moment, enqueued: Enqueued): Promise<Expiry | undefined> {
-    const now = momentOf(this.#world)
-    let startedAt = sentAt
-    // A request that waited long may have used up the TTL, or not even have started it. A renewal cannot tell which: it also
-    // succeeds for an entry that a waiter has seen as expired, or that a delayed attempt has added again.
-    if (now.monotonicMs - sentAt.monotonicMs > DUE_SHARE * this.#ttlMs) {
-      const remainingMs = await enqueued.remainingMs!()
-      if (remainingMs < DUE_SHARE * this.#ttlMs) return undefined
-      const ageMs = Math.max(0, this.#ttlMs - remainingMs)
-      startedAt = { monotonicMs: now.monotonicMs - ageMs, wallMs: now.wallMs - ageMs }
-    }
-    this.#session.renewed(startedAt)
-    if (this.#session.end !== undefined) return this.#session
-    const renewed = new RenewedEntry(own, this.#ttlMs, startedAt, this.#world)
-    this.#byId.set(own.entry.id, renewed)
-    return renewed.expiry
+  add(own: OwnEntry, sentAt: Moment, enqueued: Enqueued): Expiry | Promise<Expiry | undefined> {
+    const isLate = this.#world.clock.monotonicMs() - sentAt.monotonicMs > DUE_SHARE * this.#ttlMs
+    return isLate ? this.#addLate(own, enqueued) : this.#start(own, sentAt)
   }
 
   /** Stops renewing an entry. Returns its expiry, which the caller must cancel. */
-  remove({ id }: QueueEntry): Expiry | undefined {
-    const renewed = this.#byId.get(id)
-    this.#byId.delete(id)
-    return renewed?.expiry
+  remove(entry: QueueEntry): Expiry | undefined {
+    return this.#entries.delete(entry)?.expiry
+  }
+
+  /**
+   * A request that waited long may have used up the TTL, or not even have started it. A renewal cannot tell which: it also
+   * succeeds for an entry that a waiter has seen as expired, or that a delayed attempt has added again.
+   */
+  async #addLate(own: OwnEntry, enqueued: Enqueued): Promise<Expiry | undefined> {
+    const now = momentOf(this.#world)
+    const remainingMs = await enqueued.remainingMs!()
+    if (remainingMs < DUE_SHARE * this.#ttlMs) return undefined
+
+    const ageMs = Math.max(0, this.#ttlMs - remainingMs)
+    return this.#start(own, { monotonicMs: now.monotonicMs - ageMs, wallMs: now.wallMs - ageMs })
+  }
+
+  #start(own: OwnEntry, startedAt: Moment): Expiry {
+    this.#session.renewed(startedAt)
+    if (this.#session.end !== undefined) return this.#session
+
+    const renewed = new RenewedEntry(own, this.#ttlMs, startedAt, this.#world)
+    this.#entries.set(own.entry, renewed)
+    return renewed.expiry
   }
 
   /** Sends the due renewals without waiting for them. Throws the problem of an earlier one, so that the task reports it. */
   #renewDue(): void {
     const sentAt = momentOf(this.#world)
-    const entries = [...this.#byId.values()].filter(({ expiry }) => expiry.end === undefined)
+    const entries = this.#entries.values().filter(({ expiry }) => expiry.end === undefined)
     const due = entries.filter(({ dueMs }) => dueMs <= sentAt.monotonicMs)
     const replies = due.length > 0 ? this.#renew(due) : []
     for (const [at, each] of due.entries()) void this.#await(each, replies[at]!, sentAt)
@@ -108,7 +116,7 @@ export class EntryRenewals {
     renewed.dueMs = sentAt.monotonicMs + DUE_SHARE * this.#ttlMs
     try {
       const exists = await reply
-      if (this.#byId.get(renewed.entry.id) !== renewed) return
+      if (this.#entries.get(renewed.entry) !== renewed) return
       if (!exists)
         return renewed.expiry.expire(`the engine no longer has its entry in ${renewed.queue}`, undefined)
       renewed.problem = undefined

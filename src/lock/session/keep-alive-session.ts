@@ -88,19 +88,23 @@ export class KeepAliveSession {
   }
 
   /**
-   * Removes an entry. Resolves once the engine has confirmed the removal, or the entry's lease has ended; the removal then
-   * continues in the background. Never rejects, because the caller could do nothing about it.
+   * Removes an entry, which must be the object that was enqueued. Resolves once the engine has confirmed the removal, or the
+   * entry's lease has ended; the removal then continues in the background. Never rejects, because the caller could do nothing about it.
    */
-  async dequeue(queue: string, entry: QueueEntry): Promise<void> {
+  dequeue(queue: string, entry: QueueEntry): Promise<void> {
     const own = this.#entries?.remove(entry)
     const expiry = own ?? this.expiry
     const removal = this.#retry(() => this.engine.dequeue(queue, entry))
-    if (!expiry.alive) return
-    await abortableWait<unknown>(undefined, (resolve) => {
+    if (!expiry.alive) return Promise.resolve()
+
+    return abortableWait(undefined, (resolve) => {
       void removal.then(resolve)
-      return expiry.onEnd(resolve)
+      const unsubscribe = expiry.onEnd(() => resolve())
+      return () => {
+        unsubscribe()
+        own?.cancel()
+      }
     })
-    own?.cancel()
   }
 
   /** Notifies the waiter behind this entry that it was granted. Never rejects. */

@@ -1,10 +1,18 @@
 import { nodeTimers } from '../../../platform/engines/index.ts'
 import type { RedisEngine, RedisScript } from '../../../platform/engines/redis/index.ts'
 import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
+import { EntryMap } from '../../session/entry-map.ts'
 import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
 import { CLOCK, DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
+
+/** An entry with the keys of its queue, and its member in their sorted sets. */
+interface StoredEntry {
+  readonly entry: QueueEntry
+  readonly keys: readonly string[]
+  readonly member: string
+}
 
 /**
  * Redis has no sessions: each entry has an expiry time, which renewals extend. There are no fencing tokens, because a
@@ -15,24 +23,26 @@ export class RedisLockSession implements LockSession {
   readonly tokenDomain = undefined
   readonly records = undefined
   readonly #engine: RedisEngine
-  /** The entries that may be in the engine, by id. */
-  readonly #own = new Map<string, OwnEntry>()
+  /** The entries that may be in the engine. */
+  readonly #own = new EntryMap<StoredEntry>()
 
   constructor(engine: RedisEngine, ttlMs: number) {
     this.#engine = engine
     this.ttlMs = ttlMs
   }
 
-  async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
-    this.#own.set(entry.id, { queue, entry })
-    const [endsMs, ...members] = (await this.#run(ENQUEUE, queue, [
-      memberOf(entry),
-      String(this.ttlMs),
-    ])) as readonly string[]
-    const remainingMs = async (): Promise<number> =>
-      Number(endsMs) -
-      Number(await this.#engine.run(CLOCK, keysOf(queue).slice(0, 1), [], renewalLimit(this.ttlMs)))
-    return { entries: members.length === 1 ? [entry] : entriesOf(members), token: undefined, remainingMs }
+  enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+    const keys = keysOf(queue)
+    const member = memberOf(entry)
+    this.#own.set(entry, { entry, keys, member })
+
+    return this.#engine.run(ENQUEUE, keys, [member, String(this.ttlMs)]).then((reply) => {
+      const isAlone = !Array.isArray(reply)
+      const endsMs = Number(isAlone ? reply : reply[0])
+      const remainingMs = async (): Promise<number> =>
+        endsMs - Number(await this.#engine.run(CLOCK, keys.slice(0, 1), [], renewalLimit(this.ttlMs)))
+      return { entries: isAlone ? [entry] : entriesOf(reply.slice(1)), token: undefined, remainingMs }
+    })
   }
 
   async list(queue: string): Promise<readonly QueueEntry[]> {
@@ -67,12 +77,9 @@ export class RedisLockSession implements LockSession {
     await this.#run(MARK_GRANTED, queue, [memberOf(entry)])
   }
 
-  async dequeue(queue: string, entry: QueueEntry): Promise<void> {
-    try {
-      await this.#run(DEQUEUE, queue, [memberOf(entry)])
-    } finally {
-      this.#own.delete(entry.id)
-    }
+  dequeue(queue: string, entry: QueueEntry): Promise<void> {
+    // The strings of the enqueue are reused, because V8 has already flattened them for the driver.
+    return this.#remove(this.#own.get(entry) ?? { entry, keys: keysOf(queue), member: memberOf(entry) })
   }
 
   async renew(): Promise<void> {
@@ -92,7 +99,15 @@ export class RedisLockSession implements LockSession {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([...this.#own.values()].map(({ queue, entry }) => this.dequeue(queue, entry)))
+    await Promise.allSettled(this.#own.values().map((stored) => this.#remove(stored)))
+  }
+
+  async #remove({ entry, keys, member }: StoredEntry): Promise<void> {
+    try {
+      await this.#engine.run(DEQUEUE, keys, [member])
+    } finally {
+      this.#own.delete(entry)
+    }
   }
 
   #run(script: RedisScript, queue: string, args: readonly string[]): Promise<unknown> {

@@ -38,7 +38,10 @@ const BEGIN = `${NOW}${SWEEP}`
 
 const queueScript = (text: string): RedisScript => slotScript(text, 2)
 
-/** Arguments: entry, TTL in ms. Returns the entry's expiry time, then the queue in FIFO order. An uncontended lock takes a fast path. */
+/**
+ * Arguments: entry, TTL in ms. Returns a list of the entry's expiry time and the queue in FIFO order. An uncontended lock takes a
+ * fast path, which returns only the expiry time.
+ */
 export const ENQUEUE: RedisScript = queueScript(`${NOW}
 if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
   redis.call('ZADD', places, '1', ARGV[1])
@@ -46,7 +49,7 @@ if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
   redis.call('ZADD', ends, expiry, ARGV[1])
   redis.call('PEXPIREAT', places, expiry)
   redis.call('PEXPIREAT', ends, expiry)
-  return {expiry, ARGV[1]}
+  return now + ARGV[2]
 end${SWEEP}
 if not redis.call('ZSCORE', places, ARGV[1]) then
   local last = redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0
