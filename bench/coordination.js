@@ -16,7 +16,8 @@ import { peers } from './harness/peers.js'
 import { median, rounded, speedRatio } from './harness/statistics.js'
 
 export const title = 'Coordination'
-export const help = '--only fenbu   without ZooKeeper and etcd'
+export const help = `--only fenbu           without ZooKeeper and etcd
+--only single-writes   only the writes on three servers, one at a time, without etcd; may be combined: fenbu,single-writes`
 
 const FULL = {
   rounds: 5,
@@ -39,6 +40,9 @@ const QUICK = {
   sessions: 200,
 }
 const COUNTS = [1, 3]
+/** The operations and loads that are measured. The warm-up is the same for both selections. */
+const ALL_ROWS = { operations: OPERATIONS, loads: Object.keys(LOADS) }
+const SINGLE_WRITES = { operations: ['set', 'create', 'multi', 'mixed'], loads: ['alone'] }
 /** The operations that etcd supports too. */
 const ETCD_OPERATIONS = ['get', 'set']
 /** Faults of the leader of three servers. */
@@ -47,18 +51,25 @@ const FAULTS = { 'kill -9': 'SIGKILL', frozen: 'SIGSTOP' }
 /** As the ratios are named: `get1` with one server each under full load, `getAlone1` with one request at a time. */
 const nameOf = (operation, load, count) => `${operation}${load === 'alone' ? 'Alone' : ''}${count}`
 
-export async function run({ log, quick, only }) {
-  const isAlone = only?.join() === 'fenbu'
-  if (only !== undefined && !isAlone) throw new Error('--only takes fenbu')
+export async function run({ log, quick, only = [] }) {
+  if (only.some((name) => name !== 'fenbu' && name !== 'single-writes'))
+    throw new Error('--only takes fenbu, single-writes or both')
+  const hasZooKeeper = !only.includes('fenbu')
+  const isSingleWrites = only.includes('single-writes')
+  const hasEtcd = hasZooKeeper && !isSingleWrites
+  const rows = isSingleWrites ? SINGLE_WRITES : ALL_ROWS
   const extent = quick ? QUICK : FULL
-  if (!isAlone) await peers(['@grpc/grpc-js'], log)
+  if (hasEtcd) await peers(['@grpc/grpc-js'], log)
+
   const result = { ratios: {}, p99Ratios: {}, etcdRatios: {}, perSecond: {}, p99Ms: {}, gapMs: {}, idle: {} }
-  for (const count of COUNTS) {
-    const engines = await start(count, isAlone)
+  for (const count of isSingleWrites ? [3] : COUNTS) {
+    const engines = await start(count, hasZooKeeper, hasEtcd)
     const say = (what) => log(`${count} of each, ${what}`)
     try {
-      await measure(engines, extent, say)
-      for (const load of Object.keys(LOADS)) note(result, engines, load, count)
+      await measure(engines, rows, extent, say)
+      for (const load of rows.loads) note(result, engines, rows.operations, load, count)
+      if (isSingleWrites) continue
+
       const comparable = engines.filter(({ name }) => name !== 'etcd')
       for (const engine of comparable) await engine.disconnect()
       if (count === 1) {
@@ -74,10 +85,11 @@ export async function run({ log, quick, only }) {
   return { bench: 'coordination', ...result }
 }
 
-async function start(count, isAlone) {
+async function start(count, hasZooKeeper, hasEtcd) {
   const ours = new Engine('fenbu', await startFenbu(count), OPERATIONS)
-  if (isAlone) return [ours]
+  if (!hasZooKeeper) return [ours]
   const theirs = new Engine('zookeeper', await startZooKeeper(count), OPERATIONS)
+  if (!hasEtcd) return [ours, theirs]
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-bench-etcd-'))
   const { ports, stop } = await startEtcd(folder, count)
   const servers = {
@@ -90,7 +102,7 @@ async function start(count, isAlone) {
   return [ours, theirs, new Engine('etcd', servers, ETCD_OPERATIONS, EtcdLoad.open)]
 }
 
-async function measure(engines, { rounds, roundMs, turns, warmUpMs }, log) {
+async function measure(engines, { operations, loads }, { rounds, roundMs, turns, warmUpMs }, log) {
   for (const engine of engines) {
     await engine.prepare()
     const eachMs = warmUpMs / OPERATIONS.length
@@ -99,8 +111,8 @@ async function measure(engines, { rounds, roundMs, turns, warmUpMs }, log) {
       for (const operation of engine.operations) await engine.run(operation, load, eachMs, true)
   }
   for (let round = 0; round < rounds; round++) {
-    for (const operation of OPERATIONS)
-      for (const load of Object.keys(LOADS))
+    for (const operation of operations)
+      for (const load of loads)
         for (const engine of inTurns(engines, operation, round, turns[load]))
           await engine.run(operation, load, roundMs[load])
     log(`round ${round + 1} of ${rounds}`)
@@ -113,9 +125,9 @@ function inTurns(engines, operation, round, turns) {
 }
 
 /** Records the results of the rounds. */
-function note(result, engines, load, count) {
+function note(result, engines, operations, load, count) {
   for (const engine of engines)
-    for (const operation of engine.operations) {
+    for (const operation of engine.operations.filter((name) => operations.includes(name))) {
       const key = nameOf(operation, load, count)
       keep(result.perSecond, engine.name, key, Math.round(engine.rate(operation, load)))
       keep(result.p99Ms, engine.name, key, engine.latency(operation, load, 0.99))
@@ -206,6 +218,26 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
     speedRatio(p99Ratios[key]),
     etcdRatios[key] ?? '',
   ])
+  const head = [
+    '',
+    'fenbu, per second',
+    'ZooKeeper',
+    'fenbu ÷ ZooKeeper',
+    'the same by p99 latency',
+    'fenbu ÷ etcd',
+  ]
+  const throughput = `${table(head, rows)}
+
+The load is ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, spread over the servers. Rows marked "one at a time" use one
+connection, to a follower if there are three servers (for etcd, to any member). Znodes have ${DATA_BYTES} bytes, a multi changes ten of them, and the
+fan-out row has ${WATCHERS} watchers. Every write is fsynced, on a majority, before its reply. All servers share one machine and one disk, and
+were warmed up equally. ZooKeeper is Debian's 3.8. etcd is Debian's 3.4 over gRPC, and its figures include the cost of that client.
+
+One write at a time on three servers is limited by the CPU, which the servers share here. It takes seven messages between the servers and
+three hand-overs to a disk thread and back, and the profile is spread evenly over these wake-ups.`
+  // A run of the single writes has no other figures.
+  if (gapMs.fenbu === undefined) return throughput
+
   const gaps = Object.keys(FAULTS).map((stroke) => [
     stroke,
     gapMs.fenbu[stroke],
@@ -217,20 +249,7 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
     openedMs,
     kibPerSession,
   ])
-  const head = [
-    '',
-    'fenbu, per second',
-    'ZooKeeper',
-    'fenbu ÷ ZooKeeper',
-    'the same by p99 latency',
-    'fenbu ÷ etcd',
-  ]
-  return `${table(head, rows)}
-
-The load is ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, spread over the servers. Rows marked "one at a time" use one
-connection, to a follower if there are three servers (for etcd, to any member). Znodes have ${DATA_BYTES} bytes, a multi changes ten of them, and the
-fan-out row has ${WATCHERS} watchers. Every write is fsynced, on a majority, before its reply. All servers share one machine and one disk, and
-were warmed up equally. ZooKeeper is Debian's 3.8. etcd is Debian's 3.4 over gRPC, and its figures include the cost of that client.
+  return `${throughput}
 
 ${table(['fault of the leader', 'fenbu, ms without a write', 'ZooKeeper, ms'], gaps)}
 
