@@ -1,5 +1,6 @@
 import {
   type AsyncClosable,
+  type BackgroundTask,
   checkFunction,
   invalidOption,
   type PoolAdmission,
@@ -43,11 +44,13 @@ import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
 import type { Step, StepFunctions } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
-import { stuckWorkLogger } from './stuck-work-logger.ts'
+import { stuckWorkTask } from './stuck-work-logger.ts'
 import type { TransactionWorld } from './world.ts'
 
 /** Poll interval for outbox events that other processes have left, in ms. */
 const POLL_MS = 1_000
+/** Shortest interval at which `problems` is checked for the log, in ms. */
+const LOG_MS_MIN = 1_000
 const BARRIER_ATTEMPTS_MAX = 5
 /** Default limit of `stopRecovery`, ms: a transaction may be waiting for the shutdown to cancel its call. */
 const STOP_RECOVERY_MS = 10_000
@@ -67,6 +70,7 @@ export class Transactions implements AsyncClosable {
   readonly #recovery: RecoveryManager
   readonly #inDoubt: InDoubtBranches
   readonly #overdue: OverdueWork
+  readonly #logging: BackgroundTask
   readonly #runner: Runner
   readonly #barriers: ReadonlyMap<ResourceManager, Barrier<ResourceManager>>
   readonly #pivots: Pivots
@@ -105,7 +109,7 @@ export class Transactions implements AsyncClosable {
     this.#recovery = new RecoveryManager(decisionLog, [...all, this.#steps.database], options, world)
     this.#inDoubt = new InDoubtBranches(world.clock)
     this.#recovery.onPrepared = (database, branches) => this.#inDoubt.scanned(database, branches)
-    this.#recovery.onTick = stuckWorkLogger(() => this.#problems(), world.clock, options.leaseMs / 4)
+    this.#logging = stuckWorkTask(() => this.#problems(), world, Math.max(LOG_MS_MIN, options.leaseMs / 4))
     const { keys, timeoutMs, leaseMs } = options
     this.#overdue = new OverdueWork(
       {
@@ -147,6 +151,7 @@ export class Transactions implements AsyncClosable {
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.open()))
     for (const outbox of this.#outboxes.values()) outbox.startPolling()
     this.#overdue.start()
+    this.#logging.schedule(LOG_MS_MIN)
     return this
   }
 
@@ -482,7 +487,7 @@ export class Transactions implements AsyncClosable {
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.finish()))
     await this.#steps.close()
     await Promise.all(this.#expiringTables.map((table) => table.close()))
-    await this.#overdue.close()
+    await Promise.all([this.#overdue.close(), this.#logging.stop()])
     await this.#recovery.close()
     await this.#log.close()
   }

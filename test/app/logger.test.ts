@@ -142,7 +142,7 @@ describe('log records', () => {
 
   it('report transaction work that stays blocked once, and its end', () => {
     let problems = new Map([['events in orders wait', new Error('the broker is down')]])
-    const check = stuckWorkLogger(() => problems, { monotonicMs: () => 0 }, 0)
+    const check = stuckWorkLogger(() => problems)
     check()
     expect(recorded.records).toEqual([])
     for (let count = 0; count < 3; count++) check()

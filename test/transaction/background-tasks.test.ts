@@ -278,12 +278,12 @@ describe('an aborted session', () => {
 })
 
 describe('the coordinator lease', () => {
-  async function openRecovery() {
+  async function openRecovery(leaseMs = 10_000) {
     const [world, log, database] = [virtualWorld(), new SimpleDecisions(), new SimpleDatabase('orders')]
     const lease = await log.acquire()
     const renew = vi.spyOn(lease, 'renew')
     log.acquire = async () => lease
-    const times = { timeoutMs: 1_000, commitTimeoutMs: 1_000, leaseMs: 10_000 }
+    const times = { timeoutMs: 1_000, commitTimeoutMs: 1_000, leaseMs }
     const recovery = new RecoveryManager(log, [database], times, world)
     await recovery.open()
     return { world, log, database, renew, recovery, problems: () => [...recovery.problems.keys()] }
@@ -296,6 +296,29 @@ describe('the coordinator lease', () => {
     expect([renew.mock.calls.length, problems()]).toEqual([13, ['the recovery scan failed']])
     await world.advance(2_500)
     expect(problems()).toEqual([])
+  })
+
+  it('is watched at each scan, but the databases are listed only every 2 s while nothing is prepared', async () => {
+    const { world, log, database } = await openRecovery(1_000)
+    const [acquire, list] = [vi.spyOn(log, 'acquireExpired'), vi.spyOn(database.dialect, 'recover')]
+    await world.advance(4_100)
+    expect([acquire.mock.calls.length, list.mock.calls.length]).toEqual([16, 2])
+
+    acquire.mockResolvedValueOnce([await new SimpleDecisions().acquire()])
+    await world.advance(250)
+    expect(list).toHaveBeenCalledTimes(3)
+  })
+
+  it('needs no ticks until a transaction begins, which then times out', async () => {
+    const { world, recovery } = await openRecovery()
+    const timers = vi.spyOn(world.timers, 'after')
+    await world.advance(2_000)
+    expect(timers).not.toHaveBeenCalled()
+
+    const ended = vi.fn()
+    void (await recovery.current.begin()).ended.then(ended)
+    await world.advance(1_100)
+    expect(ended).toHaveBeenCalledWith(expect.objectContaining({ type: 'aborted' }))
   })
 
   it('is renewed at the same pace while renewals fail', async () => {

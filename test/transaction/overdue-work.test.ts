@@ -156,7 +156,8 @@ describe('work that no running process can finish', () => {
 
     await advance(12_000)
     expect([...reported]).toEqual([])
-    await advance(2_000)
+    // An idle process lists its databases every 2 s, and SQLite does not record the time of a prepare.
+    await advance(4_000)
     expect(transactions.problems).toEqual([expect.stringContaining(`fenbu tx show ${name}`)])
   })
 })

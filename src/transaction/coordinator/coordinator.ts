@@ -1,4 +1,5 @@
-import { abortable, assert, BackgroundTask, withTimeout } from '../../platform/base/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { abortable, assert, BackgroundTask, type Timer, withTimeout } from '../../platform/base/index.ts'
 import {
   type CommitWrite,
   type Coordinator,
@@ -50,6 +51,8 @@ interface Open {
   agent: LastAgent | undefined
 }
 
+/** Interval of the checks for timeouts and for messages to resend, in ms. */
+const TICK_MS = 100
 const NO_WORK = new Uint8Array(0)
 /** Longest wait for connections to be returned when the lease is released, in ms. */
 const RELEASE_MS = 2_000
@@ -84,6 +87,9 @@ export class TransactionCoordinator {
   #lastRequest = 0
   #lastBegun: TransactionId | undefined
   #isFenced = false
+  #isReleased = false
+  /** Undefined while there is no work, so that an idle process is not woken. */
+  #nextTick: Timer | undefined
   #open = new Map<TransactionId, Open>()
   /** Branches of an earlier lease owner or of a lost connection, by transaction and database. */
   readonly #recovered = new Map<string, Branch>()
@@ -151,7 +157,7 @@ export class TransactionCoordinator {
       reporter: IN_PROBLEM_LIST,
     })
     this.#renewal.schedule(renewalMs)
-    this.tick()
+    this.#tick()
   }
 
   /** Another process has acquired the lease, so this coordinator can commit nothing more. */
@@ -183,6 +189,7 @@ export class TransactionCoordinator {
   /** Fails with `TX_UNAVAILABLE`. */
   begin(): Promise<Begun> {
     const request = ++this.#lastRequest as RequestId
+    this.#scheduleTick()
 
     // These maps change with every transaction. Copying them now and then saves major garbage collections; see `renewed`.
     this.#requests = renewed(this.#requests, request)
@@ -232,13 +239,6 @@ export class TransactionCoordinator {
       this.#receive(database, { type: 'inquire', transaction, incarnation: 1 })
   }
 
-  tick(): void {
-    const nowMs = this.#nowMs
-    this.#machine.step({ type: 'tick', nowMs }, this.#out)
-    for (const branch of [...this.#branches(), ...this.#recovered.values()])
-      branch.enforceDeadline(nowMs, this.#branchTimeoutMs)
-  }
-
   /** Checks with the log that the lease is still owned, so that no other process has recovered its transactions. */
   confirmLease(): Promise<boolean> {
     return this.#lease.renew().catch(() => false)
@@ -249,6 +249,8 @@ export class TransactionCoordinator {
     const { isFinished, isFenced } = this
     const trackers = [...this.markerTrackers.values()]
 
+    this.#isReleased = true
+    this.#nextTick?.cancel()
     void this.#renewal.stop()
     this.#agentWriter.close()
     const isWritten = await this.#writer.close()
@@ -260,6 +262,21 @@ export class TransactionCoordinator {
     await Promise.all(trackers.map((tracker) => tracker.stop()))
 
     if (!isFenced) await this.#lease.release(isFinished && isWritten)
+  }
+
+  #scheduleTick(): void {
+    if (this.#nextTick || this.#isReleased) return
+    // A tick serves all transactions, so it must not run in the async context of one of them.
+    this.#nextTick = runDetached(() => this.#world.timers.after(TICK_MS, () => this.#tick()))
+  }
+
+  #tick(): void {
+    const nowMs = this.#nowMs
+    this.#nextTick = undefined
+    this.#machine.step({ type: 'tick', nowMs }, this.#out)
+    for (const branch of [...this.#branches(), ...this.#recovered.values()])
+      branch.enforceDeadline(nowMs, this.#branchTimeoutMs)
+    if (!this.isFinished || this.#requests.size + this.#recovered.size > 0) this.#scheduleTick()
   }
 
   #takeRequest(request: RequestId): Waiter<Begun> {
@@ -408,6 +425,7 @@ export class TransactionCoordinator {
     assert(database !== undefined, `${id} has a branch in ${node}, which the lease owner does not know`)
     const found = Branch.recovered(database, id)
     this.#recovered.set(name, found)
+    this.#scheduleTick()
     void found.ended.then(() => this.#recovered.delete(name))
     return found
   }

@@ -9,7 +9,7 @@ import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 
 /** Shortest interval of the check, in ms. */
-const CHECK_MS_MIN = 1_000
+const CHECK_MS_MIN = 2_500
 /** Time that a process gets to notice work whose work lease has ended, and to do it, in ms. */
 const TAKE_OVER_MS = 5_000
 /** With more sagas in the log, their steps are not read for the report, because that reads all their inputs too. */

@@ -1,10 +1,4 @@
-import {
-  abortable,
-  BackgroundTask,
-  runWithTimeout,
-  shownError,
-  type Timer,
-} from '../../platform/base/index.ts'
+import { abortable, BackgroundTask, runWithTimeout, shownError } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
@@ -16,7 +10,9 @@ import type { TransactionWorld } from '../world.ts'
 import { withConnectionLimit } from './connection-limit.ts'
 import { type CoordinatorOptions, TransactionCoordinator } from './coordinator.ts'
 
-const TICK_MS = 100
+const RENEWAL_MS_MIN = 100
+/** While nothing is prepared, the databases are listed at most this often, in ms. It matters only for short leases. */
+const QUIET_LIST_MS = 2_000
 /** Renewals and recovery scans in one lease period. */
 const RENEWALS_PER_LEASE = 4
 /** Most connections to each database that recovery uses, so that the application keeps some. */
@@ -28,11 +24,9 @@ export interface RecoveryOptions extends Omit<CoordinatorOptions, 'renewalMs'> {
 
 /**
  * Owns the coordinator leases of this process: its own, for new transactions, and those acquired from dead processes,
- * until their transactions are recovered. It ticks their coordinators and scans the databases for prepared branches.
+ * until their transactions are recovered. It scans the databases for prepared branches.
  */
 export class RecoveryManager {
-  /** Called at each tick of the commit protocol. */
-  onTick: (() => void) | undefined
   /** Called with the prepared branches of a database, including remote ones, at each scan that it answers. */
   onPrepared: ((database: string, branches: readonly PreparedBranch[]) => void) | undefined
   readonly #log: DecisionLog
@@ -44,12 +38,13 @@ export class RecoveryManager {
   readonly #coordinators = new Map<string, TransactionCoordinator>()
   #current: TransactionCoordinator | undefined
   #own: Promise<TransactionCoordinator> | undefined
-  #timer: Timer | undefined
   readonly #scans: BackgroundTask
   /** Errors of the databases in the last recovery scan, by the description that `problems` shows. */
   readonly #scanErrors = new Map<string, unknown>()
   /** Prepared branches whose coordinator is not in the log. Only an operator can complete them. */
   #orphans: readonly PreparedBranch[] = []
+  /** Until this time, a scan lists the databases only if it has acquired a lease. */
+  #quietUntilMs = 0
   #isClosed = false
   /** True once `close` has begun to release the leases. */
   #isReleased = false
@@ -66,7 +61,7 @@ export class RecoveryManager {
       withConnectionLimit(database, RECOVERY_CONNECTIONS_MAX, world.timers),
     )
     this.#recoveryDatabases = new Map(limited.map((database) => [database.name, database]))
-    const renewalMs = Math.max(TICK_MS, options.leaseMs / RENEWALS_PER_LEASE)
+    const renewalMs = Math.max(RENEWAL_MS_MIN, options.leaseMs / RENEWALS_PER_LEASE)
     this.#options = { ...options, renewalMs }
     this.#world = world
     this.#scans = new BackgroundTask(world, {
@@ -84,7 +79,6 @@ export class RecoveryManager {
     await this.own()
     await this.#scan()
     this.#scans.schedule(this.#options.renewalMs)
-    this.#tick()
   }
 
   /** The result of `own`, if it is available without waiting. */
@@ -143,7 +137,6 @@ export class RecoveryManager {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#timer?.cancel()
     // The scan may be acquiring leases, which must then be released too.
     await this.#scans.finish()
     this.#isReleased = true
@@ -172,14 +165,8 @@ export class RecoveryManager {
     obsolete?.release().catch(() => {})
 
     this.#coordinators.set(coordinator.name, coordinator)
+    this.#quietUntilMs = 0
     return coordinator
-  }
-
-  #tick(): void {
-    if (this.#isClosed) return
-    for (const coordinator of this.#coordinators.values()) coordinator.tick()
-    this.onTick?.()
-    this.#timer = this.#world.timers.after(TICK_MS, () => this.#tick())
   }
 
   /**
@@ -188,6 +175,9 @@ export class RecoveryManager {
    */
   async #scan(signal?: AbortSignal): Promise<void> {
     const own = await abortable(this.own(), signal)
+    if (this.#world.clock.monotonicMs() < this.#quietUntilMs) await this.#acquireExpired([], signal)
+    if (this.#world.clock.monotonicMs() < this.#quietUntilMs) return
+
     const answers = await Promise.all(this.#databases.map((database) => this.#listPrepared(database, signal)))
     signal?.throwIfAborted()
     const allPrepared = answers.flatMap((answer) => answer ?? [])
@@ -204,12 +194,9 @@ export class RecoveryManager {
     }
     if (this.#isClosed) return
 
-    // Take over the coordinators whose process has died, or has left prepared branches behind.
-    const acquired = await abortable(
-      this.#log.acquireExpired([...names], [...this.#coordinators.keys()]),
-      signal,
-    )
-    for (const lease of acquired) this.#begin(lease)
+    const isQuiet = this.#coordinators.size === 1 && answers.every((answer) => answer?.length === 0)
+    if (isQuiet) this.#quietUntilMs = this.#world.clock.monotonicMs() + QUIET_LIST_MS
+    await this.#acquireExpired([...names], signal)
 
     // Each coordinator commits its branches that have a logged decision, and rolls back those of unknown transactions.
     for (const [at, prepared] of answers.entries()) {
@@ -223,6 +210,12 @@ export class RecoveryManager {
     }
 
     await this.#findOrphans(allPrepared, signal)
+  }
+
+  /** Takes over the coordinators whose process has died, and those of `names`, which have left prepared branches behind. */
+  async #acquireExpired(names: readonly string[], signal: AbortSignal | undefined): Promise<void> {
+    const acquired = await abortable(this.#log.acquireExpired(names, [...this.#coordinators.keys()]), signal)
+    for (const lease of acquired) this.#begin(lease)
   }
 
   async #findOrphans(prepared: readonly PreparedBranch[], signal: AbortSignal | undefined): Promise<void> {

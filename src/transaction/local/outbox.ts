@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import {
   type AsyncClosable,
-  BackgroundTask,
+  type BackgroundTask,
   checkKnownOptions,
   invalidOption,
   shown,
@@ -18,8 +18,7 @@ import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '
 import { type EventTopic, haveDifferentRoutes } from '../outbox/event-topic.ts'
 import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
-import { stuckWorkLogger } from '../stuck-work-logger.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
+import { stuckWorkTask } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
 import { checkReadsEvents } from './read-check.ts'
@@ -144,7 +143,6 @@ export class LocalOutbox implements Outbox<unknown> {
   onClosed: () => void = () => {}
   readonly #database: LocalDatabase
   readonly #relay: TableRelay
-  /** Logs the problems. It uses no connection, so it also runs while the relay waits for a silent one. */
   readonly #logging: BackgroundTask
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #idPrefix = randomBytes(12).toString('hex')
@@ -165,15 +163,7 @@ export class LocalOutbox implements Outbox<unknown> {
     this.#database = database
     this.#topics = topics
     this.#maxEventBytes = maxEventBytes
-    const logProblems = stuckWorkLogger(() => this.#problems(), world.clock, 0)
-    this.#logging = new BackgroundTask(world, {
-      run: async () => logProblems(),
-      timeoutMs: RUN_TIMEOUT_MS,
-      intervalMs: Math.min(pollMs, LOG_MS),
-      backoffMs: LOG_MS,
-      backoffMsMax: LOG_MS,
-      reporter: IN_PROBLEM_LIST,
-    })
+    this.#logging = stuckWorkTask(() => this.#problems(), world, Math.min(pollMs, LOG_MS))
     // A work lease lasts three coordinator leases.
     const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize: BATCH_SIZE }
     this.#relay = new TableRelay(database, topics, options, world)
