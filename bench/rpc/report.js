@@ -7,7 +7,7 @@ export function report({ cases, versions }) {
     payloadTable('text of 1 KiB', cases.text64, cases.text1),
   ]
   const packages = Object.entries(versions).map(([name, version]) => `${name} ${version}`)
-  return [...tables, METHOD, packages.length > 0 && `Versions: ${packages.join(', ')}.`]
+  return [...tables, METHOD, PROFILE, packages.length > 0 && `Versions: ${packages.join(', ')}.`]
     .filter(Boolean)
     .join('\n\n')
 }
@@ -16,6 +16,9 @@ const METHOD = `Except in the last column, 64 calls are in flight, each awaited 
 \`{ item: '${SMALL}', qty: 1 }\`. Client and server are separate processes with one connection (HTTP/1.1: one for each call in flight).
 Both are warmed up (20 000 calls, at least 1 s, at most 4.5 s), and the replies are checked. Raw TCP frames are as long as fenbu's but
 are not decoded, and those of one event-loop iteration leave in one write. CPU time is that of client + server.`
+
+const PROFILE = `With 64 calls in flight, the client's CPU time limits fenbu's rate. The socket writes, one for every 32 calls, take about 13 % of that
+time and the codec about 20 %; the rest is spread over the deadline, instance choice, breaker, metrics and promise of each call.`
 
 function payloadTable(payload, loaded, alone) {
   const rows = Object.entries(loaded).map(([name, one]) => [

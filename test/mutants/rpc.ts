@@ -57,8 +57,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'context of the caller reaches the handler in process',
     file: 'src/platform/async-context/async-context.ts',
-    find: 'return resource.runInAsyncScope(currentResource).runInAsyncScope(action)',
-    replace: 'return action()',
+    find: 'return resource.runInAsyncScope(currentResource)',
+    replace: 'return currentResource()',
     why: 'A handler would run with the user or transaction of the first caller.',
     tests: ['test/rpc/in-process.test.ts'],
     title: 'leaves the context of its caller behind, as',

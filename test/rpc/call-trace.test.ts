@@ -1,7 +1,9 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { CALL_TRACE_CHANNEL, type CallTrace, JOURNEY_CHANNEL } from '../../src/rpc/index.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
+import { VirtualPair } from './virtual-pair.ts'
 
 describe('the trace of a call', () => {
   it('names the list, the instance, the attempts and where the time went', async () => {
@@ -98,6 +100,33 @@ describe('the trace of a call', () => {
     channel(CALL_TRACE_CHANNEL).unsubscribe(listen)
     await client.invoke('s', 'a')
     expect(heard).toMatchObject([{ service: 's', method: 'a', result: 'ok' }])
+  })
+})
+
+describe("a subscriber of the channel runs in the caller's async context", () => {
+  const user = new AsyncLocalStorage<string>()
+
+  /** Subscribes, and resolves with the user that the subscriber sees with the next trace. */
+  function userAtNextTrace() {
+    return new Promise((resolve) => {
+      const listen = () => resolve(user.getStore())
+      channel(CALL_TRACE_CHANNEL).subscribe(listen)
+      onTestFinished(() => void channel(CALL_TRACE_CHANNEL).unsubscribe(listen))
+    })
+  }
+
+  it('if it is the only receiver of the trace', async () => {
+    const pair = new VirtualPair({ a: () => 1 }, { client: { onCallTrace: undefined } })
+    const seen = userAtNextTrace()
+    await pair.soon(user.run('ann', () => pair.client.invoke('s', 'a')))
+    expect(await seen).toBe('ann')
+  })
+
+  it('if it subscribes between a call and its retry in the background', async () => {
+    const pair = new VirtualPair([], { client: { onCallTrace: undefined } })
+    const service = pair.client.service('s', { mode: 'failback' })
+    await pair.soon(user.run('ann', () => service.a()))
+    expect(await pair.soon(userAtNextTrace())).toBe('ann')
   })
 })
 

@@ -1,15 +1,17 @@
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 
 /** No `destroy` hook is needed, and registering one for each call would cost more than the call. */
 const OPTIONS = { requireManualDestroy: true }
 const EMPTY = emptyResource()
+/** True up to Node 22, where a resource holds the stores itself and `enterWith` writes to the running one. */
+const RESOURCES_HOLD_STORES = '_propagate' in AsyncLocalStorage.prototype
 
 /**
  * The stores of all `AsyncLocalStorage` instances at one point of a program. Node gives an event the context in which its
  * socket or timer was created, which for a shared one is that of an unrelated request.
  */
 export class AsyncContext {
-  /** Never runs the application's code itself, because up to Node 22 `enterWith` writes to the running resource. */
+  /** No further code of the application runs in it, because up to Node 22 `enterWith` writes to the running resource. */
   #resource: AsyncResource
 
   private constructor(resource: AsyncResource) {
@@ -33,11 +35,13 @@ export class AsyncContext {
 
   /** Like `run`, but later runs see what `action` has entered. For the successive parts of one call or generator. */
   resume<Result>(action: () => Result): Result {
-    return this.run(() => {
+    const copy = copyOf(this.#resource)
+    return copy.runInAsyncScope(() => {
       try {
         return action()
       } finally {
-        this.#resource = currentResource()
+        // Where the copy has received the changes, a further resource would only cost another run of the async hooks.
+        this.#resource = RESOURCES_HOLD_STORES ? copy : currentResource()
       }
     })
   }
@@ -49,7 +53,11 @@ export function runDetached<Result>(action: () => Result): Result {
 }
 
 function runInCopy<Result>(resource: AsyncResource, action: () => Result): Result {
-  return resource.runInAsyncScope(currentResource).runInAsyncScope(action)
+  return copyOf(resource).runInAsyncScope(action)
+}
+
+function copyOf(resource: AsyncResource): AsyncResource {
+  return resource.runInAsyncScope(currentResource)
 }
 
 function currentResource(): AsyncResource {

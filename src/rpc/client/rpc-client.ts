@@ -48,6 +48,7 @@ import { nodeRpcWorld, type RpcWorld } from '../world.ts'
 import { ArgumentCopies } from './call/argument-copies.ts'
 import { asCall, type Call } from './call/call.ts'
 import { CallerCallbacks } from './call/callbacks.ts'
+import type { ErrorDeserializer } from './call/error-deserializer.ts'
 import { ClientInterceptors } from './call/interceptors.ts'
 import { Invocation, type InvocationWorld } from './call/invocation.ts'
 import { type CalledMethod, type Request, timeoutMsOf } from './call/request.ts'
@@ -87,6 +88,7 @@ export interface CloseOptions {
   readonly timeoutMs?: number
 }
 
+const NO_CONTEXT = AsyncContext.empty()
 const CLOSE_TIMEOUT_MS_DEFAULT = 10_000
 /** Memory budget for incomplete responses and unread stream messages, in bytes. Servers have an option for theirs. */
 const MESSAGE_BYTES_MAX: number = READ_AHEAD_BYTES + 256 * 1024 * 1024
@@ -307,16 +309,7 @@ class CallingClient implements RpcClient {
     let invocation: Invocation | undefined
     const promise = new Promise<unknown>((resolve, reject) => {
       if (this.#closed !== undefined) throw this.#closed
-
-      // The response arrives in the async context of the connection, but the application's code must run in the caller's.
-      const { errors } = called
-      const context = AsyncContext.current()
-      const fail =
-        errors === undefined
-          ? reject
-          : (error: unknown) => context.run(() => errors.deserialize(error, reject))
-
-      invocation = this.#begin(called, args, context, resolve, fail, encodedAhead)
+      invocation = this.#begin(called, args, resolve, reject, encodedAhead)
     })
 
     // A call that failed before it had an invocation must release the streams in its arguments itself.
@@ -329,12 +322,11 @@ class CallingClient implements RpcClient {
   #begin(
     called: CalledMethod,
     args: readonly unknown[],
-    context: AsyncContext,
     resolve: (value: unknown) => void,
     reject: (error: unknown) => void,
     encodedAhead: (() => Uint8Array) | undefined,
   ): Invocation {
-    const { target, method, options } = called
+    const { target, method, options, errors } = called
 
     // An upload and function arguments are not encoded with the other arguments. They use frames of their own.
     const upload = uploadOf(args)
@@ -372,6 +364,17 @@ class CallingClient implements RpcClient {
     if (holders !== undefined) carried = { ...carried, [HOLDERS_KEY]: holders }
     const { metadata, metadataBytes } = encodeSent(own, carried)
 
+    // The response arrives in the async context of the connection, but the application's code must run in the caller's.
+    // Capturing the context runs the async hooks, so only a call with such code does it. A background retry may have a
+    // receiver of its trace that does not exist yet.
+    const needsContext =
+      errors !== undefined ||
+      policy.fallback !== undefined ||
+      choices.mode === 'failback' ||
+      CallTraceRecorder.hasReceiver(this.#listener, span)
+    const context = needsContext ? AsyncContext.current() : NO_CONTEXT
+    const fail = errors === undefined ? reject : deserializing(errors, context, reject)
+
     const request: Request = {
       target,
       policy,
@@ -390,7 +393,7 @@ class CallingClient implements RpcClient {
       streamTimeoutMs: options.streamTimeoutMs,
       upload,
       callbacks,
-      errors: called.errors,
+      errors,
       signal: options.signal,
       parent,
       context,
@@ -404,7 +407,7 @@ class CallingClient implements RpcClient {
 
     const { clock } = this.#world
     const recorder = CallTraceRecorder.start(clock, this.#listener, span, request, metadata, nowMs)
-    const invocation = new Invocation(this.#world, request, resolve, reject, recorder)
+    const invocation = new Invocation(this.#world, request, resolve, fail, recorder)
     invocation.start(nowMs)
     return invocation
   }
@@ -545,6 +548,15 @@ class BoundService implements ProxyTarget {
     const call = resolveCallOptions(`${this.name}.with`, options, this.#call)
     return new BoundService(this.#client, this.name, this.#target, this.#service, call)
   }
+}
+
+/** Returns a function that rebuilds a typed error in the caller's context, and rejects the call with it. */
+function deserializing(
+  errors: ErrorDeserializer,
+  context: AsyncContext,
+  reject: (error: unknown) => void,
+): (error: unknown) => void {
+  return (error) => context.run(() => errors.deserialize(error, reject))
 }
 
 /** Returns the input for routing, or undefined in the common case that no routing applies. */

@@ -15,6 +15,8 @@ export class TimeWindow {
   readonly #totals: Float64Array
   /** Number of the newest bucket: its start divided by `bucketMs`. */
   #newest = Number.NEGATIVE_INFINITY
+  /** Index of its first cell. It is kept because a floating-point remainder costs more than the rest of `add`. */
+  #newestRow = 0
 
   constructor(windowMs: number, buckets: number, columns: number) {
     assert(windowMs > 0 && buckets > 0 && columns > 0, 'a window has a length, buckets and columns')
@@ -27,7 +29,7 @@ export class TimeWindow {
 
   add(nowMs: number, column: number, amount: number): void {
     this.#advance(nowMs)
-    const cell = this.#row(this.#newest) + column
+    const cell = this.#newestRow + column
     this.#cells[cell] = this.#cells[cell]! + amount
     this.#totals[column] = this.#totals[column]! + amount
   }
@@ -74,6 +76,7 @@ export class TimeWindow {
     if (newest - this.#newest >= this.#bucketCount) this.clear()
     else for (let bucket = this.#newest + 1; bucket <= newest; bucket++) this.#forgetRow(bucket)
     this.#newest = newest
+    this.#newestRow = this.#row(newest)
   }
 
   #forgetRow(bucket: number): void {

@@ -54,7 +54,7 @@ export interface Request {
   readonly signal: AbortSignal | undefined
   /** The call whose handler made this one. */
   readonly parent: AmbientCall | undefined
-  /** The caller's async context, for the fallback, the schemas of errors and the listeners of the trace. */
+  /** The caller's async context, for the fallback, the schemas of errors and the listeners of the trace. Empty if there are none. */
   readonly context: AsyncContext
   /** The key for per-key rate limits. */
   readonly key: string

@@ -76,6 +76,11 @@ export class CallTraceRecorder {
     this.#trace = trace
   }
 
+  /** True if a listener, a span or a subscriber of the diagnostics channel would receive the trace of a call. */
+  static hasReceiver(listener: CallTraceListener | undefined, span: ConsumerSpan | undefined): boolean {
+    return listener !== undefined || span !== undefined || traces.hasSubscribers
+  }
+
   /** Returns undefined if the trace has no receiver. */
   static start(
     clock: Clock,
@@ -85,7 +90,7 @@ export class CallTraceRecorder {
     metadata: Metadata,
     nowMs: number,
   ): CallTraceRecorder | undefined {
-    if (listener === undefined && span === undefined && !traces.hasSubscribers) return undefined
+    if (!CallTraceRecorder.hasReceiver(listener, span)) return undefined
     const { target, method, idempotent, deadlineMs, policy } = request
     return new CallTraceRecorder(clock, listener, span, request.context, nowMs, {
       service: target.service,
