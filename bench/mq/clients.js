@@ -111,6 +111,8 @@ ${METHOD}`
 
 const METHOD = `One process sends JSON orders of about 170 bytes to a durable queue, and consumes them with an asynchronous handler. A message is in flight until it is confirmed and handled, and each must arrive once and unchanged. Under load the concurrency and the prefetch are ${LOADS.many.concurrency}, otherwise 1. In brackets is the CPU time for each message, of the client and of the server.
 
+Under load on fenbu's broker, the client's CPU limits fenbu's rate. Encoding and parsing JSON take about a quarter of that time, and socket writes and garbage collection a tenth; no other function takes more than 3 %.
+
 - fenbu uses \`queue.send\` and \`queue.consume\`, with defaults for all other options.
 - amqplib uses two connections with \`noDelay\`, a confirm channel with callbacks, and one \`ack\` for each message. Its messages are persistent and mandatory, with the same properties as fenbu's.
 - BullMQ uses \`queue.add\` with \`removeOnComplete\` and one \`Worker\`. Its Redis runs with \`appendonly yes\` and \`appendfsync always\`.

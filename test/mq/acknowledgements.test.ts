@@ -66,6 +66,18 @@ describe('a consumer', () => {
     expect(frames.at(-1)).toEqual([20, true])
   })
 
+  it('starts no further handler once one has closed it, although their messages arrived together', async () => {
+    const { broker, queue } = fixture()
+    const started: unknown[] = []
+    const handler = (_, { messageId }) => {
+      started.push(messageId)
+      if (messageId === '3') void consumer.close()
+    }
+    const consumer = await broker.until(queue.consume(handler, { concurrency: 5 }))
+    await broker.until(broker.pause(100))
+    expect(started).toEqual(['1', '2', '3'])
+  })
+
   it('sends its acknowledgements before it requeues and closes', async () => {
     const { broker, settled, queue } = fixture()
     const consumer = await broker.until(

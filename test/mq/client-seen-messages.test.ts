@@ -23,9 +23,8 @@ describe('the messages that a consumer has seen', () => {
       { routingKey: 'other' },
       { key: 'other' },
       { bodyCrc: 0xffff_ffff },
-      // The hash ignores where a field ends.
-      { messageId: 'a', type: 'bcd' },
-      { type: 'c', routingKey: 'def' },
+      // The hash ignores the type, and where a field ends.
+      { messageId: 'a', routingKey: 'bef' },
       { routingKey: 'e', key: 'fgh' },
       { key: '' },
       { key: undefined },

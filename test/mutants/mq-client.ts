@@ -29,8 +29,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client flags a message because another one has its hash',
     file: 'src/mq/client/seen-messages.ts',
-    find: 'other === undefined || isSameMessage(other, identity)',
-    replace: 'true',
+    find: ' && isSameMessage(this.#identities[this.#indexes[slot]!]!, identity)',
+    replace: '',
     why: 'A handler takes a new message for a repeat.',
     tests: ['test/mq/client-seen-messages.test.ts'],
     title: 'even if their hashes are equal',

@@ -30,6 +30,12 @@ export interface BaseConsumerSetup extends ProcessorSetup {
   prefetch: number
 }
 
+/** The arguments of `BaseConsumer.run`. */
+interface Start {
+  readonly delivery: Delivery
+  readonly ended: (() => void) | undefined
+}
+
 /** Time that `close` allows for copies and markers after the handlers have finished or were abandoned, in ms. */
 export const SETTLE_TIMEOUT_MS = 2_000
 /** Delay before consuming again after the broker closed the channel or refused the consumer, in ms. */
@@ -60,6 +66,8 @@ export abstract class BaseConsumer implements ConnectionListener {
   readonly #subscription: BackgroundTask
   /** Retries the bindings that the broker has refused. */
   readonly #rebinding: BackgroundTask
+  /** Deliveries that have a slot, and start in the next microtask. */
+  #starting: Start[] = []
   #wasAccepted = false
   #closing: Promise<void> | undefined
   #isClosing = false
@@ -176,13 +184,8 @@ export abstract class BaseConsumer implements ConnectionListener {
   /** Processes a delivery in a free slot, and calls `ended` before the next one starts. */
   protected run(delivery: Delivery, ended?: () => void): void {
     this.running++
-    const processed = (): void => {
-      this.running--
-      ended?.()
-      this.#idle?.()
-      this.dispatch()
-    }
-    runDetached(() => this.processor.process(delivery, processed))
+    // Application code must not run while the connection dispatches frames. One microtask serves all their deliveries.
+    if (this.#starting.push({ delivery, ended }) === 1) void Promise.resolve().then(() => this.#startAll())
   }
 
   /** Makes `close` wait for work that never rejects. */
@@ -192,6 +195,21 @@ export abstract class BaseConsumer implements ConnectionListener {
       this.#pending--
       this.#idle?.()
     })
+  }
+
+  #startAll(): void {
+    const starting = this.#starting
+    this.#starting = []
+
+    for (const { delivery, ended } of starting) {
+      const processed = (): void => {
+        this.running--
+        ended?.()
+        this.#idle?.()
+        this.dispatch()
+      }
+      runDetached(() => this.processor.process(delivery, processed))
+    }
   }
 
   async #subscribe(link: BrokerLink): Promise<void> {

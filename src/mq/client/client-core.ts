@@ -119,10 +119,11 @@ export class ClientCore {
     this.raw = new RecoveringConnection(setup, world)
     this.publisher = new Publisher(this.publishing, options, world)
     this.publishing.addListener(this.publisher)
+    const idPrefix = `${this.id}-`
     let messages = 0
     this.stamp = {
       application: options.name,
-      nextMessageId: () => `${this.id}-${++messages}`,
+      nextMessageId: () => `${idPrefix}${++messages}`,
       wallMs: () => world.clock.wallMs(),
     }
   }

@@ -17,7 +17,8 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
 const POOL_BYTES = 16 * 1024
-let pool = Buffer.alloc(0)
+let poolMemory = new ArrayBuffer(0)
+let pool = Buffer.from(poolMemory)
 let poolUsed = 0
 
 /** The default codec: JSON in UTF-8. It decodes an integer that a `number` would round as a `bigint`. */
@@ -52,11 +53,13 @@ function pooled(text: string): Uint8Array {
   if (bytesMax > POOL_BYTES / 2) return encoder.encode(text)
   if (poolUsed + bytesMax > pool.length) {
     pool = Buffer.allocUnsafeSlow(POOL_BYTES)
+    poolMemory = pool.buffer
     poolUsed = 0
   }
   const start = poolUsed
   poolUsed += pool.write(text, start)
-  return pool.subarray(start, poolUsed)
+  // The `subarray` of a `Buffer` is slower.
+  return new Uint8Array(poolMemory, start, poolUsed - start)
 }
 
 function decodeJson(bytes: Uint8Array): unknown {

@@ -63,7 +63,7 @@ export function writeBody(
   for (let from = 0; from < body.length; from += pieceBytes) {
     const { writer } = to
     const at = beginFrame(writer, FRAME_TYPE.BODY, channel)
-    writer.range(body, from, Math.min(body.length, from + pieceBytes))
+    writer.bytes(body.length <= pieceBytes ? body : body.subarray(from, from + pieceBytes))
     endFrame(writer, at)
   }
 }

@@ -134,8 +134,8 @@ export class DeliveryProcessor {
   }
 
   /**
-   * Calls `ended`, never synchronously, when the delivery is settled, held, or lost with its channel. It takes a callback
-   * because a chain of promises would cost more than a quick handler does.
+   * May start the handler before it returns. Calls `ended`, never synchronously, when the delivery is settled, held, or lost with
+   * its channel. It takes a callback because a chain of promises would cost more than a quick handler does.
    */
   process(delivery: Delivery, ended: () => void): void {
     const { identity } = delivery
@@ -364,8 +364,6 @@ export class DeliveryProcessor {
   async #execute(run: Run): Promise<void> {
     let outcome: Outcome = 'handled'
     try {
-      // Application code must not run while the connection dispatches frames.
-      await undefined
       await this.#setup.handle(run.delivery)
     } catch (error) {
       const decision = retryDecisionOf(error)

@@ -9,27 +9,25 @@ interface Generation<Value> {
 export class RecentSet<Value> {
   readonly #sizeMin: number
   readonly #newGeneration: () => Generation<Value>
-  #newer: Generation<Value>
-  #older: Generation<Value>
+  /** Created for its first value, because many sets never get one. */
+  #newer: Generation<Value> | undefined
+  #older: Generation<Value> | undefined
 
   /** `newGeneration` returns an empty set, which decides whether two values are equal. */
   constructor(sizeMin: number, newGeneration: () => Generation<Value>) {
     this.#sizeMin = sizeMin
     this.#newGeneration = newGeneration
-    this.#newer = newGeneration()
-    this.#older = newGeneration()
   }
 
   add(value: Value): void {
+    this.#newer ??= this.#newGeneration()
     this.#newer.add(value)
     if (this.#newer.size < this.#sizeMin) return
     this.#older = this.#newer
-    this.#newer = this.#newGeneration()
+    this.#newer = undefined
   }
 
   has(value: Value): boolean {
-    return (
-      (this.#newer.size > 0 && this.#newer.has(value)) || (this.#older.size > 0 && this.#older.has(value))
-    )
+    return this.#newer?.has(value) === true || this.#older?.has(value) === true
   }
 }

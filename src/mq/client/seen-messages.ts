@@ -4,6 +4,11 @@ import { RecentSet } from './recent-set.ts'
 
 /** Minimum number of messages, and again of flagged copies, that a consumer remembers. */
 const REMEMBERED_MIN = 5_000
+/** A `MessageSet` has at least half as many slots again as messages, so that a lookup soon finds a free one. */
+const SLOT_BITS = Math.ceil(Math.log2(1.5 * REMEMBERED_MIN))
+const SLOTS = 1 << SLOT_BITS
+/** The factor of Fibonacci hashing. It spreads similar hashes over the high bits, which choose the slot. */
+const GOLDEN_RATIO = 0x9e3779b1
 
 /**
  * The messages that one consumer has received, by which it flags a repeat that neither the sender nor the broker could flag:
@@ -31,29 +36,37 @@ interface HashedMessage {
 }
 
 /**
- * A hash set of messages with linear probing. Every delivery is looked up, and a `Set` would need a string of five
- * fields to be built, hashed and retained for each.
+ * A hash set of at most `REMEMBERED_MIN` messages, with linear probing. Every delivery is looked up, and a `Set` would need a
+ * string of five fields to be built, hashed and retained for each.
  */
 class MessageSet {
-  readonly #slots = new Map<number, AttemptIdentity>()
+  readonly #identities: AttemptIdentity[] = []
+  /** By slot, the hash of its message; 0 if the slot is free. */
+  readonly #hashes = new Int32Array(SLOTS)
+  /** By slot, the index of its message in `#identities`. */
+  readonly #indexes = new Uint16Array(SLOTS)
 
   get size(): number {
-    return this.#slots.size
+    return this.#identities.length
   }
 
   add(message: HashedMessage): void {
-    this.#slots.set(this.#slotOf(message), message.identity)
+    const slot = this.#slotOf(message)
+    if (this.#hashes[slot] !== 0) return
+    this.#hashes[slot] = message.hash
+    this.#indexes[slot] = this.#identities.push(message.identity) - 1
   }
 
   has(message: HashedMessage): boolean {
-    return this.#slots.has(this.#slotOf(message))
+    return this.#hashes[this.#slotOf(message)] !== 0
   }
 
   /** The slot that holds the message, or else the first free one. */
   #slotOf({ identity, hash }: HashedMessage): number {
-    for (let slot = hash; ; slot++) {
-      const other = this.#slots.get(slot)
-      if (other === undefined || isSameMessage(other, identity)) return slot
+    for (let slot = hash >>> (32 - SLOT_BITS); ; slot = (slot + 1) & (SLOTS - 1)) {
+      const other = this.#hashes[slot]
+      if (other === 0) return slot
+      if (other === hash && isSameMessage(this.#identities[this.#indexes[slot]!]!, identity)) return slot
     }
   }
 }
@@ -69,9 +82,9 @@ function isSameMessage(a: AttemptIdentity, b: AttemptIdentity): boolean {
   )
 }
 
-/** Hash of the fields that `isSameMessage` compares. It has 30 bits, which V8 stores without an allocation. */
-function hashOf({ messageId, bodyCrc, type, routingKey, key }: AttemptIdentity): number {
-  return mix(mix(mix(mix(bodyCrc, messageId), type), routingKey), key) >>> 2
+/** Never 0. It omits the type, which cannot tell many messages with one id, body and routing key apart. */
+function hashOf({ messageId, bodyCrc, routingKey, key }: AttemptIdentity): number {
+  return Math.imul(mix(mix(mix(bodyCrc, messageId), routingKey), key), GOLDEN_RATIO) | 1
 }
 
 /** Continues an FNV-1a hash with the UTF-16 units of `text`. */

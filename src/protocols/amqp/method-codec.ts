@@ -26,6 +26,7 @@ const COMPILED: readonly CompiledMethod[] = Object.entries<MethodSpec>(METHODS).
 )
 const BY_KEY: ReadonlyMap<number, CompiledMethod> = new Map(COMPILED.map((method) => [method.key, method]))
 const BY_NAME: ReadonlyMap<string, CompiledMethod> = new Map(COMPILED.map((method) => [method.name, method]))
+const DELIVER_KEY = methodKey(METHODS['basic.deliver'].classId, METHODS['basic.deliver'].methodId)
 
 /** Combines class id and method id into one number, in wire order. */
 function methodKey(classId: number, methodId: number): number {
@@ -45,6 +46,8 @@ export function methodKeyAt(bytes: Uint8Array, start: number): number {
 export function readMethod(bytes: Uint8Array, start: number, end: number): AnyMethod {
   const reader = new ByteReader(bytes, start + FRAME_HEAD_BYTES, end - 1)
   const key = reader.uint32()
+  if (key === DELIVER_KEY) return { name: 'basic.deliver', fields: readDeliverFields(reader) }
+
   const method = BY_KEY.get(key)
   if (method === undefined)
     throw mqError('MQ_NOT_IMPLEMENTED', `unknown method ${key >>> 16}.${key & 0xffff}`)
@@ -96,6 +99,17 @@ export function writeMethod<Name extends MethodName>(
   }
   writer.setUint32At(start + 3, writer.length - start - FRAME_HEAD_BYTES)
   writer.uint8(FRAME_END)
+}
+
+/** Names each field, as `readProperties` does: computed keys are slow, and a consumer reads this method for every message. */
+function readDeliverFields(reader: ByteReader): MethodFields<'basic.deliver'> {
+  return {
+    consumerTag: reader.utf8(reader.uint8()),
+    deliveryTag: reader.counter(),
+    redelivered: (reader.uint8() & 1) !== 0,
+    exchange: reader.utf8(reader.uint8()),
+    routingKey: reader.utf8(reader.uint8()),
+  }
 }
 
 function readField(reader: ByteReader, type: Exclude<FieldType, 'bit'>): unknown {
