@@ -10,7 +10,7 @@ import {
 import { type Observable, type Subscriber, tap } from 'rxjs'
 import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
-import { rpcError } from '../../rpc/internal.ts'
+import { destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
 import { abandoned, Interception, type IsAbandoned } from './interception.ts'
@@ -147,11 +147,18 @@ export class Execution {
     )
   }
 
-  /** Passes on the values of a method's Observable. An abort unsubscribes, and is the method's error. */
+  /**
+   * Passes on the values of a method's Observable. Unless it is a stream, that is only the last one, so that an interceptor with
+   * `firstValueFrom` does not cut the work short. An abort unsubscribes, and is the method's error.
+   */
   async #subscribe(values: Subscribable, subscriber: Subscriber<unknown>): Promise<void> {
     if (subscriber.closed) return
+    let last: unknown
     await abortableWait<void>(this.#signal, (resolve, reject) => {
-      const next = (value: unknown) => subscriber.next(value)
+      const next = (value: unknown): void => {
+        if (this.#isStream) subscriber.next(value)
+        else last = value
+      }
       const subscription = values.subscribe({ next, error: reject, complete: resolve })
       const unsubscribe = (): void => subscription.unsubscribe()
       subscriber.add(() => {
@@ -160,12 +167,20 @@ export class Execution {
       })
       return unsubscribe
     })
+    if (!this.#isStream) subscriber.next(last)
   }
 
   /** An Observable cannot be paused, so the next value is read only when the caller has taken the earlier ones. */
-  async #forward(values: AsyncIterable<unknown>, subscriber: Subscriber<unknown>): Promise<void> {
-    subscriber.add(() => this.#onTaken())
-    for await (const value of values) {
+  async #forward(source: AsyncIterable<unknown>, subscriber: Subscriber<unknown>): Promise<void> {
+    // The loop alone would stop an idle source only after its next value.
+    const iterator = iteratorOf(source)
+    subscriber.add(() => {
+      destroyNodeStream(source)
+      void Promise.allSettled([iterator.return?.()])
+      this.#onTaken()
+    })
+
+    for await (const value of { [Symbol.asyncIterator]: () => ({ next: () => iterator.next() }) }) {
       subscriber.next(value)
       if (this.#untaken > 0 && !subscriber.closed)
         await new Promise<void>((resolve) => {

@@ -83,10 +83,11 @@ export class Interception {
         if (!mayLeave && !hasFailed) fail(abandoned())
       })
 
-      // A failure that this level has hidden goes outward again, so that a cache does not store its substitute.
+      // A failure that this level has hidden goes outward again, so that a cache does not store its substitute. Abandoned work
+      // fails even if a retry has succeeded meanwhile, so that a transaction around it does not commit too.
       const unlessFailed = (pass: () => void): void => {
-        if (this.#failure) {
-          fail(this.#failure.error)
+        if (this.#failure || isAbandoned()) {
+          fail(this.#failure ? this.#failure.error : abandoned())
           return
         }
         mayLeave = true

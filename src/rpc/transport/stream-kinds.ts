@@ -2,7 +2,7 @@
 // is stopped while a read is pending. Kinds are recognised by their members, because libraries bring their own classes.
 
 import type { FenbuError } from '../../platform/base/index.ts'
-import { rpcError } from '../core/index.ts'
+import { rpcError } from '../core/shared.ts'
 
 interface NodeStream {
   on(event: 'error', listener: (error: unknown) => void): unknown

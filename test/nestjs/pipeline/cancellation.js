@@ -88,23 +88,65 @@ export function cancellation({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
       })
     },
 
-    async 'stores the result of a key whose first caller has timed out'() {
+    async 'rolls back an attempt that has timed out, also after its retry has succeeded'() {
+      const events = new EventEmitter()
+      const log = []
+      const timeout = rxjs
+        .fromEvent(events, 'timeout')
+        .pipe(rxjs.mergeMap(() => rxjs.throwError(() => 'late')))
+      const retries = {
+        intercept: (_context, next) => next.handle().pipe(rxjs.takeUntil(timeout), rxjs.retry(1)),
+      }
+      const transaction = {
+        async intercept(_context, next) {
+          const result = rxjs.lastValueFrom(next.handle())
+          log.push(await result.then(() => 'commit').catch(() => 'rollback'))
+          events.emit('ended')
+          return rxjs.from(result)
+        },
+      }
       let runs = 0
       class Bank {
         async pay() {
-          runs++
-          await aborted(fenbuRpc.currentCall().signal)
-          return 'paid'
+          if (++runs > 1) return
+          events.emit('timeout')
+          await once(events, 'answered')
         }
-        ping() {}
       }
-      Provide('bank', { methods: ['pay', 'ping'] })(Bank)
+      Reflect.decorate([Provide('bank', { methods: ['pay'] }), UseInterceptors(retries, transaction)], Bank)
 
       await withPipeline([Bank], async ({ app }) => {
-        const bank = app.service('bank').with({ idempotencyKey: 'payment-1' })
-        await app.service('bank').ping()
-        await assert.rejects(bank.with({ timeoutMs: 500 }).pay(), { code: 'RPC_DEADLINE_EXCEEDED' })
-        assert.deepEqual([await bank.pay(), runs], ['paid', 1])
+        await app.service('bank').pay()
+        events.emit('answered')
+        await once(events, 'ended')
+        assert.deepEqual(log, ['commit', 'rollback'])
+      })
+    },
+
+    async 'stores the result of a key whose first caller has timed out'() {
+      const paid = []
+      let timedOut
+      class Bank {
+        async pay(key) {
+          paid.push(key)
+          timedOut = aborted(fenbuRpc.currentCall().signal)
+          await timedOut
+          return 'paid'
+        }
+      }
+      Provide('bank', { methods: ['pay'] })(Bank)
+
+      await withPipeline([Bank], async ({ app }) => {
+        // On a busy machine a short timeout passes before the method has started.
+        let key
+        for (let timeoutMs = 100; !paid.includes(key); timeoutMs *= 2) {
+          key = `payment-${timeoutMs}`
+          await assert.rejects(app.service('bank').with({ idempotencyKey: key, timeoutMs }).pay(key))
+        }
+        // A repeat that arrives earlier would extend the deadline of the method.
+        await timedOut
+        assert.equal(await app.service('bank').with({ idempotencyKey: key }).pay(key), 'paid')
+        assert.equal(paid.filter((each) => each === key).length, 1)
       })
     },
 

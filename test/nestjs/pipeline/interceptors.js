@@ -149,7 +149,7 @@ export function interceptors({ common, core, rxjs, fenbuNest, fenbuRpc }, helper
           )
         }
         single() {
-          return rxjs.of('done')
+          return rxjs.of('reserved', 'done')
         }
       }
       Provide('orders', { methods: ['fails', 'twoSteps', 'single'] })(Orders)

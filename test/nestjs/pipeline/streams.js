@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
+import { PassThrough } from 'node:stream'
 
 /** Returns the tests of streams, by title. */
 export function streams({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
@@ -8,6 +9,27 @@ export function streams({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
   const { withPipeline, any, status, collect, jwt, as } = helpers
 
   return {
+    async 'destroys an idle stream whose caller has left'() {
+      const source = new PassThrough({ objectMode: true })
+      const feed = fenbuRpc.defineService('feed', { methods: { tail: { stream: any } } })
+      class Feed {
+        tail() {
+          source.write('line')
+          return source
+        }
+      }
+      Provide(feed)(Feed)
+
+      await withPipeline([Feed], async ({ app }) => {
+        const closed = new Promise((resolve) => source.once('close', resolve))
+        for await (const line of app.service(feed).tail()) {
+          assert.equal(line, 'line')
+          break
+        }
+        await closed
+      })
+    },
+
     async 'guards a stream, intercepts each value, keeps the pace of its caller, and ends it with the call'() {
       const events = new EventEmitter()
       const feed = fenbuRpc.defineService('feed', {
