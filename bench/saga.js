@@ -87,8 +87,9 @@ its own process and the same application statements. The protocol by hand logs t
 statements, but has no timeouts, checks or recovery. DBOS has its default settings, and also stores the result of each step.
 
 fenbu runs more statements than the protocol by hand: it sets the branch timeouts, checks that the application has not ended the transaction,
-and inserts and deletes the row that detects a half-commit. In Node 20, each of the roughly 230 promises of an order also runs the hooks of
-\`AsyncLocalStorage\`.
+and inserts and deletes the row that detects a half-commit. Leaving all that out gains less than a tenth. Most of the difference is CPU time in
+Node, where an order runs two transactions of the coordinator and creates about 200 promises, and no function of fenbu takes more than 1 %.
+In Node 20, each promise also runs the hooks of \`AsyncLocalStorage\`.
 
 An idle process with one database and default options makes ${idle.bare} round trips a second, ${idle.topics} with topics, and ${idle.steps} with topics and steps.
 
