@@ -12,7 +12,7 @@ export async function compareWithCommit(name, { commit, rounds, args, log }) {
   const hash = hashOf(commit)
   log(`building ${hash}, unless it has been built before`)
   const sides = [
-    { label: commit, directory: await buildRelease(hash), runs: [] },
+    { label: commit, directory: await build(hash), runs: [] },
     { label: 'the working tree', directory: CURRENT, runs: [] },
   ]
 
@@ -56,6 +56,13 @@ export function reportComparison({ against, rounds, figures }) {
 
 The figures are medians over the rounds, of which there were ${rounds}. A ratio above 1 is a gain for a rate, and a loss for a time or a size. The figures of peers show
 the noise of the machine, because their code is the same on both sides.`
+}
+
+/** `buildRelease` only compiles. A benchmark that starts the published server also needs the rest of the commit's build. */
+async function build(hash) {
+  const directory = await buildRelease(hash)
+  execFileSync('npm', ['run', '--silent', 'build'], { cwd: directory, stdio: ['ignore', 2, 2] })
+  return directory
 }
 
 /** A release is named as the tests name it, so that their build is used. */

@@ -125,7 +125,4 @@ has no registry, and does not deduplicate messages.
 
 On PostgreSQL the shop is limited by the CPU time of its round trips: the saga log, the barriers, the outbox and the branch timeouts
 nearly double them, and the server shares the cores. In
-mode \`xa\` on SQLite, a prepared branch blocks its file until the decision is on disk, so orders commit one at a time.
-
-About two thirds of the idle shop's CPU time go to the order providers and their database. Their \`leaseMs\` is 1 s instead of the default
-10 s, so each renews its lease and looks for expired ones four times a second.`
+mode \`xa\` on SQLite, a prepared branch blocks its file until the decision is on disk, so orders commit one at a time.`
