@@ -234,7 +234,7 @@ fan-out row has ${WATCHERS} watchers. Every write is fsynced, on a majority, bef
 were warmed up equally. ZooKeeper is Debian's 3.8. etcd is Debian's 3.4 over gRPC, and its figures include the cost of that client.
 
 One write at a time on three servers is limited by the CPU, which the servers share here. It takes seven messages between the servers and
-three hand-overs to a disk thread and back, and the profile is spread evenly over these wake-ups.`
+three round trips to a disk thread, and the profile is spread evenly over these wake-ups.`
   // A run of the single writes has no other figures.
   if (gapMs.fenbu === undefined) return throughput
 
