@@ -16,7 +16,7 @@ const REPEATING_TIMERS = {
     'server/coordination/core/serving/serving-lease.ts',
     'server/coordination/core/serving/session-expiry.ts',
     'server/data-sets/ap-replica.ts',
-    'transaction/coordinator/recovery.ts',
+    'transaction/coordinator/coordinator.ts',
     'transaction/core/file-participant.ts',
   ],
   "a connection's heartbeats and reconnection, which must not back off or wait for I/O": [
@@ -48,6 +48,7 @@ const REPEATING_TIMERS = {
   ],
   'retries of an operation for which a caller or an accepted write waits': [
     'tools/cli/verbs/mq-watch.ts',
+    'platform/engines/redis/redis.ts',
     'server/cluster/peers/cluster-node.ts',
     'server/cluster/peers/group/snapshot-sender.ts',
     'server/coordination/replica-access.ts',
