@@ -1,9 +1,9 @@
-import { isDeepStrictEqual } from 'node:util'
 import { BROKER_HEADERS } from '../../../mq/client/internal.ts'
 import type { MqClient } from '../../../mq/index.ts'
 import { withTimeout } from '../../../platform/base/index.ts'
+import { ByteWriter } from '../../../platform/bytes/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'
-import { EMPTY_TABLE, mqError } from '../../../protocols/amqp/index.ts'
+import { EMPTY_TABLE, mqError, writeProperties } from '../../../protocols/amqp/index.ts'
 import type { Delivered } from './reader.ts'
 
 /** A partition whose consumer has just closed its channel. */
@@ -75,11 +75,18 @@ async function rotate(
   return read
 }
 
+/** Compares bytes, and not objects: a body is a `Buffer` if its frame arrived in one read, and a `Uint8Array` otherwise. */
 function isSame(a: Delivered, b: Delivered): boolean {
-  const content = ({ body, properties: { headers = EMPTY_TABLE, ...properties } }: Delivered): unknown => [
-    body,
-    properties,
-    [...headers].filter(([name]) => !BROKER_HEADERS.test(name)),
-  ]
-  return isDeepStrictEqual(content(a), content(b))
+  return (
+    Buffer.compare(a.body, b.body) === 0 &&
+    Buffer.compare(publishedProperties(a), publishedProperties(b)) === 0
+  )
+}
+
+/** Encodes the properties without the headers that the broker changes on each delivery. */
+function publishedProperties({ properties }: Delivered): Uint8Array {
+  const headers = [...(properties.headers ?? EMPTY_TABLE)].filter(([name]) => !BROKER_HEADERS.test(name))
+  const writer = new ByteWriter()
+  writeProperties(writer, { ...properties, headers: new Map(headers) })
+  return writer.take()
 }
