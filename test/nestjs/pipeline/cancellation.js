@@ -126,11 +126,14 @@ export function cancellation({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
     async 'stores the result of a key whose first caller has timed out'() {
       const paid = []
       let timedOut
+      let firstCall
       class Bank {
         async pay(key) {
           paid.push(key)
           timedOut = aborted(fenbuRpc.currentCall().signal)
           await timedOut
+          // The provider's timer can fire before the caller's, which would then still receive the result.
+          await firstCall
           return 'paid'
         }
       }
@@ -141,7 +144,8 @@ export function cancellation({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
         let key
         for (let timeoutMs = 100; !paid.includes(key); timeoutMs *= 2) {
           key = `payment-${timeoutMs}`
-          await assert.rejects(app.service('bank').with({ idempotencyKey: key, timeoutMs }).pay(key))
+          firstCall = assert.rejects(app.service('bank').with({ idempotencyKey: key, timeoutMs }).pay(key))
+          await firstCall
         }
         // A repeat that arrives earlier would extend the deadline of the method.
         await timedOut
