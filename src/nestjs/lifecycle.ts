@@ -71,8 +71,7 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
       checkListedTopics(wrappers, this.#app)
       const instances = instancesOf(wrappers)
       checkSharedQueues(instances.values())
-      for (const [instance, wrapper] of instances)
-        if (isSingleton(wrapper)) this.#drainBeforeDestroying(instance)
+      for (const instance of destroyedInstances(wrappers)) this.#drainBeforeDestroying(instance)
       if (this.#pipeline === undefined) warnOfSkippedGuards([...instances.keys()], this.#config)
 
       // Services start first, because the first message may make a consumer call one of them.
@@ -156,6 +155,24 @@ function instancesOf(wrappers: readonly Wrapper[]): ReadonlyMap<object, Wrapper>
     if (!instances.has(instance) || instances.get(instance)?.isAlias) instances.set(instance, wrapper)
   }
   return instances
+}
+
+/** The instances whose `onModuleDestroy` Nest calls, which include the classes of guards, interceptors and middleware. */
+function destroyedInstances(wrappers: readonly Wrapper[]): ReadonlySet<object> {
+  const modules = new Set(wrappers.flatMap(({ host }) => host ?? []))
+  const enhancers = [...modules].flatMap((module) => [
+    ...module.injectables.values(),
+    ...module.middlewares.values(),
+  ])
+
+  const instances = [...wrappers, ...enhancers]
+    .filter((wrapper) => wrapper.isDependencyTreeStatic())
+    .flatMap((wrapper): unknown[] =>
+      wrapper.isTransient
+        ? wrapper.getStaticTransientInstances().map((each) => each?.instance)
+        : [wrapper.instance],
+    )
+  return new Set(instances.filter((instance) => typeof instance === 'object' && instance !== null))
 }
 
 /** Refuses the scoped providers that would never start: steps, and without the pipeline, services and consumers. */

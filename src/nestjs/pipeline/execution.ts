@@ -7,13 +7,14 @@ import {
   HttpException,
   type NestInterceptor,
 } from '@nestjs/common'
-import { type Observable, type Subscriber, tap } from 'rxjs'
+import { type Observable, type Subscription, tap } from 'rxjs'
 import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
 import { destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
-import { abandoned, Interception, type IsAbandoned } from './interception.ts'
+import { type Emit, Interception } from './interception.ts'
+import { abandoned } from './level-run.ts'
 import type { PipelineMethod } from './method.ts'
 import { executionContext, type FenbuRequest, RecordedResponse } from './request.ts'
 import { RequestScope } from './scope.ts'
@@ -67,13 +68,10 @@ export class Execution {
   async result(): Promise<unknown> {
     try {
       const result = await lastValue(await this.#afterGuards(() => this.#intercepted()), undefined)
-      await this.#checkSuccess()
+      this.#checkResponse()
       return result
     } catch (error) {
       throw await this.#failure(error)
-    } finally {
-      // The next message of its key must not overtake the method.
-      if (this.#request.message) await this.ended()
     }
   }
 
@@ -91,7 +89,7 @@ export class Execution {
         yield value
         if (--this.#untaken === 0) this.#onTaken()
       }
-      await this.#checkSuccess()
+      this.#checkResponse()
     } catch (error) {
       throw await this.#failure(error)
     }
@@ -115,31 +113,32 @@ export class Execution {
   /** The pipes and the method, inside their interceptors. */
   async #intercepted(): Promise<Observable<unknown>> {
     const interceptors = await this.#method.enhancers<NestInterceptor>('interceptors', this.#scope)
-    this.#interception = new Interception(
+    this.#interception = new Interception({
       interceptors,
-      this.#context,
-      this.#signal,
-      (subscriber, isAbandoned) => this.#run(subscriber, isAbandoned),
-    )
+      context: this.#context,
+      signal: this.#signal,
+      kind: this.#request.message ? 'message' : this.#isStream ? 'stream' : 'call',
+      runMethod: (emit, interest) => this.#run(emit, interest),
+    })
     return this.#interception.values()
   }
 
-  async #run(subscriber: Subscriber<unknown>, isAbandoned: IsAbandoned): Promise<void> {
+  async #run(emit: Emit, interest: Subscription): Promise<void> {
     this.#hasRun = true
     const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
     const instance = await this.#scope.resolve(this.#method.owner)
     // The pipes may have taken longer than the caller or an interceptor was willing to wait.
     this.#signal.throwIfAborted()
-    if (isAbandoned()) throw abandoned()
+    if (interest.closed) throw abandoned()
 
     this.#hasMethodStarted = true
     const returned: unknown = Reflect.get(instance, this.#method.name).apply(instance, args)
     // A forwarded call is a promise and also a stream.
     const result = this.#isStream && isAsyncIterable(returned) ? returned : await returned
 
-    if (isObservable(result)) return await this.#subscribe(result, subscriber)
-    if (!isAsyncIterable(result) || this.#request.message) return subscriber.next(result)
-    if (this.#isStream) return await this.#forward(result, subscriber)
+    if (isObservable(result)) return await this.#subscribe(result, emit, interest)
+    if (!isAsyncIterable(result) || this.#request.message) return emit(result)
+    if (this.#isStream) return await this.#forward(result, emit, interest)
     // An interceptor would take the stream for one value, and a serializer would not see its items.
     throw rpcError(
       'RPC_METHODS_INVALID',
@@ -147,52 +146,45 @@ export class Execution {
     )
   }
 
-  /**
-   * Passes on the values of a method's Observable. Unless it is a stream, that is only the last one, so that an interceptor with
-   * `firstValueFrom` does not cut the work short. An abort unsubscribes, and is the method's error.
-   */
-  async #subscribe(values: Subscribable, subscriber: Subscriber<unknown>): Promise<void> {
-    if (subscriber.closed) return
-    let last: unknown
+  /** Passes on the values of a method's Observable. An abort unsubscribes, and is the method's error. */
+  async #subscribe(values: Subscribable, emit: Emit, interest: Subscription): Promise<void> {
+    if (interest.closed) return
+    // This is the result if the Observable has no value.
+    if (!this.#isStream) emit(undefined)
+
     await abortableWait<void>(this.#signal, (resolve, reject) => {
-      const next = (value: unknown): void => {
-        if (this.#isStream) subscriber.next(value)
-        else last = value
-      }
-      const subscription = values.subscribe({ next, error: reject, complete: resolve })
+      const subscription = values.subscribe({ next: emit, error: reject, complete: resolve })
       const unsubscribe = (): void => subscription.unsubscribe()
-      subscriber.add(() => {
+      interest.add(() => {
         unsubscribe()
         resolve()
       })
       return unsubscribe
     })
-    if (!this.#isStream) subscriber.next(last)
   }
 
   /** An Observable cannot be paused, so the next value is read only when the caller has taken the earlier ones. */
-  async #forward(source: AsyncIterable<unknown>, subscriber: Subscriber<unknown>): Promise<void> {
+  async #forward(source: AsyncIterable<unknown>, emit: Emit, interest: Subscription): Promise<void> {
     // The loop alone would stop an idle source only after its next value.
     const iterator = iteratorOf(source)
-    subscriber.add(() => {
+    interest.add(() => {
       destroyNodeStream(source)
       void Promise.allSettled([iterator.return?.()])
       this.#onTaken()
     })
 
     for await (const value of { [Symbol.asyncIterator]: () => ({ next: () => iterator.next() }) }) {
-      subscriber.next(value)
-      if (this.#untaken > 0 && !subscriber.closed)
+      emit(value)
+      if (this.#untaken > 0 && !interest.closed)
         await new Promise<void>((resolve) => {
           this.#onTaken = resolve
         })
-      if (subscriber.closed) return
+      if (interest.closed) return
     }
   }
 
-  /** An interceptor for HTTP may have hidden a failure, or have sent an error response instead of running the method. */
-  async #checkSuccess(): Promise<void> {
-    await this.#interception?.checkSuccess()
+  /** An interceptor for HTTP may have sent an error response instead of running the method. */
+  #checkResponse(): void {
     const { body, statusCode } = this.#response
     if (!this.#hasRun && statusCode >= 400) throw new HttpException(body, statusCode)
   }

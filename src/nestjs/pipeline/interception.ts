@@ -1,128 +1,150 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { ExecutionContext, NestInterceptor } from '@nestjs/common'
-import { from, mergeAll, Observable, type Subscriber } from 'rxjs'
-import { rpcError } from '../../rpc/internal.ts'
+import { from, Observable, type Subscriber, type Subscription, tap } from 'rxjs'
+import { warn } from '../../platform/telemetry/index.ts'
+import { nameOf } from '../metadata.ts'
+import { abandoned, LevelRun, type Outcome } from './level-run.ts'
 
-/** True once nothing waits for this work any more, as after a timeout. */
-export type IsAbandoned = () => boolean
+/** Number of times that an interceptor gets an error for a run that it requests too late. Only an endless retry exceeds it. */
+const REFUSALS_MAX = 100
 
-/** Ends a level with an error. */
-type Fail = (error: unknown) => void
+export type Emit = (value: unknown) => void
 
-/** Runs the pipes and the method, and passes the method's values to `subscriber`. */
-export type RunMethod = (subscriber: Subscriber<unknown>, isAbandoned: IsAbandoned) => Promise<void>
-
-/**
- * The interceptors of one call or message, around its method.
- *
- * Interceptors for HTTP often turn an error or a timeout into a value. Taking that for success would acknowledge a message, or
- * commit a saga, whose work has not been done. So each level, which is an interceptor or the method, is watched here: it has
- * failed if it ends with an error, or if the level around it unsubscribes while waiting for it, as `timeout` does.
- *
- * As in HTTP, a caller that stops waiting does not unsubscribe the interceptors. One that has begun a transaction must still see
- * the method's result or error, or it would neither commit nor roll back.
- */
-export class Interception {
-  readonly #interceptors: readonly NestInterceptor[]
-  readonly #context: ExecutionContext
-  readonly #runMethod: RunMethod
-  readonly #signal: AbortSignal
-  /** Every call of an interceptor and every run of the method. An interceptor may start the inner levels several times, or never. */
-  readonly #work: { readonly ended: Promise<unknown>; readonly isAbandoned: IsAbandoned }[] = []
-  /** The latest failure of a level, unless an interceptor has tried again since. */
-  #failure: { readonly error: unknown } | undefined
-
-  constructor(
-    interceptors: readonly NestInterceptor[],
-    context: ExecutionContext,
-    signal: AbortSignal,
-    runMethod: RunMethod,
-  ) {
-    this.#interceptors = interceptors
-    this.#context = context
-    this.#signal = signal
-    this.#runMethod = runMethod
-  }
-
-  /** The values that leave the outermost interceptor. */
-  values(): Observable<unknown> {
-    return this.#level(0, () => false)
-  }
-
-  /** Call it after `values` has completed. Rejects with a failure that an interceptor has hidden. */
-  async checkSuccess(): Promise<void> {
-    // An interceptor may have answered while the method is still running.
-    for (const { ended, isAbandoned } of this.#work) if (!isAbandoned()) await ended
-    if (this.#failure) throw this.#failure.error
-  }
-
-  /** Resolves when all work has ended, including abandoned work that could not be stopped. */
-  async ended(): Promise<void> {
-    for (const { ended } of this.#work) await ended
-  }
-
-  #level(index: number, isAbandonedAbove: IsAbandoned, failAbove?: Fail): Observable<unknown> {
-    const subscribe = (subscriber: Subscriber<unknown>) => {
-      // The method does not start again after an abort, so an interceptor that retries without a limit would never end.
-      if (this.#signal.aborted && this.#failure) failAbove?.(this.#failure.error)
-
-      // An interceptor that awaits the inner levels with a promise continues after it has been unsubscribed.
-      if (isAbandonedAbove()) return subscriber.error(abandoned())
-      this.#failure = undefined
-
-      // True while the level around may unsubscribe without harm: at the end, and in reaction to a value, as `take(1)` does.
-      let mayLeave = false
-      let hasFailed = false
-      const isAbandoned = (): boolean => hasFailed || isAbandonedAbove()
-      const fail: Fail = (error) => {
-        if (!isAbandoned()) this.#failure = { error }
-        hasFailed = true
-        subscriber.error(error)
-      }
-      subscriber.add(() => {
-        if (!mayLeave && !hasFailed) fail(abandoned())
-      })
-
-      // A failure that this level has hidden goes outward again, so that a cache does not store its substitute. Abandoned work
-      // fails even if a retry has succeeded meanwhile, so that a transaction around it does not commit too.
-      const unlessFailed = (pass: () => void): void => {
-        if (this.#failure || isAbandoned()) {
-          fail(this.#failure ? this.#failure.error : abandoned())
-          return
-        }
-        mayLeave = true
-        pass()
-        mayLeave = subscriber.closed
-      }
-      return this.#start(index, isAbandoned, fail).subscribe({
-        next: (value) => unlessFailed(() => subscriber.next(value)),
-        complete: () => unlessFailed(() => subscriber.complete()),
-        error: fail,
-      })
-    }
-
-    // Each level runs in the async context in which `handle` was called, where an interceptor may have added a store.
-    return new Observable(AsyncResource.bind(subscribe))
-  }
-
-  #start(index: number, isAbandoned: IsAbandoned, fail: Fail): Observable<unknown> {
-    const interceptor = this.#interceptors[index]
-    if (interceptor === undefined)
-      return new Observable((subscriber) => {
-        const ended = this.#runMethod(subscriber, isAbandoned).then(
-          () => subscriber.complete(),
-          (error: unknown) => subscriber.error(error),
-        )
-        this.#work.push({ ended, isAbandoned })
-      })
-
-    const handle = () => this.#level(index + 1, isAbandoned, fail)
-    const intercepting = (async () => interceptor.intercept(this.#context, { handle }))()
-    this.#work.push({ ended: Promise.allSettled([intercepting]), isAbandoned })
-    return from(intercepting).pipe(mergeAll())
-  }
+export interface InterceptionOptions {
+  readonly interceptors: readonly NestInterceptor[]
+  readonly context: ExecutionContext
+  readonly signal: AbortSignal
+  readonly kind: 'call' | 'stream' | 'message'
+  /** Runs the pipes and the method. `interest` closes when no interceptor waits for the method any more. */
+  readonly runMethod: (emit: Emit, interest: Subscription) => Promise<void>
 }
 
-export function abandoned(): Error {
-  return rpcError('RPC_CANCELLED', 'an interceptor or the caller stopped waiting for the method')
+/**
+ * The interceptors of one call or message, around its method. Two rules distinguish them from those of an HTTP request.
+ *
+ * A level succeeds only after the level inside it has succeeded. Interceptors for HTTP often turn an error or a timeout into a
+ * value, and taking that for success would acknowledge a message, or commit a saga, whose work has not been done.
+ *
+ * An interceptor for which nobody waits any more is not unsubscribed, unless the method streams. It gets an error instead, so
+ * that one that has begun a transaction rolls it back.
+ */
+export class Interception {
+  readonly #options: InterceptionOptions
+  /** Stands for the caller or the consumer, around the outermost level. */
+  readonly #root = new LevelRun(undefined)
+
+  constructor(options: InterceptionOptions) {
+    this.#options = options
+  }
+
+  /** The values that leave the outermost level. */
+  values(): Observable<unknown> {
+    return new Observable((subscriber) => this.#start(0, this.#root, subscriber))
+  }
+
+  /** Resolves when the work can have no further effect. That may be after the end of `values`, as after a timeout. */
+  ended(): Promise<void> {
+    return this.#root.innerEnded()
+  }
+
+  #start(index: number, outer: LevelRun, subscriber: Subscriber<unknown>): void {
+    const run = new LevelRun(outer)
+    run.isMethod = index === this.#options.interceptors.length
+
+    // A stream's values pass at once. Otherwise only the last one passes, when the level has succeeded, because an outer
+    // interceptor may commit as soon as it gets a value.
+    let last: unknown[] = []
+    let isPassing = false
+    const emit: Emit = (value) => {
+      if (this.#options.kind !== 'stream') {
+        last = [value]
+        return
+      }
+      isPassing = true
+      subscriber.next(value)
+      isPassing = false
+    }
+
+    subscriber.add(() => {
+      if (run.isSettled) return
+      // To unsubscribe in reaction to a value, as `take` does, is a regular end of a stream.
+      run.settle(isPassing ? { type: 'succeeded' } : { type: 'abandoned', error: abandoned() })
+      run.interest.unsubscribe()
+    })
+
+    run.work = this.#outcomeOf(index, run, emit).then((outcome) => {
+      run.settle(outcome)
+      if (outcome.type !== 'succeeded') return subscriber.error(outcome.error)
+      for (const value of last) subscriber.next(value)
+      subscriber.complete()
+    })
+  }
+
+  async #outcomeOf(index: number, run: LevelRun, emit: Emit): Promise<Outcome> {
+    try {
+      await (run.isMethod ? this.#options.runMethod(emit, run.interest) : this.#intercept(index, run, emit))
+
+      // A timeout further out has already reported a failure, or started a retry, so this run must not be committed.
+      if (run.interest.closed) throw abandoned()
+      return { type: 'succeeded' }
+    } catch (error) {
+      run.interest.unsubscribe()
+
+      // A method that is still running could be overtaken by the next message of its key, or write after an outer interceptor
+      // has rolled back. A call cannot wait here, because an interceptor's timeout would then have no effect.
+      if (this.#options.kind === 'message') await run.innerEnded()
+      return { type: 'failed', error }
+    }
+  }
+
+  async #intercept(index: number, run: LevelRun, emit: Emit): Promise<void> {
+    const { interceptors, context, signal, kind } = this.#options
+    const interceptor = interceptors[index]!
+
+    await new Promise<void>((resolve, reject) => {
+      const startInner = (subscriber: Subscriber<unknown>): void => {
+        if (!signal.aborted && !run.interest.closed) this.#start(index + 1, run, subscriber)
+        else this.#refuse(interceptor, run, subscriber, reject)
+      }
+      // The inner level runs in the async context in which `handle` was called, where the interceptor may have added a store.
+      const handle = () => new Observable(AsyncResource.bind(startInner))
+
+      // The Observable is subscribed even if the interest has closed meanwhile, because its `finalize` may free a connection.
+      const subscribe = (values: Observable<unknown>): void => {
+        const checked = kind === 'stream' ? from(values).pipe(tap(() => run.checkInner())) : from(values)
+        const subscription = checked.subscribe({ next: emit, error: reject, complete: resolve })
+        if (kind !== 'stream') return
+        run.interest.add(subscription)
+        run.interest.add(() => resolve())
+      }
+      Promise.resolve(interceptor.intercept(context, { handle })).then(subscribe).catch(reject)
+    })
+
+    // The interceptor may have answered while an inner run continues.
+    for (const { settled } of run.inner) await settled
+    run.checkInner()
+  }
+
+  /** Answers a request for an inner run with an error, because the caller or an outer interceptor has stopped waiting. */
+  #refuse(
+    interceptor: NestInterceptor,
+    run: LevelRun,
+    subscriber: Subscriber<unknown>,
+    giveUp: (error: unknown) => void,
+  ): void {
+    const { signal } = this.#options
+    const error: unknown = signal.aborted ? signal.reason : abandoned()
+    new LevelRun(run).settle({ type: 'failed', error })
+    if (++run.refusals <= REFUSALS_MAX) {
+      subscriber.error(error)
+      return
+    }
+
+    // Without an answer the loop stops. To unsubscribe the interceptor could return a connection inside its transaction.
+    warn(
+      `the interceptor ${nameOf(interceptor)} has retried ${REFUSALS_MAX} times after a timeout or cancellation, and gets no further answer; give its retry a count`,
+      { type: 'FenbuNestRetry' },
+    )
+    giveUp(error)
+  }
 }

@@ -8,10 +8,21 @@ import { interceptors } from './interceptors.js'
 import { pipes } from './pipes.js'
 import { scope } from './scope.js'
 import { streams } from './streams.js'
+import { transactions } from './transactions.js'
 
 /** Returns the tests by title. They share the server whose URL `serverUrl` returns. */
 export function pipeline(given) {
   const helpers = pipelineHelpers(given)
-  const subjects = [decorators, guards, pipes, interceptors, cancellation, filters, scope, streams]
+  const subjects = [
+    decorators,
+    guards,
+    pipes,
+    interceptors,
+    cancellation,
+    filters,
+    scope,
+    streams,
+    transactions,
+  ]
   return Object.assign({}, ...subjects.map((subject) => subject(given, helpers)))
 }

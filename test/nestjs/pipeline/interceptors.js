@@ -88,7 +88,8 @@ export function interceptors({ common, core, rxjs, fenbuNest, fenbuRpc }, helper
       const events = new EventEmitter()
       const log = []
       const givesUp = {
-        intercept: (_context, next) => rxjs.race(next.handle(), rxjs.fromEvent(events, 'timeout')),
+        intercept: (_context, next) =>
+          rxjs.race(next.handle(), rxjs.fromEvent(events, 'timeout').pipe(rxjs.take(1))),
       }
       const firstOnly = { intercept: (_context, next) => next.handle().pipe(rxjs.take(1)) }
       const transaction = {
