@@ -89,7 +89,8 @@ statements, but has no timeouts, checks or recovery. DBOS has its default settin
 fenbu runs more statements than the protocol by hand: it sets the branch timeouts, checks that the application has not ended the transaction,
 and inserts and deletes the row that detects a half-commit. Leaving all that out gains less than a tenth. Most of the difference is CPU time in
 Node, where an order runs two transactions of the coordinator and creates about 200 promises, and no function of fenbu takes more than 1 %.
-In Node 20, each promise also runs the hooks of \`AsyncLocalStorage\`.
+In Node 20, each promise also runs the hooks of \`AsyncLocalStorage\`. In Node 24.24, the same command gave 0.604 of the protocol by hand with
+16 at a time, and socket writes take about 40 % of the CPU time in Node.
 
 An idle process with one database and default options makes ${idle.bare} round trips a second, ${idle.topics} with topics, and ${idle.steps} with topics and steps.
 
