@@ -57,7 +57,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'context of the caller reaches the handler in process',
     file: 'src/platform/async-context/async-context.ts',
-    find: 'return resource.runInAsyncScope(currentResource)',
+    find: 'return resource.runInAsyncScope(resource === EMPTY ? resourceOutsideNamespaces : currentResource)',
     replace: 'return currentResource()',
     why: 'A handler would run with the user or transaction of the first caller.',
     tests: ['test/rpc/in-process.test.ts'],

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 
-/** No `destroy` hook is needed, and registering one for each call would cost more than the call. */
-const OPTIONS = { requireManualDestroy: true }
+/** Registering a `destroy` hook for each call would cost more than the call. */
+const WITHOUT_DESTROY_HOOK = { requireManualDestroy: true }
 const EMPTY = emptyResource()
 /** True up to Node 22, where a resource holds the stores itself and `enterWith` writes to the running one. */
 const RESOURCES_HOLD_STORES = '_propagate' in AsyncLocalStorage.prototype
@@ -57,11 +57,34 @@ function runInCopy<Result>(resource: AsyncResource, action: () => Result): Resul
 }
 
 function copyOf(resource: AsyncResource): AsyncResource {
-  return resource.runInAsyncScope(currentResource)
+  return resource.runInAsyncScope(resource === EMPTY ? resourceOutsideNamespaces : currentResource)
 }
 
 function currentResource(): AsyncResource {
-  return new AsyncResource('fenbu', OPTIONS)
+  // cls-hooked keeps an entry for each resource until that is destroyed.
+  return new AsyncResource('fenbu', clsNamespaces() === undefined ? WITHOUT_DESTROY_HOOK : undefined)
+}
+
+/**
+ * Sequelize and typeorm-transactional keep the current transaction in a namespace of cls-hooked, which gives its active context
+ * to every new resource. A handler would then write in the transaction of the request that opened its connection.
+ */
+function resourceOutsideNamespaces(): AsyncResource {
+  const namespaces = clsNamespaces()
+  if (namespaces === undefined) return currentResource()
+
+  let create = currentResource
+  for (const namespace of Object.values(namespaces)) create = namespace?.bind(create, {}) ?? create
+  return create()
+}
+
+interface ClsNamespace {
+  bind<Action>(action: Action, context: object): Action
+}
+
+/** Undefined unless the application has loaded cls-hooked. A destroyed namespace is null. */
+function clsNamespaces(): Readonly<Record<string, ClsNamespace | null>> | undefined {
+  return (process as { namespaces?: Record<string, ClsNamespace | null> }).namespaces
 }
 
 /**
