@@ -7,13 +7,13 @@ import {
   HttpException,
   type NestInterceptor,
 } from '@nestjs/common'
-import { type Observable, type Subscription, tap } from 'rxjs'
+import { type Observable, tap } from 'rxjs'
 import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
 import { destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
-import { type Emit, Interception } from './interception.ts'
+import { Interception, type MethodRun } from './interception.ts'
 import { abandoned } from './level-run.ts'
 import type { PipelineMethod } from './method.ts'
 import { executionContext, type FenbuRequest, RecordedResponse } from './request.ts'
@@ -34,6 +34,7 @@ export class Execution {
   #isAdmitted = false
   #hasMethodStarted = false
   #hasRun = false
+  #hasInterceptors = false
   /** Undefined until the guards have passed. */
   #interception: Interception | undefined
   /** Runs a function in the async context that the guards have left, where a filter may look for a request id. */
@@ -75,7 +76,7 @@ export class Execution {
     }
   }
 
-  /** Resolves when the method has ended. That may be later than `result`, because an interceptor's timeout cannot stop it. */
+  /** Resolves when the method and the interceptors have ended. That may be later than `result`, because an interceptor's timeout cannot stop it. */
   async ended(): Promise<void> {
     await this.#interception?.ended()
   }
@@ -113,32 +114,33 @@ export class Execution {
   /** The pipes and the method, inside their interceptors. */
   async #intercepted(): Promise<Observable<unknown>> {
     const interceptors = await this.#method.enhancers<NestInterceptor>('interceptors', this.#scope)
+    this.#hasInterceptors = interceptors.length > 0
     this.#interception = new Interception({
       interceptors,
       context: this.#context,
       signal: this.#signal,
       kind: this.#request.message ? 'message' : this.#isStream ? 'stream' : 'call',
-      runMethod: (emit, interest) => this.#run(emit, interest),
+      runMethod: (run) => this.#run(run),
     })
     return this.#interception.values()
   }
 
-  async #run(emit: Emit, interest: Subscription): Promise<void> {
+  async #run(run: MethodRun): Promise<void> {
     this.#hasRun = true
     const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
     const instance = await this.#scope.resolve(this.#method.owner)
     // The pipes may have taken longer than the caller or an interceptor was willing to wait.
     this.#signal.throwIfAborted()
-    if (interest.closed) throw abandoned()
+    if (run.interest.closed) throw abandoned()
 
     this.#hasMethodStarted = true
     const returned: unknown = Reflect.get(instance, this.#method.name).apply(instance, args)
     // A forwarded call is a promise and also a stream.
     const result = this.#isStream && isAsyncIterable(returned) ? returned : await returned
 
-    if (isObservable(result)) return await this.#subscribe(result, emit, interest)
-    if (!isAsyncIterable(result) || this.#request.message) return emit(result)
-    if (this.#isStream) return await this.#forward(result, emit, interest)
+    if (isObservable(result)) return await this.#subscribe(result, run)
+    if (!isAsyncIterable(result) || this.#request.message) return run.emit(result)
+    if (this.#isStream) return await this.#forward(result, run)
     // An interceptor would take the stream for one value, and a serializer would not see its items.
     throw rpcError(
       'RPC_METHODS_INVALID',
@@ -146,16 +148,20 @@ export class Execution {
     )
   }
 
-  /** Passes on the values of a method's Observable. An abort unsubscribes, and is the method's error. */
-  async #subscribe(values: Subscribable, emit: Emit, interest: Subscription): Promise<void> {
-    if (interest.closed) return
+  /**
+   * Passes on the values of a method's Observable. To unsubscribe does not stop one such as `from(promise)`, and an interceptor
+   * would roll back while it is still writing. So unless it is a stream, only the level directly around it can unsubscribe.
+   */
+  async #subscribe(values: Subscribable, { emit, interest, subscription: around }: MethodRun): Promise<void> {
+    const wanted = this.#isStream ? interest : around
+    if (wanted.closed) return
     // This is the result if the Observable has no value.
     if (!this.#isStream) emit(undefined)
 
-    await abortableWait<void>(this.#signal, (resolve, reject) => {
+    await abortableWait<void>(this.#hasInterceptors ? undefined : this.#signal, (resolve, reject) => {
       const subscription = values.subscribe({ next: emit, error: reject, complete: resolve })
       const unsubscribe = (): void => subscription.unsubscribe()
-      interest.add(() => {
+      wanted.add(() => {
         unsubscribe()
         resolve()
       })
@@ -164,7 +170,7 @@ export class Execution {
   }
 
   /** An Observable cannot be paused, so the next value is read only when the caller has taken the earlier ones. */
-  async #forward(source: AsyncIterable<unknown>, emit: Emit, interest: Subscription): Promise<void> {
+  async #forward(source: AsyncIterable<unknown>, { emit, interest }: MethodRun): Promise<void> {
     // The loop alone would stop an idle source only after its next value.
     const iterator = iteratorOf(source)
     interest.add(() => {

@@ -8,15 +8,24 @@ import { abandoned, LevelRun, type Outcome } from './level-run.ts'
 /** Number of times that an interceptor gets an error for a run that it requests too late. Only an endless retry exceeds it. */
 const REFUSALS_MAX = 100
 
-export type Emit = (value: unknown) => void
+type Emit = (value: unknown) => void
+
+/** The connection between one run of the method and the interceptors around it. */
+export interface MethodRun {
+  readonly emit: Emit
+  /** Closes when the result is no longer needed. The method must then not start. */
+  readonly interest: Subscription
+  /** Closes when the innermost interceptor unsubscribes. */
+  readonly subscription: Subscription
+}
 
 export interface InterceptionOptions {
   readonly interceptors: readonly NestInterceptor[]
   readonly context: ExecutionContext
   readonly signal: AbortSignal
   readonly kind: 'call' | 'stream' | 'message'
-  /** Runs the pipes and the method. `interest` closes when no interceptor waits for the method any more. */
-  readonly runMethod: (emit: Emit, interest: Subscription) => Promise<void>
+  /** Runs the pipes and the method. */
+  readonly runMethod: (run: MethodRun) => Promise<void>
 }
 
 /**
@@ -37,12 +46,14 @@ export class Interception {
     this.#options = options
   }
 
-  /** The values that leave the outermost level. */
+  /** The values that leave the outermost level. The levels run in the async context of this call, which has the guards' stores. */
   values(): Observable<unknown> {
-    return new Observable((subscriber) => this.#start(0, this.#root, subscriber))
+    return new Observable(
+      AsyncResource.bind((subscriber: Subscriber<unknown>) => this.#start(0, this.#root, subscriber)),
+    )
   }
 
-  /** Resolves when the work can have no further effect. That may be after the end of `values`, as after a timeout. */
+  /** Resolves when all work has ended. That may be after the end of `values`, as after a timeout. */
   ended(): Promise<void> {
     return this.#root.innerEnded()
   }
@@ -72,7 +83,10 @@ export class Interception {
       run.interest.unsubscribe()
     })
 
-    run.work = this.#outcomeOf(index, run, emit).then((outcome) => {
+    const work = run.isMethod
+      ? this.#options.runMethod({ emit, interest: run.interest, subscription: subscriber })
+      : this.#intercept(index, run, emit)
+    run.work = this.#outcomeOf(run, work).then((outcome) => {
       run.settle(outcome)
       if (outcome.type !== 'succeeded') return subscriber.error(outcome.error)
       for (const value of last) subscriber.next(value)
@@ -80,21 +94,27 @@ export class Interception {
     })
   }
 
-  async #outcomeOf(index: number, run: LevelRun, emit: Emit): Promise<Outcome> {
+  async #outcomeOf(run: LevelRun, work: Promise<void>): Promise<Outcome> {
     try {
-      await (run.isMethod ? this.#options.runMethod(emit, run.interest) : this.#intercept(index, run, emit))
+      await work
+      await this.#abandonedRunsEnded(run)
 
       // A timeout further out has already reported a failure, or started a retry, so this run must not be committed.
       if (run.interest.closed) throw abandoned()
       return { type: 'succeeded' }
     } catch (error) {
       run.interest.unsubscribe()
-
-      // A method that is still running could be overtaken by the next message of its key, or write after an outer interceptor
-      // has rolled back. A call cannot wait here, because an interceptor's timeout would then have no effect.
-      if (this.#options.kind === 'message') await run.innerEnded()
+      await this.#abandonedRunsEnded(run)
       return { type: 'failed', error }
     }
+  }
+
+  /**
+   * A method that is still running could be overtaken by the next message of its key, or write after an outer interceptor has
+   * ended its transaction. A call cannot wait for it, because an interceptor's timeout would then have no effect.
+   */
+  async #abandonedRunsEnded(run: LevelRun): Promise<void> {
+    if (this.#options.kind === 'message') await run.innerEffectsEnded()
   }
 
   async #intercept(index: number, run: LevelRun, emit: Emit): Promise<void> {

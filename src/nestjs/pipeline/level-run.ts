@@ -46,13 +46,21 @@ export class LevelRun {
     if (outcome !== undefined && outcome.type !== 'succeeded') throw outcome.error
   }
 
-  /**
-   * Resolves when nothing inside this run can take effect any more. That needs the end of each run of the method, and of each
-   * interceptor that has got a result and may be committing it. Other interceptors may never end, as one that retries forever.
-   */
+  /** Resolves when all work inside this run has ended, including the clean-up of interceptors that were abandoned. */
   async innerEnded(): Promise<void> {
     for (const run of this.inner) {
+      await run.work
       await run.innerEnded()
+    }
+  }
+
+  /**
+   * Resolves when each run of the method inside this run has ended, and each interceptor that has got a result and may be
+   * committing it. It does not wait for other interceptors, because one that retries without a count would stop a consumer.
+   */
+  async innerEffectsEnded(): Promise<void> {
+    for (const run of this.inner) {
+      await run.innerEffectsEnded()
       if (run.isMethod || run.inner.some((each) => each.#outcome?.type === 'succeeded')) await run.work
     }
   }

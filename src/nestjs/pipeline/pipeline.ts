@@ -22,7 +22,7 @@ export class Pipeline implements Handlers {
   readonly #provided = new Map<string, PipelineMethod>()
   /** The calls whose guards have run in `guardKeyedCalls`. */
   readonly #admitted = new WeakMap<CurrentCall, Execution>()
-  /** The ends of the methods whose calls an interceptor has answered, such as with a timeout. */
+  /** The ends of the methods and interceptors that continue after their call or message has failed, as after a timeout. */
   readonly #running = new Set<Promise<void>>()
   readonly #drainTimeoutMs: number
 
@@ -48,7 +48,7 @@ export class Pipeline implements Handlers {
   forMessages(owner: Wrapper, name: PropertyKey): MessageHandler<unknown> {
     const method = this.#methodOf(owner, name)
     return (body, message) =>
-      new Execution(method, requestOf([body], undefined, message), message.signal).result()
+      this.#answer(new Execution(method, requestOf([body], undefined, message), message.signal))
   }
 
   forCalls(
@@ -72,7 +72,7 @@ export class Pipeline implements Handlers {
     }
   }
 
-  /** Waits for the methods that outlive their calls, which the application's `drain` does not know. Call it when that begins. */
+  /** Waits for the work that outlives its call or message, which the application's `drain` does not know. Call it when that begins. */
   async waitForMethods(drain: Promise<unknown>): Promise<void> {
     const ended = drain.then(() => Promise.all(this.#running))
     await withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs, ended, () => {})

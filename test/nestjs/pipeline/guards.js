@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { EventEmitter, once } from 'node:events'
 
 /** Returns the tests of guards, by title. */
@@ -6,9 +7,47 @@ export function guards({ common, core, fenbuNest, fenbuRpc }, helpers) {
   const { UseGuards, UsePipes } = common
   const { APP_GUARD } = core
   const { Provide, Subscribe } = fenbuNest
-  const { withPipeline, decorate, any, global, status, JwtGuard, jwt, as, CurrentUser, deadLetters } = helpers
+  const {
+    withPipeline,
+    decorate,
+    any,
+    global,
+    status,
+    collect,
+    JwtGuard,
+    jwt,
+    as,
+    CurrentUser,
+    deadLetters,
+  } = helpers
 
   return {
+    async 'runs a call, a stream and a message in the async context that a guard has entered'() {
+      const store = new AsyncLocalStorage()
+      class Tenants {
+        current() {
+          return store.getStore()
+        }
+        async *streamed() {
+          yield store.getStore()
+        }
+        handle() {
+          throw new Error(store.getStore())
+        }
+      }
+      Provide('tenants', { methods: ['current', 'streamed'] })(Tenants)
+      const send = deadLetters(Tenants, 'handle', 'tenants')
+      const mounts = { canActivate: () => store.enterWith('acme') ?? true }
+
+      await withPipeline([Tenants, global(APP_GUARD, mounts)], async ({ app }) => {
+        const tenants = app.service('tenants')
+        assert.equal(await tenants.current(), 'acme')
+        assert.equal(await tenants.with({ idempotencyKey: 'key' }).current(), 'acme')
+        assert.deepEqual(await collect(tenants.streamed()), ['acme'])
+        assert.deepEqual(await send(app, 1), ['acme', 2])
+      })
+    },
+
     async 'passes the body that a guard has replaced, also with an idempotency key'() {
       class Rows {
         list({ tenant }, limit) {

@@ -6,7 +6,7 @@ import { PassThrough } from 'node:stream'
 export function streams({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
   const { UseInterceptors } = common
   const { Provide } = fenbuNest
-  const { withPipeline, any, status, collect, jwt, as } = helpers
+  const { withPipeline, decorate, any, status, collect, jwt, as } = helpers
 
   return {
     async 'destroys an idle stream whose caller has left'() {
@@ -60,7 +60,8 @@ export function streams({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
         }
       }
       const doubling = { intercept: (_context, next) => next.handle().pipe(rxjs.map((value) => value * 2)) }
-      Reflect.decorate([Provide(feed), UseInterceptors(doubling)], Feed)
+      Provide(feed)(Feed)
+      for (const name of ['count', 'ticks']) decorate(Feed, name, UseInterceptors(doubling))
 
       await withPipeline([Feed, jwt], async ({ app }) => {
         await assert.rejects(collect(app.service(feed).count()), status(401))

@@ -49,8 +49,12 @@ export function transactions({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
         for (let turn = 0; turn < 5; turn++) await nextTurn()
         log.push('credit')
       }
+      observable() {
+        return rxjs.from(this.transfer())
+      }
     }
-    Reflect.decorate([Provide('bank', { methods: ['transfer'] }), UseInterceptors(...interceptors)], Bank)
+    const methods = ['transfer', 'observable']
+    Reflect.decorate([Provide('bank', { methods }), UseInterceptors(...interceptors)], Bank)
     return Bank
   }
 
@@ -83,14 +87,40 @@ export function transactions({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
     },
 
     async 'rolls back a transaction inside a timeout after its method has ended'() {
-      const given = fixture()
-      const Bank = slowBank(given, given.timeout, given.transaction)
+      for (const method of ['transfer', 'observable']) {
+        const given = fixture()
+        const Bank = slowBank(given, given.timeout, given.transaction)
+        Bank.prototype.onModuleDestroy = () => given.log.push('destroyed')
 
-      await withPipeline([Bank], async ({ app }) => {
-        const released = once(given.events, 'released')
-        await assert.rejects(app.service('bank').transfer(), status(408))
-        await released
-        assert.deepEqual(given.log, ['begin', 'debit', 'credit', 'rollback', 'release'])
+        await withPipeline([Bank], ({ app }) => assert.rejects(app.service('bank')[method](), status(408)))
+        assert.deepEqual(given.log, ['begin', 'debit', 'credit', 'rollback', 'release', 'destroyed'])
+      }
+    },
+
+    async 'keeps a message until a run that has timed out has ended, also if its retry succeeds'() {
+      const { events, log, timer } = fixture()
+      const late = timer.pipe(rxjs.mergeMap(() => rxjs.throwError(() => 'late')))
+      const retrying = intercepting((next) => next.handle().pipe(rxjs.takeUntil(late), rxjs.retry(1)))
+      let runs = 0
+      class Orders {
+        async handle(step) {
+          if (++runs === 1) {
+            events.emit('timeout')
+            // A round trip to the broker gives the next message its chance to start.
+            await this.app.queue('elsewhere').send(0)
+          }
+          log.push(step)
+          events.emit(step)
+        }
+      }
+      common.Inject(fenbuNest.FENBU_APP)(Orders.prototype, 'app')
+      Consume('retried steps')(Orders.prototype, 'handle')
+      decorate(Orders, 'handle', UseInterceptors(retrying))
+
+      await withPipeline([Orders], async ({ app }) => {
+        const steps = app.queue('retried steps')
+        await Promise.all([once(events, 'shipped'), steps.send('paid'), steps.send('shipped')])
+        assert.deepEqual(log, ['paid', 'paid', 'shipped'])
       })
     },
 
