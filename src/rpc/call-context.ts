@@ -41,6 +41,8 @@ export interface AmbientCall extends CurrentCall {
   readonly ended: boolean
   /** The OpenTelemetry span of the call. Undefined if no SDK is registered. */
   readonly span: ProviderSpan | undefined
+  /** A handler that wraps the application's method sets it until that first starts. An idempotency key stores no failure meanwhile. */
+  isBeforeMethod?: boolean | undefined
   attach(call: DependentCall): void
   detach(call: DependentCall): void
 }

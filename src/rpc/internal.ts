@@ -1,5 +1,12 @@
 // Exports for other modules of fenbu. Not part of the public API. Loads neither the client nor the server.
-export { ambientCall, type CurrentCall, currentCall, outsideCalls, runningCall } from './call-context.ts'
+export {
+  type AmbientCall,
+  ambientCall,
+  type CurrentCall,
+  currentCall,
+  outsideCalls,
+  runningCall,
+} from './call-context.ts'
 export { incomingHolders, nameHoldersWith } from './connection-holders.ts'
 export type { CallSummary } from './core/index.ts'
 export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'

@@ -10,7 +10,7 @@ import {
 import { type Observable, tap } from 'rxjs'
 import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
-import { destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
+import { type AmbientCall, destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
 import { Interception, type MethodRun } from './interception.ts'
@@ -67,6 +67,7 @@ export class Execution {
 
   /** Resolves with the last value that leaves the interceptors. An abort reaches them only as an error of the method. */
   async result(): Promise<unknown> {
+    this.#reportMethodStart()
     try {
       const result = await lastValue(await this.#afterGuards(() => this.#intercepted()), undefined)
       this.#checkResponse()
@@ -115,25 +116,26 @@ export class Execution {
   async #intercepted(): Promise<Observable<unknown>> {
     const interceptors = await this.#method.enhancers<NestInterceptor>('interceptors', this.#scope)
     this.#hasInterceptors = interceptors.length > 0
+    const instance = await this.#scope.resolve(this.#method.owner)
     this.#interception = new Interception({
       interceptors,
       context: this.#context,
       signal: this.#signal,
       kind: this.#request.message ? 'message' : this.#isStream ? 'stream' : 'call',
-      runMethod: (run) => this.#run(run),
+      runMethod: (run) => this.#run(instance, run),
     })
     return this.#interception.values()
   }
 
-  async #run(run: MethodRun): Promise<void> {
+  async #run(instance: object, run: MethodRun): Promise<void> {
     this.#hasRun = true
     const args = await this.#method.argumentsFor(this.#request, this.#context, this.#scope)
-    const instance = await this.#scope.resolve(this.#method.owner)
     // The pipes may have taken longer than the caller or an interceptor was willing to wait.
     this.#signal.throwIfAborted()
     if (run.interest.closed) throw abandoned()
 
     this.#hasMethodStarted = true
+    this.#reportMethodStart()
     const returned: unknown = Reflect.get(instance, this.#method.name).apply(instance, args)
     // A forwarded call is a promise and also a stream.
     const result = this.#isStream && isAsyncIterable(returned) ? returned : await returned
@@ -146,6 +148,13 @@ export class Execution {
       'RPC_METHODS_INVALID',
       `${this.#method.label} returned a stream; with pipeline: true, write it as an async generator or declare it with stream`,
     )
+  }
+
+  /** A call that fails before its method has started leaves its idempotency key free for a repeat. */
+  #reportMethodStart(): void {
+    const call = this.#request.call as AmbientCall | undefined
+    // An interceptor of `provide` may run the whole pipeline again, after an earlier run has started the method.
+    if (call !== undefined && call.isBeforeMethod !== false) call.isBeforeMethod = !this.#hasMethodStarted
   }
 
   /**

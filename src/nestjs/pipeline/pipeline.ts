@@ -11,8 +11,10 @@ import { Execution } from './execution.ts'
 import { PipelineMethod } from './method.ts'
 import { requestOf } from './request.ts'
 
-/** The drain time of calls if the application has set none, in ms. */
-const DRAIN_MS = 10_000
+/** The drain times if the application has set none, in ms. */
+const DRAIN_MS = { calls: 10_000, messages: 30_000 }
+
+type WorkKind = keyof typeof DRAIN_MS
 
 /** Makes the handlers of an application with `pipeline: true`. */
 export class Pipeline implements Handlers {
@@ -23,10 +25,10 @@ export class Pipeline implements Handlers {
   /** The calls whose guards have run in `guardKeyedCalls`. */
   readonly #admitted = new WeakMap<CurrentCall, Execution>()
   /** The ends of the methods and interceptors that continue after their call or message has failed, as after a timeout. */
-  readonly #running = new Set<Promise<void>>()
-  readonly #drainTimeoutMs: number
+  readonly #running = { calls: new Set<Promise<void>>(), messages: new Set<Promise<void>>() }
+  readonly #drainTimeoutMs: number | undefined
 
-  constructor(config: ApplicationConfig, drainTimeoutMs: number = DRAIN_MS) {
+  constructor(config: ApplicationConfig, drainTimeoutMs: number | undefined) {
     this.#config = config
     this.#drainTimeoutMs = drainTimeoutMs
   }
@@ -48,7 +50,7 @@ export class Pipeline implements Handlers {
   forMessages(owner: Wrapper, name: PropertyKey): MessageHandler<unknown> {
     const method = this.#methodOf(owner, name)
     return (body, message) =>
-      this.#answer(new Execution(method, requestOf([body], undefined, message), message.signal))
+      this.#answer('messages', new Execution(method, requestOf([body], undefined, message), message.signal))
   }
 
   forCalls(
@@ -63,9 +65,10 @@ export class Pipeline implements Handlers {
     const execution = (args: readonly unknown[]): Execution => {
       const call = currentCall()
       const admitted = this.#admitted.get(call)?.withArguments(args)
+      this.#admitted.delete(call)
       return admitted ?? new Execution(method, requestOf(args, call, undefined), call.signal)
     }
-    if (!isStream) return (...args) => this.#answer(execution(args))
+    if (!isStream) return (...args) => this.#answer('calls', execution(args))
     // `provide` recognises a streaming method by its being an async generator.
     return async function* (...args) {
       yield* execution(args).stream()
@@ -74,8 +77,11 @@ export class Pipeline implements Handlers {
 
   /** Waits for the work that outlives its call or message, which the application's `drain` does not know. Call it when that begins. */
   async waitForMethods(drain: Promise<unknown>): Promise<void> {
-    const ended = drain.then(() => Promise.all(this.#running))
-    await withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs, ended, () => {})
+    const waitFor = (kind: WorkKind): Promise<unknown> => {
+      const ended = drain.then(() => Promise.all(this.#running[kind]))
+      return withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs ?? DRAIN_MS[kind], ended, () => {})
+    }
+    await Promise.all([waitFor('calls'), waitFor('messages')])
   }
 
   /** It is one warning, because the log drops a burst of them. */
@@ -87,12 +93,13 @@ export class Pipeline implements Handlers {
     )
   }
 
-  async #answer(execution: Execution): Promise<unknown> {
+  async #answer(kind: WorkKind, execution: Execution): Promise<unknown> {
     try {
       return await execution.result()
     } finally {
-      const ended: Promise<void> = execution.ended().then(() => void this.#running.delete(ended))
-      this.#running.add(ended)
+      const running = this.#running[kind]
+      const ended: Promise<void> = execution.ended().then(() => void running.delete(ended))
+      running.add(ended)
     }
   }
 

@@ -151,6 +151,31 @@ export function cancellation({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
       })
     },
 
+    async 'stores no failure for a key before its method has started, and stores one afterwards'() {
+      const failures = [new common.HttpException('busy', 429), new Error('no connection')]
+      let runs = 0
+      class Bank {
+        pay() {
+          runs++
+          throw new common.ConflictException()
+        }
+      }
+      const connects = {
+        intercept: (_context, next) =>
+          failures.length > 0 ? Promise.reject(failures.shift()) : next.handle(),
+      }
+      Reflect.decorate([Provide('bank', { methods: ['pay'] }), UseInterceptors(connects)], Bank)
+
+      await withPipeline([Bank], async ({ app }) => {
+        const pay = () => app.service('bank').with({ idempotencyKey: 'payment' }).pay()
+        await assert.rejects(pay(), status(429))
+        await assert.rejects(pay(), { code: 'RPC_INTERNAL' })
+        await assert.rejects(pay(), status(409))
+        await assert.rejects(pay(), status(409))
+        assert.equal(runs, 1)
+      })
+    },
+
     async 'shuts down only after a method that an interceptor has given up'() {
       const events = new EventEmitter()
       const log = []

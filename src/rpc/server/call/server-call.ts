@@ -85,6 +85,7 @@ export class ServerCall implements AmbientCall, Deadline {
   ready = false
   /** True once the handler has been called. The handler then ends the call. */
   running = false
+  isBeforeMethod: boolean | undefined
   readonly #clock: Clock
   #abortReason: FenbuError | undefined
   #aborted = false

@@ -197,7 +197,10 @@ export class KeyedCall {
       end.status === 'fulfilled'
         ? { type: 'value', value: end.value }
         : { type: 'failure', failure: this.#failureForCaller(end.reason) }
-    if (answer.type === 'failure' && answer.failure.outcome === 'not-executed') {
+    if (
+      answer.type === 'failure' &&
+      (answer.failure.outcome === 'not-executed' || this.#call.isBeforeMethod)
+    ) {
       await this.#service.store.forget(claim.lock.key)
       throw failureError(answer.failure)
     }
