@@ -91,3 +91,12 @@ export function asCurrentCall<Call extends AmbientCall, Result>(
   if (call.span === undefined) return storage.run(call, action, call)
   return call.span.run(() => storage.run(call, action, call))
 }
+
+/**
+ * Runs `action` with `call`, or with none, as the ambient call, and keeps all other stores. An interceptor may call `next` through a
+ * concurrency limiter, which starts a waiting task in the async context of another request.
+ */
+export function backInCall<Result>(call: AmbientCall | undefined, action: () => Result): Result {
+  if (storage.getStore() === call) return action()
+  return call === undefined ? outsideCalls(action) : asCurrentCall(call, action)
+}

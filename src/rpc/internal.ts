@@ -2,6 +2,7 @@
 export {
   type AmbientCall,
   ambientCall,
+  backInCall,
   type CurrentCall,
   currentCall,
   outsideCalls,

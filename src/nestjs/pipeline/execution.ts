@@ -30,6 +30,8 @@ export class Execution {
   readonly #context: ExecutionContext
   readonly #scope: RequestScope
   readonly #signal: AbortSignal
+  /** Undefined for a message. */
+  readonly #call: AmbientCall | undefined
   #isStream = false
   #isAdmitted = false
   #hasMethodStarted = false
@@ -49,6 +51,7 @@ export class Execution {
     this.#context = executionContext(method.type, method.handler, request, this.#response)
     this.#scope = new RequestScope(method, request)
     this.#signal = signal
+    this.#call = request.call as AmbientCall | undefined
   }
 
   /** Runs only the guards, ahead of `result` or `stream`, and then `next` in the async context that they have left. */
@@ -121,6 +124,7 @@ export class Execution {
       interceptors,
       context: this.#context,
       signal: this.#signal,
+      call: this.#call,
       kind: this.#request.message ? 'message' : this.#isStream ? 'stream' : 'call',
       runMethod: (run) => this.#run(instance, run),
     })
@@ -152,7 +156,7 @@ export class Execution {
 
   /** A call that fails before its method has started leaves its idempotency key free for a repeat. */
   #reportMethodStart(): void {
-    const call = this.#request.call as AmbientCall | undefined
+    const call = this.#call
     // An interceptor of `provide` may run the whole pipeline again, after an earlier run has started the method.
     if (call !== undefined && call.isBeforeMethod !== false) call.isBeforeMethod = !this.#hasMethodStarted
   }

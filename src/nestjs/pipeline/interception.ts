@@ -2,6 +2,7 @@ import { AsyncResource } from 'node:async_hooks'
 import type { ExecutionContext, NestInterceptor } from '@nestjs/common'
 import { from, Observable, type Subscriber, type Subscription, tap } from 'rxjs'
 import { warn } from '../../platform/telemetry/index.ts'
+import { type AmbientCall, backInCall } from '../../rpc/internal.ts'
 import { nameOf } from '../metadata.ts'
 import { abandoned, LevelRun, type Outcome } from './level-run.ts'
 
@@ -23,6 +24,8 @@ export interface InterceptionOptions {
   readonly interceptors: readonly NestInterceptor[]
   readonly context: ExecutionContext
   readonly signal: AbortSignal
+  /** Undefined for a message. */
+  readonly call: AmbientCall | undefined
   readonly kind: 'call' | 'stream' | 'message'
   /** Runs the pipes and the method. */
   readonly runMethod: (run: MethodRun) => Promise<void>
@@ -118,13 +121,15 @@ export class Interception {
   }
 
   async #intercept(index: number, run: LevelRun, emit: Emit): Promise<void> {
-    const { interceptors, context, signal, kind } = this.#options
+    const { interceptors, context, signal, call, kind } = this.#options
     const interceptor = interceptors[index]!
 
     await new Promise<void>((resolve, reject) => {
       const startInner = (subscriber: Subscriber<unknown>): void => {
-        if (!signal.aborted && !run.interest.closed) this.#start(index + 1, run, subscriber)
-        else this.#refuse(interceptor, run, subscriber, reject)
+        // Each interceptor runs once even when it is too late for the method, because it may free what a provider holds.
+        const isLateRepeat = run.inner.length > 0 && (signal.aborted || run.interest.closed)
+        if (isLateRepeat) this.#refuse(interceptor, run, subscriber, reject)
+        else backInCall(call, () => this.#start(index + 1, run, subscriber))
       }
       // The inner level runs in the async context in which `handle` was called, where the interceptor may have added a store.
       const handle = () => new Observable(AsyncResource.bind(startInner))
@@ -145,7 +150,7 @@ export class Interception {
     run.checkInner()
   }
 
-  /** Answers a request for an inner run with an error, because the caller or an outer interceptor has stopped waiting. */
+  /** Answers a request for a further inner run with an error, because the caller or an outer interceptor has stopped waiting. */
   #refuse(
     interceptor: NestInterceptor,
     run: LevelRun,

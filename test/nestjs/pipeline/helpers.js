@@ -51,5 +51,18 @@ export function pipelineHelpers({ common, core, fenbuNest, serverUrl }) {
       (await Promise.all([once(events, 'dead'), app.queue(queue).send(body, options)]))[0]
   }
 
-  return { withPipeline, decorate, any, global, status, collect, JwtGuard, jwt, as, CurrentUser, deadLetters }
+  return {
+    withNest,
+    withPipeline,
+    decorate,
+    any,
+    global,
+    status,
+    collect,
+    JwtGuard,
+    jwt,
+    as,
+    CurrentUser,
+    deadLetters,
+  }
 }

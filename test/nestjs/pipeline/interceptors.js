@@ -7,9 +7,46 @@ export function interceptors({ common, core, rxjs, fenbuNest, fenbuRpc }, helper
   const { Inject, UseInterceptors, UsePipes } = common
   const { APP_INTERCEPTOR } = core
   const { Consume, Provide } = fenbuNest
-  const { withPipeline, decorate, global, status, deadLetters } = helpers
+  const { withNest, withPipeline, decorate, global, status, deadLetters } = helpers
 
   return {
+    async 'gives a method its own call behind a limiter that starts it in the async context of another'() {
+      // The first call's code starts both, as a limiter with callbacks starts the next task when one ends.
+      const limiter = () => {
+        const events = new EventEmitter()
+        let isFirst = true
+        return async (task) => {
+          if (!isFirst) return await new Promise((resolve) => events.emit('queued', () => resolve(task())))
+          isFirst = false
+          const [startOther] = await once(events, 'queued')
+          startOther()
+          return await task()
+        }
+      }
+      class Users {
+        current() {
+          return fenbuRpc.currentCall().metadata.user
+        }
+      }
+      class NestUsers extends Users {}
+      const [ofNest, ofProvider] = [limiter(), limiter()]
+      const limited = {
+        intercept: (_context, next) => rxjs.from(ofNest(() => rxjs.lastValueFrom(next.handle()))),
+      }
+      Reflect.decorate([Provide('nestUsers', { methods: ['current'] }), UseInterceptors(limited)], NestUsers)
+
+      const interceptors = [(call, next) => (call.service === 'users' ? ofProvider(() => next()) : next())]
+      const options = { pipeline: true, provide: { interceptors } }
+
+      await withNest({ providers: [NestUsers], options }, async ({ app }) => {
+        await app.provide('users', { current: Users.prototype.current })
+        for (const service of ['nestUsers', 'users']) {
+          const currentOf = (user) => app.service(service).with({ metadata: { user } }).current()
+          assert.deepEqual(await Promise.all(['ann', 'bob'].map(currentOf)), ['ann', 'bob'])
+        }
+      })
+    },
+
     async 'fails if an interceptor fails and an outer one turns that into a value, but not after a retry'() {
       let failures = 1
       class Stock {

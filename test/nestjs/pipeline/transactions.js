@@ -194,6 +194,22 @@ export function transactions({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
       }
     },
 
+    async 'runs an inner interceptor, but not the method, after the caller has cancelled'() {
+      const { events, log, transaction } = fixture()
+      const cancel = new AbortController()
+      const waiting = intercepting(async (next) => {
+        await Promise.all([once(fenbuRpc.currentCall().signal, 'abort'), cancel.abort()])
+        return next.handle()
+      })
+      const Bank = slowBank({ events, log }, waiting, transaction)
+
+      await withPipeline([Bank], async ({ app }) => {
+        const call = app.service('bank').with({ signal: cancel.signal }).transfer()
+        await Promise.all([once(events, 'released'), assert.rejects(call)])
+        assert.deepEqual(log, ['begin', 'rollback', 'release'])
+      })
+    },
+
     async 'neither waits for nor continues a retry without a count after a timeout'() {
       const { events, timeout } = fixture()
       const attempts = []

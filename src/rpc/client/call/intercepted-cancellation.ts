@@ -1,4 +1,4 @@
-import { ambientCall, asCurrentCall, type DependentCall, outsideCalls } from '../../call-context.ts'
+import { ambientCall, backInCall, type DependentCall } from '../../call-context.ts'
 import { unwatchSignal, watchSignal } from './abort-watch.ts'
 
 /**
@@ -56,8 +56,6 @@ export class InterceptedCancellation {
    * request, and the inner call must not inherit the deadline or the cancellation of that request.
    */
   underParent<Result>(start: () => Result): Result {
-    const parent = this.#parent
-    if (ambientCall() === parent) return start()
-    return parent === undefined ? outsideCalls(start) : asCurrentCall(parent, start)
+    return backInCall(this.#parent, start)
   }
 }

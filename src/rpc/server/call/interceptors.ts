@@ -1,6 +1,6 @@
 import { AsyncContext } from '../../../platform/async-context/index.ts'
 import { checkKnownOptions, invalidOption, isFenbuError } from '../../../platform/base/index.ts'
-import type { CurrentCall } from '../../call-context.ts'
+import { backInCall, type CurrentCall } from '../../call-context.ts'
 import type { OutcomeRules } from '../../chain-outcome.ts'
 import { declarationOf, RemoteError } from '../../core/index.ts'
 import {
@@ -73,7 +73,7 @@ export async function runIntercepted(
       // The caller may have cancelled while an interceptor was waiting.
       if (call.aborted) call.signal.throwIfAborted()
       checkUpload?.(args.at(-1))
-      return around(args, () => handlerResult(call, args, chain))
+      return around(args, () => backInCall(call, () => handlerResult(call, args, chain)))
     },
   })
 
