@@ -213,13 +213,15 @@ export function transactions({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
     async 'neither waits for nor continues a retry without a count after a timeout'() {
       const { events, timeout } = fixture()
       const attempts = []
+      let failures = 0
       const endless = intercepting(async (next) => {
         for (;;) {
           const result = await rxjs.lastValueFrom(next.handle()).then(rxjs.of, () => undefined)
           if (result) return result
+          if (++failures > 1) continue
           events.emit('timeout')
-          // The loop continues only after the message has been handled in its next attempt.
-          if (attempts.length === 1) await once(events, 'sent')
+          // The loop continues only when the message is in its next attempt.
+          await once(events, 'sent')
         }
       })
       class Mails {
@@ -232,11 +234,11 @@ export function transactions({ common, rxjs, fenbuNest, fenbuRpc }, helpers) {
       Consume('endless mails', { retryDelaysMs: [1] })(Mails.prototype, 'send')
       decorate(Mails, 'send', UseInterceptors(timeout, endless))
 
-      await withPipeline([Mails], async ({ app, entries }) => {
+      await withPipeline([Mails], async ({ app }) => {
         await Promise.all([once(events, 'sent'), app.queue('endless mails').send(1)])
         await nextTurn()
         assert.deepEqual(attempts, [1, 2])
-        assert.match(entries.join('\n'), /has retried 100 times/)
+        assert.equal(failures, 1 + 100)
       })
     },
 
