@@ -84,7 +84,7 @@ export function runInCall<Call extends AmbientCall & { readonly context: AsyncCo
 }
 
 /** Runs `action(call)` with `call` as the current call. Other stores of the async context remain. */
-export function asCurrentCall<Call extends AmbientCall, Result>(
+function asCurrentCall<Call extends AmbientCall, Result>(
   call: Call,
   action: (call: Call) => Result,
 ): Result {
