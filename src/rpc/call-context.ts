@@ -84,10 +84,7 @@ export function runInCall<Call extends AmbientCall & { readonly context: AsyncCo
 }
 
 /** Runs `action(call)` with `call` as the current call. Other stores of the async context remain. */
-function asCurrentCall<Call extends AmbientCall, Result>(
-  call: Call,
-  action: (call: Call) => Result,
-): Result {
+function asCurrentCall<Call extends AmbientCall, Result>(call: Call, action: (call: Call) => Result): Result {
   if (call.span === undefined) return storage.run(call, action, call)
   return call.span.run(() => storage.run(call, action, call))
 }
