@@ -37,8 +37,8 @@ export interface InterceptionOptions {
  * A level succeeds only after the level inside it has succeeded. Interceptors for HTTP often turn an error or a timeout into a
  * value, and taking that for success would acknowledge a message, or commit a saga, whose work has not been done.
  *
- * An interceptor for which nobody waits any more is not unsubscribed, unless the method streams. It gets an error instead, so
- * that one that has begun a transaction rolls it back.
+ * When the caller or an outer interceptor stops waiting, the inner interceptors stay subscribed, unless the method streams. They
+ * still get a result or an error, so one that has begun a transaction commits it or rolls it back.
  */
 export class Interception {
   readonly #options: InterceptionOptions

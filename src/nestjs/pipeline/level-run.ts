@@ -1,7 +1,7 @@
 import { Subscription } from 'rxjs'
 import { rpcError } from '../../rpc/internal.ts'
 
-/** How a run has ended for the level around it. That level abandons a run by unsubscribing from it, as `timeout` does. */
+/** The outcome of a run. It is `abandoned` if the outer interceptor has unsubscribed before its end, as `timeout` does. */
 export type Outcome =
   | { readonly type: 'succeeded' }
   | { readonly type: 'failed' | 'abandoned'; readonly error: unknown }
