@@ -2,6 +2,8 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 
 /** Registering a `destroy` hook for each call would cost more than the call. */
 const WITHOUT_DESTROY_HOOK = { requireManualDestroy: true }
+/** The global `process` is a getter, which is too slow to call for each resource. */
+const PROCESS = process as { namespaces?: Record<string, ClsNamespace | null> }
 const EMPTY = emptyResource()
 /** True up to Node 22, where a resource holds the stores itself and `enterWith` writes to the running one. */
 const RESOURCES_HOLD_STORES = '_propagate' in AsyncLocalStorage.prototype
@@ -84,7 +86,7 @@ interface ClsNamespace {
 
 /** Undefined unless the application has loaded cls-hooked. A destroyed namespace is null. */
 function clsNamespaces(): Readonly<Record<string, ClsNamespace | null>> | undefined {
-  return (process as { namespaces?: Record<string, ClsNamespace | null> }).namespaces
+  return PROCESS.namespaces
 }
 
 /**
