@@ -36,34 +36,52 @@ export function pgOrm(pool: PgPool): Orm {
     queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? pgQuery(client) : undefined),
     insertIn: async (client) => pgInsert(client),
 
-    async transaction(work, options = {}) {
-      const { isolation, signal, guard } = options
-      const client = await pool.connect()
-      if (signal?.aborted) client.release(false)
-      signal?.throwIfAborted()
-      // The pool does not listen to a borrowed client, and an unhandled `error` event would end the process.
-      const ignore = (): void => {}
-      client.on('error', ignore)
-      const send = async (text: string): Promise<unknown> => {
-        signal?.throwIfAborted()
-        return abortable(client.query(text), signal)
-      }
-      let isLost = false
-      try {
+    transaction: (work, { isolation, signal, guard } = {}) =>
+      withClient(pool, signal, async (client, send) => {
         await send(isolation ? `begin isolation level ${isolation}` : 'begin')
         const lent = guard ? pgClientProxy(client, guard(send)) : client
         const result = await abortable(work(lent), signal)
         await send(CHECKED_COMMIT)
         return result
-      } catch (error) {
-        isLost = isReadOnlyError('postgres', error)
-        await send('rollback').catch(() => (isLost = true))
-        throw error
-      } finally {
-        client.release(isLost)
-        client.off('error', ignore)
-      }
-    },
+      }),
+
+    queryInOneMessage: (statement, values, signal) =>
+      withClient(pool, signal, async (_, send) => {
+        const text = `begin isolation level read committed; ${postgresStatement(statement, values)}; commit`
+        const results = await send({ text, types: AS_TEXT })
+        return (results as readonly [unknown, { readonly rows: readonly object[] }])[1].rows
+      }),
+  }
+}
+
+/** Lends a client to `transact`. After a failure it is rolled back, or else destroyed. */
+async function withClient<Result>(
+  pool: PgPool,
+  signal: AbortSignal | undefined,
+  transact: (client: PgClient, send: (statement: string | object) => Promise<unknown>) => Promise<Result>,
+): Promise<Result> {
+  const client = await pool.connect()
+  if (signal?.aborted) client.release(false)
+  signal?.throwIfAborted()
+
+  // The pool does not listen to a borrowed client, and an unhandled `error` event would end the process.
+  const ignore = (): void => {}
+  client.on('error', ignore)
+  const send = async (statement: string | object): Promise<unknown> => {
+    signal?.throwIfAborted()
+    return abortable(client.query(statement), signal)
+  }
+
+  let isLost = false
+  try {
+    return await transact(client, send)
+  } catch (error) {
+    isLost = isReadOnlyError('postgres', error)
+    await send('rollback').catch(() => (isLost = true))
+    throw error
+  } finally {
+    client.release(isLost)
+    client.off('error', ignore)
   }
 }
 

@@ -26,6 +26,18 @@ export const LOG_EVENTS = {
     message:
       'the attempts of failed events are counted in memory, because fenbu_outbox_failure cannot be used',
   },
+  'workflow.attempt.failed': {
+    level: 'warn',
+    message: 'an attempt of a step, a transaction or a compensation failed',
+  },
+  'workflow.failed': { level: 'warn', message: 'a run of a workflow failed, and was compensated' },
+  'workflow.stuck': { level: 'error', message: 'runs of a workflow need attention' },
+  'workflow.lost': {
+    level: 'warn',
+    message: 'this process lost the lease of a run while it executed that run',
+  },
+  'schedule.failed': { level: 'error', message: 'a scheduled job failed' },
+  'schedule.skipped': { level: 'warn', message: 'a tick was skipped, because an earlier one is unfinished' },
   'server.recovered': { level: 'info', message: 'the log was recovered' },
   'users.loaded': { level: 'info', message: 'the users of the broker were loaded' },
   'server.ready': { level: 'info', message: 'the server is ready' },

@@ -11,12 +11,13 @@ const ROLLBACK = /^rollback;?$/i
 
 /**
  * The guard of the ORM's transaction around a handler. That transaction is a real one, so its statements are sent unchanged.
- * A ROLLBACK makes the handler fail; the barrier detects a COMMIT.
+ * A ROLLBACK makes the handler fail; a COMMIT is detected by the barrier, or else refused.
  */
 export class HandlerGuard extends StatementGuard {
   readonly allowsUnchecked = true
   /** Set when the handler has ended and the connection is idle: the statements that the ORM may still send. */
   #ending: RegExp | undefined
+  #refusesCommit = false
 
   /** `direct` bypasses the guard. */
   constructor(dialect: SqlDialect, direct: Send) {
@@ -25,6 +26,11 @@ export class HandlerGuard extends StatementGuard {
 
   override send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     return this.#ending?.test(String(text)) ? send(text) : super.send(text, send)
+  }
+
+  /** From now on, refuses the statements that would commit a part of the handler's work. */
+  refuseCommit(): void {
+    this.#refusesCommit = true
   }
 
   /** Settles like the handler, once the connection is idle. Fails if the transaction must not commit. */
@@ -47,6 +53,8 @@ export class HandlerGuard extends StatementGuard {
   protected async sendInTurn<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.checkNotRevoked()
     if (this.rollbackOnly) throw this.rollbackOnly
+    if (this.#refusesCommit && typeof text === 'string' && commits(text, this.syntax))
+      throw this.refusal('the statement would commit the transaction early: leave BEGIN and COMMIT to fenbu')
     if (typeof text === 'string' && rollsBack(text, this.syntax))
       this.rollbackOnly = txError('TX_ENDED_WITHIN', 'the handler has rolled its transaction back')
 
@@ -76,7 +84,7 @@ export class HandlerGuard extends StatementGuard {
 }
 
 function over(): Error {
-  return txError('TX_OVER', 'a transaction of the inbox was used after its handler had ended')
+  return txError('TX_OVER', 'a transaction of an inbox or a workflow was used after its handler had ended')
 }
 
 /** True if the text rolls the transaction back, however the session reads backslashes. */
@@ -86,6 +94,13 @@ function rollsBack(text: string, dialect: SqlDialect): boolean {
   return BACKSLASH_QUOTES[dialect].every((quotes) =>
     classify(text, dialect, quotes).controls.some(isRollback),
   )
+}
+
+/** True if the text commits the transaction. MySQL also does so before a BEGIN and before DDL. */
+function commits(text: string, dialect: SqlDialect): boolean {
+  const isCommit = ({ kind }: Control): boolean =>
+    kind === 'commit' || kind === 'refused' || (kind === 'begin' && dialect === 'mysql')
+  return BACKSLASH_QUOTES[dialect].every((quotes) => classify(text, dialect, quotes).controls.some(isCommit))
 }
 
 async function wasRolledBack(dialect: SqlDialect, direct: Send): Promise<boolean> {

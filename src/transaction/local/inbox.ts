@@ -8,7 +8,7 @@ import type { TransactionOf } from '../../platform/orm/internal.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { ApplicationPool } from '../resource/application-pool.ts'
-import { InboxBypassWarning } from '../run/bypass-warning.ts'
+import { HandlerBypassWarning } from '../run/bypass-warning.ts'
 import { admitted } from '../run/holders.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { oncePerDatabase } from '../saga/guard.ts'
@@ -84,27 +84,25 @@ export async function openInbox<Client extends object>(
   const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))
   await reaching(where, () => barrier.table.open())
 
-  const { orm } = database
-  const pool =
-    orm.dialect === 'sqlite'
-      ? undefined
-      : ApplicationPool.of(client, orm.checkout, (work) => orm.transaction(work))
-  return new LocalInbox<Client>(database, barrier, pool)
+  return new LocalInbox<Client>(database, barrier, ApplicationPool.ofOrm(client, database.orm))
 }
+
+const BYPASS_WARNING =
+  "was queried outside of the transaction of an inbox handler. That query is not rolled back with it, so a redelivery repeats its effect: use the handler's tx. With typeorm-transactional or @nestjs-cls/transactional, let that library begin the transaction, and call inbox.once() or inbox.guard() in it"
 
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
   /** Undefined for SQLite. */
   readonly #pool: ApplicationPool | undefined
-  readonly #bypass: InboxBypassWarning
+  readonly #bypass: HandlerBypassWarning
   #lastTransaction: Promise<unknown> = Promise.resolve()
 
   constructor(database: LocalDatabase, barrier: Barrier, pool: ApplicationPool | undefined) {
     this.#pool = pool
     this.#database = database
     this.#barrier = barrier
-    this.#bypass = new InboxBypassWarning(database.orm, pool)
+    this.#bypass = new HandlerBypassWarning(database.orm, pool, BYPASS_WARNING)
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(

@@ -33,12 +33,20 @@ import type { Session } from '../resource/session.ts'
 import { locateTables } from '../resource/table-names.ts'
 import { HandlerGuard } from './handler-guard.ts'
 
-/** Options of `openInbox` and `openOutbox`. */
+/** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
 export interface LocalOptions {
   /** Whether a missing table is created. Default true. If false, it is reported with `ENGINE_TABLE_MISSING`. */
   readonly createTables?: boolean
   /** PostgreSQL: the schema of fenbu's table. Default: where the `search_path` finds it, or would create it. */
   readonly schema?: string
+}
+
+/** Options of a handler's transaction. */
+export interface HandlerOptions {
+  /** When it aborts, the connection of a plain driver is destroyed. */
+  readonly signal?: AbortSignal
+  /** True if a statement of the handler that would commit is refused, because no barrier would detect it. */
+  readonly refusesCommit?: boolean
 }
 
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema']
@@ -115,6 +123,22 @@ export class LocalDatabase implements TableDatabase {
     }
   }
 
+  /** Runs one of fenbu's statements in a transaction of its own, with as few round trips as the client allows. */
+  query<Row>(text: string, values: readonly unknown[], signal: AbortSignal): Promise<readonly Row[]> {
+    const { dialect, queryInOneMessage } = this.#own
+    const send: Query = (...given) =>
+      queryInOneMessage?.(...given, signal) ?? this.#queryAlone(...given, signal)
+    return queryOf(dialect, send)(text, values)
+  }
+
+  /** Runs several of fenbu's statements in a transaction of their own. */
+  ownTransaction<Result>(
+    work: (query: Session['query']) => Promise<Result>,
+    signal: AbortSignal,
+  ): Promise<Result> {
+    return this.#ownTransaction((query) => work(queryOf(this.orm.dialect, query)), signal)
+  }
+
   /**
    * Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none, and so does an
    * insert that would arrive after its end. `isOwn`: it is one of `transaction`, and the inserts precede the handler.
@@ -123,7 +147,7 @@ export class LocalDatabase implements TableDatabase {
     const { orm } = this
     const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
     const refusal = (): Error => {
-      const text = `${where}: the first argument is not an open transaction of ${orm.name}, so its statement would commit by itself: pass the transaction, not the client, and let it fail after an error that makes the server roll back, such as a deadlock`
+      const text = `${where}: the argument tx is not an open transaction of ${orm.name}, so its statement would commit by itself: pass the transaction, not the client, and let it fail after an error that makes the server roll back, such as a deadlock`
       return txError('TX_NOT_IN_TRANSACTION', text)
     }
     if (!query) throw refusal()
@@ -138,7 +162,10 @@ export class LocalDatabase implements TableDatabase {
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
-  async transaction<Result>(handler: (transaction: object) => Promise<Result>): Promise<Result> {
+  async transaction<Result>(
+    handler: (transaction: object) => Promise<Result>,
+    { signal, refusesCommit }: HandlerOptions = {},
+  ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
       orm.timeoutMs === undefined
@@ -151,11 +178,15 @@ export class LocalDatabase implements TableDatabase {
     let guard: HandlerGuard | undefined
     let enclosed: Promise<Result> | undefined
     const begun = (transaction: object): Promise<Result> => {
+      if (refusesCommit) guard?.refuseCommit()
       const running = limited(handler(transaction))
       enclosed = guard ? guard.enclose(running) : running
       return enclosed
     }
-    await orm.transaction(begun, { guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct)) })
+    await orm.transaction(begun, {
+      signal,
+      guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct)),
+    })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
     return enclosed!
   }
@@ -169,7 +200,7 @@ export class LocalDatabase implements TableDatabase {
     if (this.#hasWarned) return
     this.#hasWarned = true
     warn(
-      `${this.orm.name} uses the binary protocol of MySQL, with which a publish(), once() or guard() that is in flight when your transaction rolls back can commit by itself: create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })`,
+      `${this.orm.name} uses the binary protocol of MySQL, with which a publish(), once(), guard() or start() that is in flight when your transaction rolls back can commit by itself: create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })`,
       { type: 'FenbuBinaryProtocol' },
     )
   }
@@ -182,13 +213,21 @@ export class LocalDatabase implements TableDatabase {
     if (this.#isClosed) throw txError('TX_UNAVAILABLE', 'the outbox or inbox was used after its close()')
     const orm = this.#own
     if (orm.queryAlone) return orm.queryAlone(text, values, signal)
-    // An ORM may resume long after the abort. The transaction then rolls back, before or after its statement.
-    const work = async (own: object): Promise<readonly object[]> => {
+    return this.#ownTransaction((query) => query(text, values), signal)
+  }
+
+  #ownTransaction<Result>(
+    send: (query: Query) => Promise<Result>,
+    signal: AbortSignal | undefined,
+  ): Promise<Result> {
+    const orm = this.#own
+    // An ORM may resume long after the abort. The transaction then rolls back, before or after its statements.
+    const work = async (own: object): Promise<Result> => {
       const query = (await orm.queryIn(own))!
       signal?.throwIfAborted()
-      const rows = await query(text, values)
+      const result = await send(query)
       signal?.throwIfAborted()
-      return rows
+      return result
     }
     return orm.transaction(work, { isolation: ISOLATION[orm.dialect], signal })
   }

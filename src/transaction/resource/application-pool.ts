@@ -1,6 +1,6 @@
 import { type ConnectionHolder, type Permit, PoolAdmission } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/engines/index.ts'
-import type { Method } from '../../platform/orm/internal.ts'
+import type { Method, Orm } from '../../platform/orm/internal.ts'
 import { txError } from '../errors.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
@@ -35,6 +35,12 @@ export class ApplicationPool {
     if (share) created.admission.seesOtherWork = true
     pools.set(pool, created)
     return created
+  }
+
+  /** The pool of a client with that adapter. Undefined for SQLite, which has none. */
+  static ofOrm(client: object, orm: Orm): ApplicationPool | undefined {
+    if (orm.dialect === 'sqlite') return undefined
+    return ApplicationPool.of(client, orm.checkout, (work) => orm.transaction(work))
   }
 
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */

@@ -46,7 +46,7 @@ export const LOG_TABLES: ModuleTables = {
   sqlite: [...SQLITE_LOG, SQLITE_LOG_IDENTITY],
 }
 
-function inEachDialect(tablesOf: (dialect: SqlDialect) => readonly TableDefinition[]): ModuleTables {
+export function inEachDialect(tablesOf: (dialect: SqlDialect) => readonly TableDefinition[]): ModuleTables {
   return { postgres: tablesOf('postgres'), mysql: tablesOf('mysql'), sqlite: tablesOf('sqlite') }
 }
 
@@ -66,10 +66,10 @@ function expiring(dialect: SqlDialect, table: TableColumns): TableDefinition {
 }
 
 /** The same table and index names as `TableSql.createTable` produces. */
-function indexed(dialect: SqlDialect, name: string, columns: string, column: string): TableDefinition {
+export function indexed(dialect: SqlDialect, name: string, columns: string, column: string): TableDefinition {
   const table = `create table if not exists ${name} (${columns}`
   if (dialect === 'mysql')
     return { name, create: [`${table}, index (${column})) engine = InnoDB row_format = dynamic`] }
-  const index = dialect === 'postgres' ? `${name}_${column}_idx` : `${name}_index`
+  const index = dialect === 'postgres' ? `${name}_${column.replaceAll(', ', '_')}_idx` : `${name}_index`
   return { name, create: [`${table})`, `create index if not exists ${index} on ${name} (${column})`] }
 }

@@ -3,6 +3,7 @@ import type { Session } from './session.ts'
 import {
   EVENT_COLUMNS,
   type EventTable,
+  isExpiredSql,
   isFirstSql,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
@@ -50,8 +51,9 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const text = inserts.get(key)!
       return session.query(text, rows.flatMap(Object.values))
     },
-    async removeExpired(session, table, { column, before, isUpdated }) {
-      const isExpired = `${column} < ${before}`
+    async removeExpired(session, table, expiry) {
+      const { column, isUpdated } = expiry
+      const isExpired = isExpiredSql(expiry)
       const isOldest = fragments.isAmong(
         `${table} where ${isExpired} order by ${column} limit ${REMOVED_MAX} ${isUpdated ? fragments.free : ''}`,
       )

@@ -50,8 +50,14 @@ export interface Expiry {
   /** An indexed column. A row has expired if its value is less than the expression `before`. */
   readonly column: string
   readonly before: string
+  /** A further condition that an expired row meets. */
+  readonly condition?: string
   /** True if transactions update the rows. Only then may a sweep lock them first: on PostgreSQL that needs UPDATE. */
   readonly isUpdated?: boolean
+}
+
+export function isExpiredSql({ column, before, condition }: Expiry): string {
+  return condition === undefined ? `${column} < ${before}` : `${condition} and ${column} < ${before}`
 }
 
 export interface EventRow {

@@ -40,18 +40,21 @@ export function warnOfBypass(
 }
 
 /**
- * Warns once if a handler of an inbox takes a connection from the pool. Libraries such as typeorm-transactional do so when they
+ * Warns once if a handler of an inbox, or a transaction of a workflow, takes a connection from the pool. Libraries such as typeorm-transactional do so when they
  * have not begun the transaction themselves, and have no public way to adopt another one.
  */
-export class InboxBypassWarning {
+export class HandlerBypassWarning {
+  readonly #warning: string
   readonly #stop: (() => void) | undefined
   #hasWarned = false
 
-  constructor({ name, checkout }: Orm, pool: ApplicationPool | undefined) {
+  /** `warning` follows the name of the client. */
+  constructor({ name, checkout }: Orm, pool: ApplicationPool | undefined, warning: string) {
+    this.#warning = warning
     this.#stop = checkout && observe(checkout, pool, () => this.#onCheckout(name))
   }
 
-  /** Runs a function of the application, all of whose queries belong in the inbox's transaction. */
+  /** Runs a function of the application, all of whose queries belong in the handler's transaction. */
   async watch<Result>(work: () => Promise<Result>): Promise<Result> {
     if (this.#stop === undefined || this.#hasWarned) return work()
     const handler = { owner: this, isWorking: true }
@@ -71,10 +74,7 @@ export class InboxBypassWarning {
     const { handler }: HandlerContext = currentContext()
     if (this.#hasWarned || handler?.owner !== this || !handler.isWorking) return
     this.#hasWarned = true
-    warn(
-      `${client} was queried outside of the transaction of an inbox handler. That query is not rolled back with it, so a redelivery repeats its effect: use the handler's tx. With typeorm-transactional or @nestjs-cls/transactional, let that library begin the transaction, and call inbox.once() or inbox.guard() in it`,
-      { type: 'FenbuBypassedTransaction' },
-    )
+    warn(`${client} ${this.#warning}`, { type: 'FenbuBypassedTransaction' })
   }
 }
 

@@ -6,6 +6,7 @@ import {
   EVENT_COLUMNS,
   type EventRow,
   type EventTable,
+  isExpiredSql,
   isFirstSql,
   KEY_BYTES_MAX,
   KEYED_EVENT_COLUMNS,
@@ -36,7 +37,7 @@ const BY_KEY = 'force index (primary)'
 /** With `sql_safe_updates`, MariaDB refuses a delete that joins a derived table. MySQL skips the comment. */
 const WITHOUT_SAFE_UPDATES = '/*M! set statement sql_safe_updates = 0 for */'
 /** MariaDB 10.5 cannot skip locked rows, and waits for them. */
-const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip locked */'
+export const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip locked */'
 
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
@@ -165,8 +166,9 @@ export const mysqlTables: TableSql = {
    * Skips locked rows. A transaction locks each row that its inserts find, so a sweep that waited for one row while it held
    * another would deadlock with it.
    */
-  async removeExpired(session, table, { key, column, before }) {
-    const isExpired = `${column} < ${before}`
+  async removeExpired(session, table, expiry) {
+    const { key } = expiry
+    const isExpired = isExpiredSql(expiry)
     const rows = await findBatch(session, table, key, isExpired)
     if (rows.length === 0) return false
     // The limit keeps the server from merging this query into the delete.

@@ -63,9 +63,12 @@ where relname in ('${(only ?? TABLES).join(`', '`)}') and ${IS_READABLE} and ${i
   )
   const filled: string[] = []
   for (const { name } of tables) if (await hasRows(database, name)) filled.push(name)
+  const consequence = only?.includes('fenbu_workflow')
+    ? 'their runs do not continue'
+    : 'their events are not published, and their messages and keys can take effect again'
   if (filled.length > 0)
     warn(
-      `${database.name} has rows in ${filled.join(', ')}, which this process does not read because of its option schema: their events are not published, and their messages and keys can take effect again. Give the option its earlier value, or move the rows and drop those tables`,
+      `${database.name} has rows in ${filled.join(', ')}, which this process does not read because of its option schema: ${consequence}. Give the option its earlier value, or move the rows and drop those tables`,
       { type: 'FenbuSchemaChanged' },
     )
 }
