@@ -44,6 +44,7 @@ const PACKAGES = {
   'platform/telemetry': ['@opentelemetry/api'],
   nestjs: ['@nestjs/common', '@nestjs/core', 'rxjs'],
   dal: ['kysely'],
+  workflow: ['croner'],
   mq: ['@opentelemetry/api'],
   rpc: ['@opentelemetry/api'],
 }

@@ -9,3 +9,4 @@ export {
   type TestServer,
   type TestServerOptions,
 } from './start-server.ts'
+export { type TestWorkflows, testWorkflows } from './test-workflows.ts'

@@ -25,6 +25,7 @@ const MODULES_MAX = {
   'fenbu/storage': 150,
   'fenbu/testing': 46,
   'fenbu/transaction': 380,
+  'fenbu/workflow': 380,
 }
 
 /** A module without which the client of each engine cannot work. */

@@ -1,0 +1,157 @@
+// The changes that any process may make to a run. Each returns the next row, or the same one if the change was made before. The
+// caller gives it a new stamp, and writes it on the condition that the old stamp is still there.
+import { shown } from '../../platform/base/index.ts'
+import { workflowError } from './errors.ts'
+import { excessOf } from './limits.ts'
+import {
+  type Encoded,
+  type Entry,
+  finished,
+  isOverdue,
+  isSignalClosed,
+  isWaitFor,
+  nextCompensation,
+  type Run,
+  type RunKey,
+  type RunRecord,
+  type Signal,
+  stateOf,
+  withEntry,
+} from './run.ts'
+
+export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
+  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap'>
+
+/** Creates the row of a run that is due now. */
+export function started({ name, id, version, ...given }: RunStart, nowMs: number): Run {
+  const record = { ...given, revision: 0, startedMs: nowMs, journal: [], signals: [] }
+  const run = { name, id, version, dueMs: nowMs, owner: undefined, stamp: given.uid, takeovers: 0, record }
+  return withinLimits(run, 'its input')
+}
+
+/** Turns the new row of a tick into one that only records that the previous tick was still running. */
+export function skipped(run: Run, nowMs: number): Run {
+  return finished({ ...run, record: { ...run.record, outcome: { type: 'skipped' } } }, nowMs)
+}
+
+export function signalled(run: Run, signal: Signal, isEqual: (a: Encoded, b: Encoded) => boolean): Run {
+  const { journal, signals, outcome } = run.record
+  const what = `the signal ${shown(signal.name)}`
+
+  const earlier = signals.find(({ name }) => name === signal.name)
+  if (earlier && isEqual(earlier.value, signal.value)) return run
+  if (earlier) {
+    const text = `${runLabel(run)} has accepted ${what} with another value: a run accepts one signal per name`
+    throw workflowError('WORKFLOW_SIGNAL_REUSED', text)
+  }
+  if (outcome || isSignalClosed(journal, signal.name)) {
+    const reason = outcome ? `its outcome is already "${outcome.type}"` : 'its wait has timed out'
+    throw workflowError('WORKFLOW_TOO_LATE', `${runLabel(run)} will never read ${what}, because ${reason}`)
+  }
+
+  const accepted = withinLimits({ ...run, record: { ...run.record, signals: [...signals, signal] } }, what)
+  const last = journal.at(-1)
+  const isAwaited = last?.state === 'waiting' && isWaitFor(last, signal.name)
+
+  // An owner finds the signal when its next write conflicts.
+  if (!isAwaited || run.owner !== undefined) return accepted
+  return { ...accepted, dueMs: Math.min(run.dueMs, signal.sentMs) }
+}
+
+export function cancelled(run: Run, nowMs: number): Run {
+  const { outcome, endedMs } = run.record
+  if (outcome && outcome.type !== 'cancelled') {
+    const text = `${runLabel(run)} cannot be cancelled, because its outcome is already "${outcome.type}"`
+    throw workflowError('WORKFLOW_TOO_LATE', text)
+  }
+  if (endedMs !== undefined) return run
+
+  // The definition of an overdue run may have been removed, and then no worker would ever finish it.
+  const record: RunRecord = { ...run.record, outcome: { type: 'cancelled' } }
+  if (isOverdue(run, nowMs) && nextCompensation(record) < 0) return finished({ ...run, record }, nowMs)
+
+  if (outcome) return run
+  return run.owner === undefined ? dueNow({ ...run, record }, nowMs) : { ...run, record }
+}
+
+/** Ends the backoff of a stuck run. */
+export function retried(run: Run, nowMs: number): Run {
+  if (stateOf(run.record) !== 'stuck') throw refusal(run, 'retried', 'it is not stuck')
+  checkNotLeased(run, 'retried', nowMs)
+  return dueNow(run, nowMs)
+}
+
+/** The work that `resolved` would record as done by hand. */
+export type Repair =
+  | { readonly type: 'compensation' | 'step'; readonly index: number; readonly entry: Entry }
+  | { readonly type: 'signals' }
+
+/** Undefined if the run has nothing that an operator could resolve. */
+export function repairOf(run: Run, nowMs: number): Repair | undefined {
+  const { record } = run
+  const state = stateOf(record)
+  if (state === 'unread') return { type: 'signals' }
+  if (state !== 'stuck' && !isOverdue(run, nowMs)) return undefined
+
+  const index = nextCompensation(record)
+  const entry = record.journal[index]
+  if (entry) return { type: 'compensation', index, entry }
+
+  const last = record.journal.at(-1)
+  const isStepOpen = last?.kind === 'step' && (last.state === 'running' || last.state === 'waiting')
+  if (state !== 'stuck' || record.outcome || !isStepOpen) return undefined
+  return { type: 'step', index: record.journal.length - 1, entry: last }
+}
+
+/** Records an operator's manual repair. `value` is the result of a step that the operator has completed. */
+export function resolved(run: Run, value: Encoded | undefined, nowMs: number): Run {
+  const repair = repairOf(run, nowMs)
+  if (repair === undefined)
+    throw refusal(
+      run,
+      'resolved',
+      'it is not stuck at a step or a compensation, and has left no signal unread',
+    )
+  if (repair.type !== 'step' && value !== undefined)
+    throw refusal(run, 'resolved with a result', 'it is not stuck at a step')
+  if (repair.type === 'signals') return { ...run, record: { ...run.record, areSignalsResolved: true } }
+  checkNotLeased(run, 'resolved', nowMs)
+
+  const { index, entry } = repair
+  if (repair.type === 'step') {
+    const completed: Entry = { ...entry, state: 'completed', value, error: undefined, endedMs: nowMs }
+    return withinLimits(
+      dueNow({ ...run, record: withEntry(run.record, index, completed) }, nowMs),
+      'the result',
+    )
+  }
+
+  const record = withEntry(run.record, index, { ...entry, compensation: 'resolved' })
+  const isUndone = record.outcome !== undefined && nextCompensation(record) < 0
+  return isUndone ? finished({ ...run, record }, nowMs) : dueNow({ ...run, record }, nowMs)
+}
+
+/** Names a run in a message. */
+export function runLabel({ name, id }: RunKey): string {
+  return `the run ${shown(id)} of ${shown(name)}`
+}
+
+function dueNow(run: Run, nowMs: number): Run {
+  const record = { ...run.record, problem: undefined }
+  return { ...run, owner: undefined, takeovers: 0, dueMs: Math.min(run.dueMs, nowMs), record }
+}
+
+function checkNotLeased(run: Run, verb: string, nowMs: number): void {
+  if (run.owner !== undefined && nowMs < run.dueMs)
+    throw refusal(run, verb, 'a worker is executing it: try again when that attempt has ended')
+}
+
+function refusal(run: Run, verb: string, reason: string): Error {
+  return workflowError('WORKFLOW_NOT_STUCK', `${runLabel(run)} cannot be ${verb}, because ${reason}`)
+}
+
+function withinLimits(run: Run, what: string): Run {
+  const excess = excessOf(run.record, what)
+  if (excess) throw workflowError(excess.code, `${runLabel(run)}: ${excess.message}`)
+  return run
+}

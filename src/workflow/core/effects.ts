@@ -1,0 +1,234 @@
+// Steps and transactions, with their retries and compensations.
+import { assert } from '../../platform/base/index.ts'
+import type { Attempt, Call, EffectOperation, Procedure, Settlement, Write } from './commands.ts'
+import { labelOf, newEntry } from './entries.ts'
+import { excessOf } from './limits.ts'
+import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
+import { type Defect, type Encoded, type Entry, needsCompensation, withEntry } from './run.ts'
+
+/** A barrier keeps its rows for 30 days. After that it would run a repeat again, and skip a compensation as empty. */
+const GUARDED_DAYS_MAX = 29
+const DAY_MS = 86_400_000
+/** Conflicts in a row after which a transaction's attempt counts as failed. */
+const CONFLICTS_MAX = 20
+const CONFLICT_BACKOFF_MS = 5
+const CONFLICT_BACKOFF_MS_MAX = 500
+/** Most workers that a problem lists. */
+const WORKERS_MAX = 100
+
+type Failure = Extract<Attempt, { type: 'failed' }>
+
+/** A step or a transaction that the function has requested, with its position in the journal. */
+export class Effect {
+  readonly #run: OwnedRun
+  readonly #index: number
+  readonly #operation: EffectOperation
+  /** True if the last attempt has no stored result, because its worker has lost the run. */
+  #isInterrupted: boolean
+  #mustRunTwice: boolean
+  #conflicts = 0
+
+  constructor(run: OwnedRun, index: number, operation: EffectOperation) {
+    this.#run = run
+    this.#index = index
+    this.#operation = operation
+    this.#mustRunTwice = run.world.isTesting
+
+    const entry = run.record.journal[index]
+    this.#isInterrupted = entry?.state === 'running'
+
+    // A deploy has added the compensation. A failed step stays as it is, because the function may have continued after it.
+    if (entry && entry.state !== 'failed' && operation.hasCompensation && !entry.compensation)
+      run.amend(index, { ...entry, compensation: 'declared' })
+  }
+
+  /** Returns the stored result, or makes attempts until there is one. Undefined if the run is cancelled first. */
+  *perform(): Procedure<Settlement | undefined> {
+    const run = this.#run
+    for (;;) {
+      const entry = run.record.journal[this.#index]
+      if (entry?.state === 'completed') return { value: entry.value }
+
+      // A failed attempt may have taken effect, so a function that catches the error must find it undone.
+      if (entry?.state === 'failed' || entry?.state === 'result-lost') yield* this.compensate()
+      if (entry?.state === 'failed' && entry.error) return { error: entry.error }
+      if (run.record.outcome) return undefined
+
+      if (entry?.dueMs !== undefined && run.world.nowMs() < entry.dueMs)
+        yield* run.trySuspend(run.record, entry.dueMs)
+      else yield* this.#attempt(entry)
+    }
+  }
+
+  /** Runs the compensation, if one is needed. If that fails, the run becomes stuck. */
+  *compensate(): Procedure<void> {
+    const run = this.#run
+    const label = labelOf(this.#operation)
+    const compensated = (): Entry => ({ ...this.#entry, compensation: 'done' })
+
+    while (needsCompensation(this.#entry)) {
+      if (!this.#operation.hasCompensation) {
+        const message = `${label} must be compensated, but no longer has compensate: restore it, or undo the operation by hand and resolve the run`
+        yield* run.markStuck({ code: 'WORKFLOW_REPLAY_MISMATCH', message })
+      }
+      yield* this.#checkAge('compensated')
+      if (!(yield* run.tryAnnounce(run.record, this.#busyMs))) continue
+
+      const attempt = yield* this.#execute('cancel', compensated)
+      if (attempt?.type === 'succeeded') run.progress(this.#index, compensated())
+      if (attempt?.type === 'defect') yield* run.markStuck(attempt.defect)
+      if (attempt?.type === 'failed') {
+        const { code, name, message: reason } = attempt.error
+        const message = `the compensation of ${label} has failed, and is retried (${code ?? name}: ${reason})`
+        yield* run.markStuck({ code: 'WORKFLOW_COMPENSATION_FAILED', message })
+      }
+    }
+  }
+
+  get #entry(): Entry {
+    const entry = this.#run.record.journal[this.#index]
+    assert(entry !== undefined, 'an effect is announced before it runs')
+    return entry
+  }
+
+  /** The lease must cover a whole transaction, which a renewal would make fail by changing the stamp. */
+  get #busyMs(): number {
+    return this.#operation.kind === 'transaction' ? this.#operation.timeoutMs : 0
+  }
+
+  *#attempt(previous: Entry | undefined): Procedure<void> {
+    const run = this.#run
+    const announced = yield* this.#announcementAfter(previous)
+    const mayBegin = yield* run.tryAnnounce(withEntry(run.record, this.#index, announced), this.#busyMs)
+    if (!mayBegin || run.record.outcome) return
+
+    const attempt = yield* this.#execute('action', (value) => this.#completed(value))
+    if (attempt === undefined) return
+    if (attempt.type === 'defect') return yield* this.#markStuck(attempt.defect)
+    if (attempt.type === 'failed') return yield* this.#recordFailure(attempt)
+
+    const completed = this.#completed(attempt.value)
+    if ('code' in completed) return yield* this.#markStuck(completed)
+
+    // A test discards the first result, as a crash before the next write would.
+    if (this.#mustRunTwice) this.#isInterrupted = true
+    else run.progress(this.#index, completed)
+    this.#mustRunTwice = false
+  }
+
+  *#announcementAfter(previous: Entry | undefined): Procedure<Entry> {
+    const run = this.#run
+
+    // The barrier refuses the number of a compensated step for good.
+    if (previous === undefined || previous.state === 'result-lost') {
+      const entry = yield* newEntry(run, this.#index, this.#operation, 'running')
+      const compensation = this.#operation.hasCompensation ? 'declared' : undefined
+      return { ...entry, compensation, failures: previous?.failures }
+    }
+
+    const { problem } = run.record
+    if (problem?.workers?.includes(run.world.workerId)) yield* run.markStuck(problem)
+    yield* this.#checkAge('repeated')
+    return { ...previous, state: 'running', dueMs: undefined }
+  }
+
+  #completed(value: Encoded): Entry | Defect {
+    const { record, world } = this.#run
+    const entry: Entry = {
+      ...this.#entry,
+      state: 'completed',
+      value,
+      error: undefined,
+      endedMs: world.nowMs(),
+    }
+    return excessOf(withEntry(record, this.#index, entry), `the result of ${labelOf(entry)}`) ?? entry
+  }
+
+  *#recordFailure({ error, reason }: Failure): Procedure<void> {
+    const run = this.#run
+    const { attempts, delayMs, hasCompensation } = this.#operation
+    const isResultLost = reason === 'duplicate'
+    if (isResultLost && !hasCompensation) {
+      const message = `${labelOf(this.#operation)} has committed behind a barrier, and its result was lost: give it compensate, or catch TX_STEP_OVER in its action, or resolve the run with the result`
+      yield* this.#markStuck({ code: 'WORKFLOW_RESULT_LOST', message })
+    }
+
+    // The crash of a worker is no failure of the step.
+    const isCounted = !(isResultLost && this.#isInterrupted)
+    this.#isInterrupted = false
+    if (!isCounted) return run.progress(this.#index, { ...this.#entry, state: 'result-lost' })
+
+    const nowMs = run.world.nowMs()
+    const failures = (this.#entry.failures ?? 0) + 1
+    const entry = { ...this.#entry, error, failures }
+    if (reason === 'final' || failures >= attempts)
+      return run.progress(this.#index, { ...entry, state: 'failed', endedMs: nowMs })
+
+    const dueMs = nowMs + run.backoffMs(delayMs, Math.max(delayMs, BACKOFF_MS_MAX), failures - 1)
+    run.progress(this.#index, { ...entry, state: isResultLost ? 'result-lost' : 'waiting', dueMs })
+  }
+
+  /** Undefined if the caller must look at the entry again, because a transaction has committed it or has had a conflict. */
+  *#execute(
+    operation: Call['step']['operation'],
+    entryOf: (value: Encoded) => Entry | Defect,
+  ): Procedure<Attempt | undefined> {
+    const { name, number, value } = this.#entry
+    const gid = `${this.#run.record.uid}/${encodeURIComponent(name)}`
+    const call = { index: this.#index, step: { gid, number, operation }, value }
+    if (this.#operation.kind === 'transaction') return yield* this.#transact(call, entryOf)
+
+    yield { type: 'call', ...call }
+    for (;;) {
+      const attempt = yield* this.#run.awaitOrRenew<Attempt>()
+      if (attempt) return attempt
+    }
+  }
+
+  *#transact(call: Call, entryOf: (value: Encoded) => Entry | Defect): Procedure<Attempt | undefined> {
+    const run = this.#run
+    const before = this.#entry
+    let write: Write | undefined
+    const commitOf = (value: Encoded): Write | Defect => {
+      const entry = entryOf(value)
+      if ('code' in entry) return entry
+      write = run.writeOf(withEntry(run.record, this.#index, entry))
+      return write
+    }
+
+    const attempt = (yield { type: 'transact', ...call, commitOf }) as Attempt
+    if (attempt.type === 'succeeded') {
+      assert(write !== undefined, 'a transaction commits with its entry')
+      run.committed(write)
+      return undefined
+    }
+
+    // The failure may be the lost reply to a commit. The renewal either finds that commit, or makes it impossible.
+    if (write !== undefined) yield* run.renew()
+    if (this.#entry.state !== before.state || this.#entry.compensation !== before.compensation)
+      return undefined
+
+    if (attempt.type === 'defect' || attempt.reason !== 'conflict' || this.#conflicts === CONFLICTS_MAX)
+      return attempt
+    const delayMs = run.backoffMs(CONFLICT_BACKOFF_MS, CONFLICT_BACKOFF_MS_MAX, this.#conflicts++)
+    yield { type: 'sleep', delayMs }
+    return undefined
+  }
+
+  *#checkAge(verb: string): Procedure<void> {
+    const ageMs = this.#run.world.nowMs() - this.#entry.startedMs
+    if (!this.#operation.isGuarded || ageMs <= GUARDED_DAYS_MAX * DAY_MS) return
+
+    const message = `${labelOf(this.#operation)} must be ${verb}, but began over ${GUARDED_DAYS_MAX} days ago, so a barrier may have deleted its record: declare guarded: false if it uses none, or do the work by hand and resolve the run`
+    yield* this.#run.markStuck({ code: 'WORKFLOW_STEP_EXPIRED', message })
+  }
+
+  /** The same code would repeat a step's effect and meet the same defect, so only other workers try the step again. */
+  *#markStuck(defect: Defect): Procedure<never> {
+    const run = this.#run
+    if (this.#operation.kind === 'transaction') return yield* run.markStuck(defect)
+
+    const workers = [...(run.record.problem?.workers ?? []), run.world.workerId]
+    return yield* run.markStuck(defect, workers.slice(-WORKERS_MAX))
+  }
+}

@@ -1,0 +1,121 @@
+import type { Operation, Procedure, Request, Settlement, WaitOperation } from './commands.ts'
+import { Effect } from './effects.ts'
+import { labelOf } from './entries.ts'
+import { excessOf } from './limits.ts'
+import type { OwnedRun } from './owned-run.ts'
+import { type Defect, mayHaveEffect, needsCompensation, type RunRecord } from './run.ts'
+import { performWait } from './waits.ts'
+
+/** Takeovers without progress at which a run becomes stuck. */
+const TAKEOVERS_MAX = 10
+
+/**
+ * Executes a claimed run until it waits, is stuck, has finished or is lost to another worker. The workflow function starts from
+ * its beginning, and gets the results of the journal before any new operation runs.
+ */
+export function* execute(run: OwnedRun): Procedure<never> {
+  if (run.takeovers >= TAKEOVERS_MAX) {
+    const message = `${TAKEOVERS_MAX} workers in a row have lost the run without progress, so it may crash or block its process: remove the cause, and retry the run`
+    yield* run.markStuck({ code: 'WORKFLOW_CRASH_LOOP', message })
+  }
+  if (run.world.isStopping) yield* run.release()
+
+  // After a takeover the lease gets its backoff before any code of the application runs. A late claim may have expired already.
+  if (run.takeovers > 0 || run.leaseEndMs <= run.world.nowMs()) yield* run.renew()
+
+  // A run that completes has stopped in here, so what follows undoes a failed or cancelled one.
+  const effects = yield* runFunction(run)
+  for (const effect of effects.toReversed()) yield* effect.compensate()
+  for (;;) yield* run.tryFinish(run.record)
+}
+
+/** Returns the announced steps and transactions, once a failure or a cancellation is stored. */
+function* runFunction(run: OwnedRun): Procedure<readonly Effect[]> {
+  const effects: Effect[] = []
+  let settlement: Settlement | undefined
+
+  for (let index = 0; ; index++) {
+    const request = yield* resume(run, index, settlement)
+    if (request === undefined) return effects
+
+    const defect = defectOf(request, run.record, index)
+    if (defect) {
+      const { outcome, journal } = run.record
+      const hasAllCompensations = outcome !== undefined && !journal.slice(index).some(needsCompensation)
+      return hasAllCompensations ? effects : yield* run.markStuck(defect)
+    }
+    if (request.type !== 'operation') {
+      yield* storeOutcome(run, request)
+      return effects
+    }
+
+    const { operation } = request
+    if (isWait(operation)) settlement = yield* performWait(run, index, operation)
+    else {
+      const effect = new Effect(run, index, operation)
+      settlement = yield* effect.perform()
+      if (index < run.record.journal.length) effects.push(effect)
+    }
+
+    if (settlement === undefined) return effects
+    if (run.world.isTesting && run.hasProgressed) yield* run.release()
+  }
+}
+
+/** Lets the function run to its next request. Undefined if the run is being undone, and replay has passed all of its effects. */
+function* resume(run: OwnedRun, index: number, settlement?: Settlement): Procedure<Request | undefined> {
+  const isNeeded = (): boolean => !run.record.outcome || run.record.journal.slice(index).some(mayHaveEffect)
+
+  if (isNeeded()) yield { type: 'resume', settlement }
+  while (isNeeded()) {
+    const request = yield* run.awaitOrRenew<Request>()
+    if (request) return request
+  }
+  return undefined
+}
+
+/** Finds the faults that a deploy can repair. They must not start compensation, which nothing could take back. */
+function defectOf(request: Request, record: RunRecord, index: number): Defect | undefined {
+  if (request.type === 'defect') return request.defect
+
+  // A plain job does its work in the function, where `fetch`, for example, reports a network failure as a `TypeError`.
+  const isPlainJob = record.overlap !== undefined && record.journal.length === 0
+  if (request.type === 'threw' && request.isBug && !isPlainJob) {
+    const message = `the function has thrown ${request.error.name}: ${request.error.message}`
+    return { code: 'WORKFLOW_FUNCTION_INVALID', message }
+  }
+
+  const entry = record.journal[index]
+  if (entry === undefined) return undefined
+  const mismatch = (found: string): Defect => ({
+    code: 'WORKFLOW_REPLAY_MISMATCH',
+    message: `operation ${index + 1} of the journal is ${labelOf(entry)}, but the function ${found}: restore the code of this version and define the change as a new one, or move what is not deterministic into a step`,
+  })
+  if (request.type === 'returned') return mismatch('has returned')
+  if (request.type === 'threw') return mismatch(`has thrown ${request.error.name} (${request.error.message})`)
+
+  const { kind, name } = request.operation
+  return kind === entry.kind && name === entry.name
+    ? undefined
+    : mismatch(`requests ${labelOf({ kind, name })}`)
+}
+
+/** Stores the end of the function, unless a cancellation comes first. Finishes the run if there is nothing to compensate. */
+function* storeOutcome(run: OwnedRun, request: Request): Procedure<void> {
+  while (request.type === 'returned' && !run.record.outcome) {
+    const record: RunRecord = { ...run.record, outcome: { type: 'completed', value: request.value } }
+    const excess = excessOf(record, 'the result of the function')
+    yield* excess ? run.markStuck(excess) : run.tryFinish(record)
+  }
+
+  while (request.type === 'threw' && !run.record.outcome) {
+    const outcome = { type: 'failed', error: request.error } as const
+    const record = { ...run.record, outcome, problem: undefined }
+    if (record.journal.some(needsCompensation)) yield* run.tryStore(record)
+    else yield* run.tryFinish(record)
+  }
+}
+
+function isWait(operation: Operation): operation is WaitOperation {
+  return operation.kind === 'sleep' || operation.kind === 'wait'
+}

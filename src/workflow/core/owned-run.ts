@@ -1,0 +1,198 @@
+import { AssertionError, backoffMs } from '../../platform/base/index.ts'
+import type { Procedure, WorkerWorld, Write } from './commands.ts'
+import { type Defect, type Entry, finished, NEVER_MS, type Run, type RunRecord, withEntry } from './run.ts'
+
+const RENEWALS_PER_LEASE = 3
+const WRITE_BACKOFF_MS = 50
+const WRITE_BACKOFF_MS_MAX = 2_000
+const STUCK_BACKOFF_MS = 1_000
+/** Longest backoff of a stuck run, of a retry and of a takeover, in ms. */
+export const BACKOFF_MS_MAX = 600_000
+
+/**
+ * A run that this worker has claimed, with its lease and all writes to its row.
+ *
+ * Progress is kept in memory until the next write, so that one write stores the last result and announces the next operation.
+ * Other processes may add signals or a cancellation at any time. A method whose name begins with `try` returns without having
+ * written if they have, and its caller decides again from the new `record`. A method that releases the run, or finds it lost,
+ * stops the execution and never returns.
+ */
+export class OwnedRun {
+  readonly world: WorkerWorld
+  /** The row as it was last read or written, with the progress since then. */
+  #run: Run
+  #renewalMs: number
+  #hasProgressed = false
+
+  constructor(claimed: Run, world: WorkerWorld) {
+    this.world = world
+    this.#run = claimed
+    this.#renewalMs = claimed.dueMs - world.leaseMs + world.leaseMs / RENEWALS_PER_LEASE
+  }
+
+  get record(): RunRecord {
+    return this.#run.record
+  }
+
+  get takeovers(): number {
+    return this.#run.takeovers
+  }
+
+  get leaseEndMs(): number {
+    return this.#run.dueMs
+  }
+
+  /** True if an attempt or a wait has ended during this execution. */
+  get hasProgressed(): boolean {
+    return this.#hasProgressed
+  }
+
+  /** Changes an entry in memory. */
+  amend(index: number, entry: Entry): void {
+    this.#run = { ...this.#run, record: withEntry(this.record, index, entry) }
+  }
+
+  /** Like `amend`, for the end of an attempt or a wait, which shows that the run is neither stuck nor crashing its workers. */
+  progress(index: number, entry: Entry): void {
+    this.#run = progressed(this.#run, withEntry(this.record, index, entry))
+    this.#hasProgressed = true
+  }
+
+  /** Waits for the work that was started last, and renews the lease meanwhile. Undefined after each renewal. */
+  *awaitOrRenew<Reply>(): Procedure<Reply | undefined> {
+    // The upper bound matters after the database's clock has stepped back.
+    const intervalMs = this.world.leaseMs / RENEWALS_PER_LEASE
+    const timeoutMs = Math.min(intervalMs, Math.max(0, this.#renewalMs - this.world.nowMs()))
+    const reply = (yield { type: 'await', timeoutMs }) as Reply | undefined
+    if (reply === undefined) yield* this.renew()
+    return reply
+  }
+
+  /** Stores the progress with a new lease. After that, no earlier write of this worker can still commit. */
+  *renew(): Procedure<void> {
+    for (;;) if (yield* this.tryStore(this.record)) return
+  }
+
+  /** Stores a record with a new lease, which needs no renewal for `busyMs`. */
+  *tryStore(record: RunRecord, busyMs = 0): Procedure<boolean> {
+    return yield* this.#tryWrite(this.#leased({ ...this.#run, record }, busyMs))
+  }
+
+  /** Like `tryStore`, before an effect. True if the effect may begin. */
+  *tryAnnounce(record: RunRecord, busyMs: number): Procedure<boolean> {
+    if (this.world.isStopping) return yield* this.release()
+    const isStored = yield* this.tryStore(record, busyMs)
+
+    // If this process has stalled since the write, another worker may have taken the run over.
+    return isStored && this.world.nowMs() < this.leaseEndMs
+  }
+
+  /** The write that stores a record within the application's transaction. Pass it to `committed` if that commits. */
+  writeOf(record: RunRecord): Write {
+    return this.#stamped(this.#leased(progressed(this.#run, record), 0))
+  }
+
+  committed({ run }: Write): void {
+    this.#adopt(run)
+    this.#hasProgressed = true
+  }
+
+  /** Releases the run until `dueMs`. */
+  *trySuspend(record: RunRecord, dueMs: number): Procedure<void> {
+    yield* this.#tryWrite({ ...progressed(this.#run, record), owner: undefined, dueMs })
+  }
+
+  /** Releases the run, which any worker may continue at once. */
+  *release(): Procedure<never> {
+    for (;;) yield* this.#tryWrite({ ...this.#run, owner: undefined, dueMs: this.world.nowMs() })
+  }
+
+  /** Releases the run as stuck. It is tried again after a backoff, unless it crashes its workers. */
+  *markStuck({ code, message }: Defect, triedBy?: readonly string[]): Procedure<never> {
+    const { outcome, problem: previous } = this.record
+    const workers = triedBy ?? previous?.workers
+    const problem = { code, message, workers, count: (previous?.count ?? 0) + 1 }
+    const delayMs = this.backoffMs(STUCK_BACKOFF_MS, BACKOFF_MS_MAX, problem.count - 1)
+    const retry =
+      code === 'WORKFLOW_CRASH_LOOP'
+        ? { dueMs: NEVER_MS }
+        : { dueMs: this.world.nowMs() + delayMs, takeovers: 0 }
+
+    while (this.record.outcome?.type === outcome?.type)
+      yield* this.#tryWrite({ ...this.#run, ...retry, owner: undefined, record: { ...this.record, problem } })
+
+    // The run was cancelled meanwhile, and its compensations must not wait for the backoff.
+    return yield* this.release()
+  }
+
+  *tryFinish(record: RunRecord): Procedure<void> {
+    yield* this.#tryWrite(finished({ ...this.#run, record }, this.world.nowMs()))
+  }
+
+  backoffMs(initialMs: number, maxMs: number, doublings: number): number {
+    return Math.ceil(backoffMs(initialMs, maxMs, doublings, this.world.jitter()))
+  }
+
+  #leased(run: Run, busyMs: number): Run {
+    const { leaseMs } = this.world
+    const coveredMs = Math.max(leaseMs, busyMs + Math.ceil(leaseMs / RENEWALS_PER_LEASE))
+
+    // A run that kills its process takes others with it. Longer, jittered leases give them different times for the next takeover.
+    const delayMs = run.takeovers > 0 ? this.backoffMs(leaseMs / 8, BACKOFF_MS_MAX, run.takeovers - 1) : 0
+    return { ...run, dueMs: this.world.nowMs() + coveredMs + delayMs }
+  }
+
+  #stamped(run: Run): Write {
+    const record = { ...run.record, revision: this.record.revision + 1 }
+    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp }
+  }
+
+  *#tryWrite(changed: Run): Procedure<boolean> {
+    const write = this.#stamped(changed)
+    const found = yield* this.#writeUntilDecided(write)
+    const isWritten = found?.record.revision === write.run.record.revision
+
+    if (found === undefined || found.owner !== this.#run.owner)
+      return yield* stop(isWritten && changed.owner === undefined ? found : undefined)
+    if (isWritten) {
+      this.#adopt(found)
+      return true
+    }
+
+    // An asynchronous failover has lost earlier writes. The run continues from the stored journal when its lease expires.
+    if (found.record.revision !== this.record.revision) return yield* stop(undefined)
+
+    const { signals, outcome } = found.record
+    this.#run = { ...this.#run, stamp: found.stamp, record: { ...this.record, signals, outcome } }
+    return false
+  }
+
+  /**
+   * Returns the row once its stamp has changed. Until then a write without a reply could still commit, so the same write is
+   * repeated, and no other is sent.
+   */
+  *#writeUntilDecided(write: Write): Procedure<Run | undefined> {
+    for (let failures = 0; ; failures++) {
+      if (yield { type: 'write', ...write }) return write.run
+
+      const found = (yield { type: 'read' }) as Run | undefined
+      if (found?.stamp !== write.expected) return found
+      yield { type: 'sleep', delayMs: this.backoffMs(WRITE_BACKOFF_MS, WRITE_BACKOFF_MS_MAX, failures) }
+    }
+  }
+
+  #adopt(stored: Run): void {
+    const { leaseMs } = this.world
+    this.#run = stored
+    this.#renewalMs = Math.min(this.world.nowMs(), stored.dueMs - leaseMs) + leaseMs / RENEWALS_PER_LEASE
+  }
+}
+
+function progressed(run: Run, record: RunRecord): Run {
+  return { ...run, takeovers: 0, record: { ...record, problem: undefined } }
+}
+
+function* stop(released: Run | undefined): Procedure<never> {
+  yield { type: 'stop', released }
+  throw new AssertionError('a driver does not continue an execution that has stopped')
+}

@@ -1,0 +1,80 @@
+import type { TransactionOf } from '../platform/orm/internal.ts'
+import type { StepCall } from '../transaction/index.ts'
+
+/**
+ * The operations of a run. Await each before the next begins. After a wait or a crash, the function runs again from its beginning,
+ * and the operations that have finished return their stored results. So the code between them must be deterministic and without
+ * effects. A name has up to 200 bytes, and may repeat.
+ */
+export interface Flow<Client = unknown> {
+  /** The id of the run. */
+  readonly id: string
+  /**
+   * Runs `action` at least once, and stores its result, which must be plain data. A step that finally fails is compensated before
+   * this rejects. The error keeps its `name`, `message`, `code` and `data`, but not its class.
+   */
+  step<Result>(
+    name: string,
+    action: (call: FlowCall) => Result | PromiseLike<Result>,
+    options?: StepOptions<NoInfer<Result>>,
+  ): Promise<Result>
+  /**
+   * Runs `work` in a transaction of the client, which also stores its result, so its changes commit exactly once. It may run again
+   * after a rollback, and must have no effect outside of `tx`.
+   */
+  transaction<Result>(
+    name: string,
+    work: (tx: TransactionOf<Client>) => Result | PromiseLike<Result>,
+    options?: FlowTransactionOptions<Client, NoInfer<Result>>,
+  ): Promise<Result>
+  /** Waits for up to 100 years, without using memory or a connection. */
+  sleep(name: string, durationMs: number): Promise<void>
+  /** Waits for the signal of this name, which may have arrived earlier, and returns its value. */
+  waitFor<Value = unknown>(name: string): Promise<Value>
+  /** Returns undefined after the timeout. Either the wait returns a signal, or its sender gets `WORKFLOW_TOO_LATE`. */
+  waitFor<Value = unknown>(name: string, options: WaitOptions): Promise<Value | undefined>
+}
+
+/** The argument of a step's functions. Pass it as the options of a `fenbu/rpc` call: `stock.with(call).reserve(order)`. */
+export interface FlowCall extends StepCall {
+  /** Aborts at the attempt's timeout, and when this process no longer executes the run. */
+  readonly signal: AbortSignal
+}
+
+/** Options that steps and transactions share. Times are in milliseconds. */
+export interface AttemptOptions {
+  /** An error of `defineError` is not retried, and neither is a NestJS `HttpException` below 500, except 408 and 429. */
+  readonly retry?: {
+    /** Number of attempts, including the first. Default 5. */
+    readonly attempts?: number
+    /** Delay before the second attempt. It doubles up to ten minutes, and jitter shortens it by up to half. Default 1 000. */
+    readonly delayMs?: number
+  }
+  /** Time limit of each attempt, also of the compensation. Default 60 000. After a crash in a transaction, its run waits this long. */
+  readonly timeoutMs?: number
+}
+
+/** Options of `flow.step`. */
+export interface StepOptions<Result> extends AttemptOptions {
+  /**
+   * Undoes the step if the step or the run fails, or the run is cancelled. It is retried until it succeeds. `result` is undefined
+   * if the action has failed, was interrupted or may never have run.
+   */
+  readonly compensate?: (result: Result | undefined, call: FlowCall) => unknown
+  /** False if the step relies on no barrier. Only then is it repeated or compensated after more than 29 days. Default true. */
+  readonly guarded?: boolean
+}
+
+/** Options of `flow.transaction`. */
+export interface FlowTransactionOptions<Client, Result> extends AttemptOptions {
+  /** Undoes the committed transaction, exactly once, if the run fails or is cancelled. It is retried until it succeeds. */
+  readonly compensate?: (result: Result, tx: TransactionOf<Client>) => unknown
+}
+
+/** Options of `flow.waitFor`. */
+export interface WaitOptions {
+  /** Time limit of the wait, in milliseconds. Default: none. */
+  readonly timeoutMs?: number
+  /** True if the signal is still accepted after the timeout, for a later wait, as in a loop with reminders. Default false. */
+  readonly keepOpen?: boolean
+}

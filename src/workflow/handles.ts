@@ -1,0 +1,121 @@
+// The objects that `define` and `schedule` return.
+import { randomUUID } from 'node:crypto'
+import { checkKnownOptions, checkWaitOptions, shown, wholeNumberOption } from '../platform/base/index.ts'
+import {
+  cancelled,
+  type Run,
+  type RunKey,
+  runLabel,
+  signalled,
+  started,
+  workflowError,
+} from './core/index.ts'
+import { checkName, idOf } from './options.ts'
+import type { Runtime } from './runtime.ts'
+import { statusOf } from './status.ts'
+import { request } from './store/database.ts'
+import { encode, isEqual } from './values.ts'
+import { checkNotInTransaction } from './worker/transactions.ts'
+import type { RunId, Workflow, WorkflowRuns } from './workflows.ts'
+
+type Change = (run: Run, nowMs: number) => Run
+
+export function workflowOf<Input, Result, Client>(
+  runtime: Runtime,
+  name: string,
+  version: number,
+): Workflow<Input, Result, Client> {
+  const { store, worker, settings, spans } = runtime
+  const where = `${name}.start`
+
+  /** Both functions return the run that has the id already, if there is one. */
+  function insertAlone(run: Run): Promise<Run | undefined> {
+    checkNotInTransaction(where)
+    return request(where, async (signal) => {
+      // The sweep may delete the other run between the two statements.
+      while (!(await worker.start(run, signal))) {
+        const existing = await store.read(run, signal)
+        if (existing) return existing
+      }
+      return undefined
+    })
+  }
+
+  async function insertWithin(tx: unknown, run: Run): Promise<Run | undefined> {
+    const { query } = await store.database.local.within(where, tx)
+    const existing = await store.insertWithin(query, run)
+    worker.expectCommit()
+    return existing
+  }
+
+  return {
+    ...runsOf(runtime, name),
+    version,
+
+    async start(id, value, options = {}) {
+      checkKnownOptions(where, options, ['tx'])
+      const key = { name, id: idOf(where, id) }
+      const input = encode(`the input of ${runLabel(key)}`, value)
+      const { retentionMs } = settings
+      const run = started(
+        { ...key, version, input, retentionMs, uid: randomUUID(), trace: spans?.current() },
+        store.clock.nowMs(),
+      )
+
+      const existing = await (options.tx === undefined ? insertAlone(run) : insertWithin(options.tx, run))
+      if (existing && !isEqual(existing.record.input, input)) {
+        const text = `${runLabel(key)} exists with another input: give the new run another id, or repeat the same input`
+        throw workflowError('WORKFLOW_ID_REUSED', text)
+      }
+    },
+  }
+}
+
+export function runsOf<Result>({ store, worker, results }: Runtime, name: string): WorkflowRuns<Result> {
+  function checkedKey(where: string, id: RunId): RunKey {
+    checkNotInTransaction(where)
+    return { name, id: idOf(where, id) }
+  }
+
+  async function apply(where: string, id: RunId, change: Change): Promise<void> {
+    const key = checkedKey(where, id)
+    worker.noteDue(await request(where, (signal) => store.change(key, change, signal)))
+  }
+
+  return {
+    name,
+
+    async signal(id, signal, value) {
+      const where = `${name}.signal`
+      await apply(where, id, sending(where, signal, value))
+    },
+
+    cancel: (id) => apply(`${name}.cancel`, id, cancelled),
+
+    async result(id, options = {}) {
+      const where = `${name}.result`
+      checkWaitOptions(where, options)
+      const timeoutMs = wholeNumberOption(where, 'timeoutMs', options.timeoutMs, Number.POSITIVE_INFINITY, 1)
+      return (await results.wait(checkedKey(where, id), timeoutMs, options.signal)) as Result
+    },
+
+    async status(id) {
+      const where = `${name}.status`
+      const key = checkedKey(where, id)
+      const run = await request(where, (signal) => store.find(key, signal))
+      return run && statusOf(run, store.clock.nowMs())
+    },
+  }
+}
+
+/** Checks a signal, and returns the change that adds it to a run. */
+export function sending(where: string, name: string, given: unknown): Change {
+  checkName(where, name)
+  if (given === undefined) {
+    const text = `${where}: the signal ${shown(name)} has no value, which its wait would take for a timeout: pass one, such as true`
+    throw workflowError('WORKFLOW_VALUE_INVALID', text)
+  }
+
+  const value = encode(`the signal ${shown(name)}`, given)
+  return (run, sentMs) => signalled(run, { name, value, sentMs }, isEqual)
+}

@@ -1,0 +1,22 @@
+export { isFenbuError } from '../platform/base/index.ts'
+export { WORKFLOW_ERRORS, type WorkflowErrorCode } from './core/index.ts'
+export type {
+  AttemptOptions,
+  Flow,
+  FlowCall,
+  FlowTransactionOptions,
+  StepOptions,
+  WaitOptions,
+} from './flow.ts'
+export { openWorkflows } from './open.ts'
+export type { DefineOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
+export type { OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
+export type {
+  ResultOptions,
+  RunId,
+  StartOptions,
+  Tick,
+  Workflow,
+  WorkflowRuns,
+  Workflows,
+} from './workflows.ts'

@@ -1,0 +1,2 @@
+export { WORKFLOW_TABLES } from './store/table.ts'
+export { openSkippingTime } from './time-skipping.ts'

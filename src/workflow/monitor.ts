@@ -1,0 +1,114 @@
+import { inspect } from 'node:util'
+import { type BackgroundTask, shown, shownError } from '../platform/base/index.ts'
+import { nodeTimers } from '../platform/engines/index.ts'
+import { isLogging, log, warn } from '../platform/telemetry/index.ts'
+import { closeTask } from '../transaction/internal.ts'
+import { runLabel, wasRead } from './core/index.ts'
+import type { WorkflowDatabase } from './store/database.ts'
+import { countProblems, examplesOf, lastSuccessMs, type ProblemGroup } from './store/reports.ts'
+import { type RunRow, runOf } from './store/table.ts'
+import { workflowTask } from './tasks.ts'
+import { decode } from './values.ts'
+
+const INTERVAL_MS = 60_000
+/** Least time between two checks, in ms, when many runs become stuck at once. */
+const GAP_MS = 2_000
+/** Most runs of one group that `problems` names, and most groups that get such examples. */
+const EXAMPLES_MAX = 5
+const DETAILED_GROUPS_MAX = 20
+const INPUT_LENGTH_MAX = 500
+
+const VERBS = { stuck: 'are stuck', overdue: 'are overdue', unread: 'have ended with an unread signal' }
+
+/** Checks once a minute for runs that need attention, including those of workflows that this process does not define. */
+export class Monitor {
+  groups: readonly ProblemGroup[] = []
+  problems: readonly string[] = []
+  /** By schedule: the latest tick that is known to have completed. */
+  readonly lastSuccessMs: Map<string, number> = new Map()
+  readonly #database: WorkflowDatabase
+  readonly #schedules: () => readonly string[]
+  readonly #task: BackgroundTask
+
+  constructor(database: WorkflowDatabase, schedules: () => readonly string[]) {
+    this.#database = database
+    this.#schedules = schedules
+    const run = (signal: AbortSignal): Promise<void> => this.check(signal)
+    this.#task = workflowTask('check for stuck workflows', { run, intervalMs: INTERVAL_MS, gapMs: GAP_MS })
+  }
+
+  /** The failure of the last check. */
+  get problem(): unknown {
+    return this.#task.problem
+  }
+
+  checkWithin(delayMs: number): void {
+    this.#task.schedule(delayMs)
+  }
+
+  async check(signal: AbortSignal): Promise<void> {
+    const groups = await countProblems(this.#database, signal)
+    const problems: string[] = []
+    for (const [index, group] of groups.entries()) {
+      const { name, version, kind, runs } = group
+      const examples =
+        index < DETAILED_GROUPS_MAX ? await examplesOf(this.#database, group, EXAMPLES_MAX, signal) : []
+      const lines = examples.map((row) => describe(row, group))
+      if (runs > EXAMPLES_MAX || index >= DETAILED_GROUPS_MAX)
+        lines.unshift(
+          `${runs} runs of ${shown(name)}, version ${version}, ${VERBS[kind]}: see fenbu workflow list`,
+        )
+      problems.push(...lines)
+      this.#logIfNew(group, lines)
+    }
+    this.groups = groups
+    this.problems = problems
+
+    for (const name of this.#schedules()) {
+      const tickMs = await lastSuccessMs(this.#database, name, signal)
+      if (tickMs !== undefined) this.noteSuccess(name, tickMs)
+    }
+  }
+
+  noteSuccess(schedule: string, tickMs: number): void {
+    this.lastSuccessMs.set(schedule, Math.max(tickMs, this.lastSuccessMs.get(schedule) ?? 0))
+  }
+
+  close(): Promise<void> {
+    return closeTask(nodeTimers, this.#task)
+  }
+
+  /** The examples of a large group change at each retry, so its first line decides whether there is anything new. */
+  #logIfNew({ name, runs }: ProblemGroup, lines: readonly string[]): void {
+    const added = lines.filter((line) => !this.problems.includes(line))
+    if (runs > EXAMPLES_MAX && added[0] !== lines[0]) return
+
+    for (const problem of added) {
+      if (isLogging()) log('workflow.stuck', { workflow: name, problem })
+      else warn(problem, { type: 'FenbuWorkflow' })
+    }
+  }
+}
+
+function describe(row: RunRow, { kind, version }: ProblemGroup): string {
+  const label = runLabel(row)
+  if (kind === 'overdue')
+    return `${label} is overdue: check that a running process defines its version ${version}, and has a free slot`
+
+  try {
+    const { record } = runOf(row)
+    if (record.problem === undefined) {
+      const unread = record.signals
+        .filter(({ name }) => !wasRead(record, name))
+        .map(({ name }) => shown(name))
+      return `${label} has ended without reading the signal ${unread.join(', ')}: deal with it by hand, and then resolve the run`
+    }
+
+    const stuck = `${label} is stuck: ${record.problem.code}: ${record.problem.message}`
+    if (record.problem.code !== 'WORKFLOW_COMPENSATION_FAILED') return stuck
+    const input = inspect(decode(record.input), { breakLength: Number.POSITIVE_INFINITY, compact: true })
+    return `${stuck}; its input is ${input.slice(0, INPUT_LENGTH_MAX)}`
+  } catch (error) {
+    return shownError(error)
+  }
+}

@@ -1,0 +1,81 @@
+import { checkFunction, checkKnownOptions, invalidOption, shown } from '../platform/base/index.ts'
+import { warningOfObservables } from '../platform/telemetry/index.ts'
+import { parseCron } from './cron.ts'
+import { runsOf, workflowOf } from './handles.ts'
+import { checkName, resolveScheduleOptions, versionOf, type WorkflowsOptions } from './options.ts'
+import { Runtime } from './runtime.ts'
+import type { WorkflowFunction } from './worker/running-function.ts'
+import type { Workflows } from './workflows.ts'
+
+/**
+ * Opens durable workflows and schedules on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
+ * Their state is in one table of that database. Once a workflow is defined, the process stays alive until `close`. Experimental.
+ *
+ * ```ts
+ * const workflows = await openWorkflows(pool)
+ * const welcome = workflows.define('welcome', async (flow, address: string) => {
+ *   await flow.sleep('first day', 86_400_000)
+ *   await flow.step('send tips', () => sendTips(address))
+ * })
+ * await welcome.start(user.id, user.address)
+ * ```
+ *
+ * Fails with `OPTION_INVALID` for any other client, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`.
+ */
+export async function openWorkflows<Client extends object>(
+  client: Client,
+  options: WorkflowsOptions = {},
+): Promise<Workflows<Client>> {
+  return workflowsOf(await Runtime.open('openWorkflows', client, options))
+}
+
+/** @internal */
+export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
+  const { settings, store, scheduler, worker, monitor } = runtime
+  return {
+    define(name, run, options = {}) {
+      const where = `workflows.define(${shown(name)})`
+      checkName(where, name)
+      checkFunction(where, 'run', run)
+      checkKnownOptions(where, options, ['version'])
+
+      const version = versionOf(where, options)
+      runtime.define(where, { name, version, run: run as WorkflowFunction })
+      return workflowOf(runtime, name, version)
+    },
+
+    schedule(name, cron, job, options = {}) {
+      const where = `workflows.schedule(${shown(name)})`
+      checkName(where, name)
+      checkFunction(where, 'job', job)
+      if (scheduler.names.includes(name))
+        throw invalidOption(
+          where,
+          'name',
+          name,
+          'one that has no schedule yet; keep an earlier version with define()',
+        )
+
+      const { retentionMs } = settings
+      const { timeZone, ...resolved } = resolveScheduleOptions(where, options, retentionMs)
+      const next = parseCron(where, cron, timeZone, store.clock.nowMs())
+
+      // A job such as `() => sendReport()` returns whatever its last call does, which need not be storable.
+      const watched = warningOfObservables(`the job ${shown(name)}`, job as WorkflowFunction)
+      const run: WorkflowFunction = async (flow, tick) => void (await watched(flow, tick))
+      runtime.define(
+        where,
+        { name, version: resolved.version, run },
+        { ...resolved, name, retentionMs, next },
+      )
+      return runsOf(runtime, name)
+    },
+
+    get problems() {
+      return runtime.problems
+    },
+    metrics: () => runtime.metrics.families(monitor, worker.executing.length, runtime.problems.length),
+    close: () => runtime.close(),
+    [Symbol.asyncDispose]: () => runtime.close(),
+  }
+}

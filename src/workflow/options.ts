@@ -1,0 +1,113 @@
+import {
+  checkKnownOptions,
+  invalidOption,
+  oneOfOption,
+  stringOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../platform/base/index.ts'
+import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../transaction/internal.ts'
+import { OVERDUE_MS } from './core/index.ts'
+
+/** Options of `openWorkflows`. Times are in milliseconds. */
+export interface WorkflowsOptions {
+  /** Whether a missing table is created. Default true. If false, it is reported with `ENGINE_TABLE_MISSING`. */
+  readonly createTables?: boolean
+  /** PostgreSQL: the schema of `fenbu_workflow`. Default: where the `search_path` finds it, or would create it. */
+  readonly schema?: string
+  /** Most runs that this process executes at once. Waiting runs do not count. Default 16. With 0 it executes none. */
+  readonly concurrency?: number
+  /** Poll interval for the starts, signals and results of other processes, up to 60 000. Default 1 000. */
+  readonly pollMs?: number
+  /**
+   * Time after which another process takes over the runs of a dead one, from 100. Default 30 000. Too small: a blocked event loop or
+   * a busy pool makes steps run twice.
+   */
+  readonly leaseMs?: number
+  /** Time for which the runs that this process starts are kept after their end. Default 7 days. After that, their ids start new runs. */
+  readonly retentionMs?: number
+}
+
+/** Options of `define`. */
+export interface DefineOptions {
+  /** A run keeps the version that started it. Define a new one beside the old to insert, remove or rename operations. Default 1. */
+  readonly version?: number
+}
+
+/** Options of `schedule`. */
+export interface ScheduleOptions extends DefineOptions {
+  /** The IANA time zone of the expression, such as `Asia/Shanghai`. Default `UTC`. */
+  readonly timeZone?: string
+  /** The latest missed tick still starts if it is at most this old, in milliseconds. Default one hour. It must be below `retentionMs`. */
+  readonly catchUpMs?: number
+  /** With `skip`, the default, a tick is stored as skipped while an earlier one is unfinished. With `allow` it runs. */
+  readonly overlap?: 'skip' | 'allow'
+}
+
+export type Settings = Required<Omit<WorkflowsOptions, 'createTables' | 'schema'>>
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+/** Longest wait and longest retention, in ms: 100 years. */
+export const DURATION_MS_MAX: number = 36_525 * DAY_MS
+/** Escaped, the name of a step is part of its key in a barrier. */
+const NAME_BYTES_MAX = 200
+const VERSION_MAX = 2 ** 31 - 1
+/** PostgreSQL refuses a NUL, and UTF-8 cannot represent half of a surrogate pair. */
+const UNSTORABLE = /[\0\p{Surrogate}]/u
+
+export function resolveOptions(where: string, options: WorkflowsOptions): Settings {
+  checkKnownOptions(where, options, ['concurrency', 'pollMs', 'leaseMs', 'retentionMs', ...LOCAL_OPTIONS])
+  return {
+    concurrency: wholeNumberOption(where, 'concurrency', options.concurrency, 16, 0, 10_000),
+    pollMs: wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, OVERDUE_MS),
+    leaseMs: wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 100, TIMER_MS_MAX),
+    retentionMs: wholeNumberOption(where, 'retentionMs', options.retentionMs, 7 * DAY_MS, 1, DURATION_MS_MAX),
+  }
+}
+
+export function resolveScheduleOptions(
+  where: string,
+  options: ScheduleOptions,
+  retentionMs: number,
+): Required<ScheduleOptions> {
+  checkKnownOptions(where, options, ['timeZone', 'catchUpMs', 'overlap', 'version'])
+  const catchUpMs = wholeNumberOption(where, 'catchUpMs', options.catchUpMs, HOUR_MS, 0)
+  if (catchUpMs >= retentionMs) {
+    const allowed = `less than retentionMs, ${retentionMs}, because a tick whose run was deleted would start again`
+    throw invalidOption(where, 'catchUpMs', catchUpMs, allowed)
+  }
+  return {
+    catchUpMs,
+    timeZone: stringOption(where, 'timeZone', options.timeZone, 'UTC'),
+    overlap: oneOfOption(where, 'overlap', options.overlap, 'skip', ['skip', 'allow']),
+    version: versionOf(where, options),
+  }
+}
+
+export function versionOf(where: string, { version }: DefineOptions): number {
+  return wholeNumberOption(where, 'version', version, 1, 1, VERSION_MAX)
+}
+
+/** Checks the name of a workflow, an operation or a signal. */
+export function checkName(where: string, name: unknown): void {
+  if (!isStorable(name, NAME_BYTES_MAX))
+    throw invalidOption(where, 'name', name, `a text of 1 to ${NAME_BYTES_MAX} bytes, without a NUL`)
+}
+
+export function idOf(where: string, given: unknown): string {
+  const id = typeof given === 'bigint' || Number.isSafeInteger(given) ? String(given) : given
+  if (isStorable(id, KEY_BYTES_MAX)) return id
+  throw invalidOption(
+    where,
+    'id',
+    given,
+    `an integer, or a text of 1 to ${KEY_BYTES_MAX} bytes without a NUL`,
+  )
+}
+
+function isStorable(text: unknown, bytesMax: number): text is string {
+  return (
+    typeof text === 'string' && text !== '' && Buffer.byteLength(text) <= bytesMax && !UNSTORABLE.test(text)
+  )
+}

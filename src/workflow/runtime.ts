@@ -1,0 +1,130 @@
+import { type BackgroundTask, shownError } from '../platform/base/index.ts'
+import { keepAlive, nodeTimers } from '../platform/engines/index.ts'
+import { inspected, isLogging, log, warn } from '../platform/telemetry/index.ts'
+import { closeTask } from '../transaction/internal.ts'
+import { type Run, runLabel, stateOf, workflowError } from './core/index.ts'
+import { WorkflowMetrics } from './metrics.ts'
+import { Monitor } from './monitor.ts'
+import { resolveOptions, type Settings, type WorkflowsOptions } from './options.ts'
+import { Results } from './results.ts'
+import { type Schedule, Scheduler } from './scheduler.ts'
+import { Spans } from './spans.ts'
+import { WorkflowDatabase } from './store/database.ts'
+import { RunStore } from './store/run-store.ts'
+import { workflowTask } from './tasks.ts'
+import { errorOf } from './values.ts'
+import { type Definition, Worker } from './worker/worker.ts'
+
+/** Delay of the first check and the first sweep, in ms, so that the worker can first claim what became due during downtime. */
+const START_MS = 1_000
+const SWEEP_MS = 60_000
+
+/** The parts behind one `Workflows` object: it connects them, and closes them in order. */
+export class Runtime {
+  readonly settings: Settings
+  readonly store: RunStore
+  readonly worker: Worker
+  readonly scheduler: Scheduler
+  readonly results: Results
+  readonly monitor: Monitor
+  readonly metrics: WorkflowMetrics = new WorkflowMetrics()
+  readonly spans: Spans | undefined = Spans.find()
+  readonly #isTesting: boolean
+  readonly #sweep: BackgroundTask
+  #allowExit: (() => void) | undefined
+  #closing: Promise<void> | undefined
+
+  private constructor(client: object, store: RunStore, settings: Settings, isTesting: boolean) {
+    this.settings = settings
+    this.store = store
+    this.#isTesting = isTesting
+
+    const onReleased = this.#onReleased.bind(this)
+    this.worker = new Worker(client, store, { ...settings, spans: this.spans, isTesting, onReleased })
+    this.scheduler = new Scheduler(store, this.worker, (run) => this.#onFinished(run, undefined))
+    this.results = new Results(store, settings.pollMs, () => this.worker.executing)
+    this.monitor = new Monitor(store.database, () => this.scheduler.names)
+    this.#sweep = workflowTask('workflow sweep', {
+      run: async (signal) => ((await store.removeExpired(signal)) ? 0 : SWEEP_MS),
+      intervalMs: SWEEP_MS,
+    })
+
+    this.monitor.checkWithin(START_MS)
+    this.#sweep.schedule(START_MS)
+  }
+
+  static async open(
+    where: string,
+    client: object,
+    options: WorkflowsOptions,
+    isTesting = false,
+  ): Promise<Runtime> {
+    const settings = resolveOptions(where, options)
+    const database = await WorkflowDatabase.open(where, client, options)
+    return new Runtime(client, new RunStore(database), settings, isTesting)
+  }
+
+  get problems(): readonly string[] {
+    const failures = Object.entries({
+      'runs cannot be claimed or stored': this.worker.problem,
+      'ticks cannot be started': this.scheduler.problem,
+      'stuck runs cannot be checked': this.monitor.problem,
+      'expired runs cannot be deleted': this.#sweep.problem,
+    })
+    const failed = failures.filter(([, error]) => error !== undefined)
+    return [...failed.map(([what, error]) => `${what}: ${shownError(error)}`), ...this.monitor.problems]
+  }
+
+  define(where: string, definition: Definition, schedule?: Schedule): void {
+    if (this.#closing) throw workflowError('WORKFLOW_CLOSED', `${where} was called after close()`)
+    this.worker.define(where, definition)
+    this.metrics.define(definition.name)
+
+    // With catch-up, the result of a test would depend on the time of day.
+    if (schedule) this.scheduler.add(this.#isTesting ? { ...schedule, catchUpMs: 0 } : schedule)
+    if (schedule || this.settings.concurrency > 0) this.#allowExit ??= keepAlive()
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    await Promise.all([
+      this.scheduler.close(),
+      this.worker.close(),
+      this.monitor.close(),
+      closeTask(nodeTimers, this.#sweep),
+    ])
+
+    // Runs that have finished during the drain have delivered their results by now.
+    await this.results.close()
+    this.#allowExit?.()
+  }
+
+  #onReleased(claimed: Run, released: Run, thrown: unknown): void {
+    const { record } = released
+    if (claimed.record.problem?.code !== record.problem?.code || stateOf(record) === 'unread')
+      this.monitor.checkWithin(0)
+    if (record.endedMs !== undefined) this.#onFinished(released, thrown)
+  }
+
+  #onFinished(run: Run, thrown: unknown): void {
+    const { name: workflow, id, record } = run
+    const { outcome } = record
+    const isTick = record.overlap !== undefined
+    this.metrics.countFinished(run)
+    this.results.finished(run)
+
+    if (outcome?.type === 'completed' && isTick) this.monitor.noteSuccess(workflow, Date.parse(id))
+    if (outcome?.type === 'skipped') log('schedule.skipped', { workflow, id })
+    if (outcome?.type !== 'failed') return
+
+    // No caller waits for a tick, so its failure must be visible even without a logger.
+    const error = thrown ?? errorOf(outcome.error)
+    if (isTick && !isLogging())
+      warn(`${runLabel(run)} has failed`, { type: 'FenbuWorkflow', detail: inspected(error) })
+    else log(isTick ? 'schedule.failed' : 'workflow.failed', { workflow, id, error })
+  }
+}

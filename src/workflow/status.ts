@@ -1,0 +1,130 @@
+import { type Entry, isOverdue, NEVER_MS, type Run, type StoredError, wasRead } from './core/index.ts'
+import { decode } from './values.ts'
+
+/**
+ * - `queued`: the run is due, and waits for a worker.
+ * - `waiting`: it sleeps, waits for a signal, or waits for a retry.
+ * - `stuck`: it cannot continue, for the reason in `problem`.
+ * - `failed` and `cancelled`: it has finished, and all of its compensations have run.
+ */
+export type RunState =
+  | 'queued'
+  | 'running'
+  | 'waiting'
+  | 'compensating'
+  | 'stuck'
+  | 'completed'
+  | 'failed'
+  | 'cancelled'
+  | 'skipped'
+
+/** A run as it is stored. Times are those of the database's clock. */
+export interface RunStatus {
+  readonly name: string
+  readonly id: string
+  readonly version: number
+  readonly state: RunState
+  /** True if the run has been due for more than a minute. No process may define its version, or all may be busy. */
+  readonly isOverdue: boolean
+  readonly input: unknown
+  readonly result?: unknown
+  /** The error that the function has thrown. */
+  readonly error?: RunError
+  readonly problem?: { readonly code: string; readonly message: string }
+  readonly startedAt: Date
+  /** The time from which a worker may claim the unfinished run. */
+  readonly dueAt?: Date
+  readonly endedAt?: Date
+  readonly operations: readonly OperationStatus[]
+  readonly signals: readonly SignalStatus[]
+}
+
+/** One operation of a run. That of a cancelled run may have stayed `running` or `waiting`. */
+export interface OperationStatus {
+  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait'
+  readonly name: string
+  /** `result-lost`: the step has committed behind a barrier without a stored result, and is compensated and repeated. */
+  readonly state: 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
+  /** Number of failed attempts. */
+  readonly failures: number
+  readonly result?: unknown
+  /** The error of the last attempt. */
+  readonly error?: RunError
+  /** Absent without `compensate`. `resolved` means that an operator has undone the operation by hand. */
+  readonly compensation?: 'declared' | 'done' | 'resolved'
+  readonly startedAt: Date
+  readonly endedAt?: Date
+}
+
+/** A signal that a run has accepted. */
+export interface SignalStatus {
+  readonly name: string
+  readonly value: unknown
+  readonly sentAt: Date
+  readonly isRead: boolean
+}
+
+/** A stored error. */
+export interface RunError {
+  readonly name: string
+  readonly message: string
+  readonly code?: string | number
+  readonly data?: unknown
+}
+
+export function statusOf(run: Run, nowMs: number): RunStatus {
+  const { name, id, version, dueMs, record } = run
+  const { outcome, problem, endedMs } = record
+  return {
+    name,
+    id,
+    version,
+    state: runStateOf(run, nowMs),
+    isOverdue: isOverdue(run, nowMs),
+    input: decode(record.input),
+    ...(outcome?.type === 'completed' && { result: decode(outcome.value) }),
+    ...(outcome?.type === 'failed' && { error: runErrorOf(outcome.error) }),
+    ...(problem && { problem: { code: problem.code, message: problem.message } }),
+    startedAt: new Date(record.startedMs),
+    ...(endedMs === undefined && dueMs !== NEVER_MS && { dueAt: new Date(dueMs) }),
+    ...(endedMs !== undefined && { endedAt: new Date(endedMs) }),
+    operations: record.journal.map(operationOf),
+    signals: record.signals.map((signal) => ({
+      name: signal.name,
+      value: decode(signal.value),
+      sentAt: new Date(signal.sentMs),
+      isRead: wasRead(record, signal.name),
+    })),
+  }
+}
+
+function runStateOf({ owner, dueMs, record: { outcome, endedMs, problem } }: Run, nowMs: number): RunState {
+  if (problem) return 'stuck'
+  if (outcome) return endedMs === undefined ? 'compensating' : outcome.type
+  if (dueMs <= nowMs) return 'queued'
+  return owner === undefined ? 'waiting' : 'running'
+}
+
+function operationOf(entry: Entry): OperationStatus {
+  const { kind, name, state, failures = 0, value, error, compensation, endedMs } = entry
+  return {
+    kind,
+    name,
+    state,
+    failures,
+    ...(value !== undefined && { result: decode(value) }),
+    ...(error && { error: runErrorOf(error) }),
+    ...(compensation && { compensation }),
+    startedAt: new Date(entry.startedMs),
+    ...(endedMs !== undefined && { endedAt: new Date(endedMs) }),
+  }
+}
+
+function runErrorOf({ name, message, code, data }: StoredError): RunError {
+  return {
+    name,
+    message,
+    ...(code !== undefined && { code }),
+    ...(data !== undefined && { data: decode(data) }),
+  }
+}

@@ -1,0 +1,42 @@
+import type { Clock } from '../../platform/base/index.ts'
+
+/**
+ * The database's clock. Each poll and each read of a run returns its time, and this process's monotonic clock measures the time
+ * since then. So the wall clocks of workers never matter, and a write needs no further round trip.
+ */
+export class DatabaseClock {
+  readonly #clock: Pick<Clock, 'monotonicMs'>
+  /** The database's time minus the monotonic time. */
+  #offsetMs = Number.NEGATIVE_INFINITY
+  #skippedMs = 0
+  #pausedAtMs: number | undefined
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock
+  }
+
+  nowMs(): number {
+    return this.#pausedAtMs ?? Math.round(this.#clock.monotonicMs() + this.#offsetMs) + this.#skippedMs
+  }
+
+  /** Takes the time that a statement has returned, and returns it as `nowMs` would have. `sentMs` is monotonic. */
+  observe(databaseMs: number, sentMs: number): number {
+    // The database has read its clock between the request and the reply. The offset moves only as far as that demands, so a
+    // slow reply does not disturb it, and a step of the clock is followed.
+    const leastMs = databaseMs - this.#clock.monotonicMs()
+    const mostMs = databaseMs - sentMs
+    this.#offsetMs = Math.min(mostMs, Math.max(leastMs, this.#offsetMs))
+    return this.#pausedAtMs ?? databaseMs + this.#skippedMs
+  }
+
+  /** For `fenbu/testing`: sets the time, which then stands still until `resume`. */
+  pauseAt(timeMs: number): void {
+    this.#pausedAtMs = timeMs
+  }
+
+  resume(): void {
+    const pausedAtMs = this.nowMs()
+    this.#pausedAtMs = undefined
+    this.#skippedMs += pausedAtMs - this.nowMs()
+  }
+}

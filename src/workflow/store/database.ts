@@ -1,0 +1,169 @@
+import {
+  abortable,
+  backoffMs,
+  isFenbuError,
+  runWithTimeout,
+  Semaphore,
+  shownError,
+  sleep,
+} from '../../platform/base/index.ts'
+import {
+  classifySqlError,
+  nodeClock,
+  nodeTimers,
+  peerTimers,
+  type SqlDialect,
+} from '../../platform/engines/index.ts'
+import { driverErrorOf } from '../../platform/orm/internal.ts'
+import {
+  checkReadsEvents,
+  ensureTable,
+  isConflict,
+  LocalDatabase,
+  type LocalOptions,
+  RUN_TIMEOUT_MS,
+  reaching,
+  TABLE_SQL,
+} from '../../transaction/internal.ts'
+import { workflowError } from '../core/index.ts'
+import { DatabaseClock } from './clock.ts'
+import { columnsOf, INDEXED_COLUMNS, TABLE } from './table.ts'
+
+export type Query = <Row>(text: string, values?: readonly string[]) => Promise<readonly Row[]>
+
+const CONFLICT_BACKOFF_MS = 4
+const CONFLICT_BACKOFF_MS_MAX = 500
+
+/** Runs fenbu's own statements through the application's client. Each takes one connection, and returns it at once. */
+export class WorkflowDatabase {
+  readonly local: LocalDatabase
+  readonly dialect: SqlDialect
+  /** The qualified name of `fenbu_workflow`. */
+  readonly table: string
+  readonly clock: DatabaseClock = new DatabaseClock(nodeClock)
+  /** SQLite has one writer, and some clients fail or block the event loop instead of waiting for it. */
+  readonly #writer: Semaphore | undefined
+
+  private constructor(local: LocalDatabase, table: string) {
+    this.local = local
+    this.dialect = local.orm.dialect
+    this.table = table
+    this.#writer = this.dialect === 'sqlite' ? new Semaphore(nodeTimers, 1) : undefined
+  }
+
+  /** Fails with `OPTION_INVALID`, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`. */
+  static async open(where: string, client: unknown, options: LocalOptions): Promise<WorkflowDatabase> {
+    const local = await LocalDatabase.open(where, client, options, [TABLE])
+    const { dialect } = local.orm
+
+    const prepare = async (signal: AbortSignal): Promise<WorkflowDatabase> => {
+      await checkReadsEvents(local)
+
+      // The schema is fixed now, because the application may change the `search_path` of a connection later.
+      const session = await local.open(signal)
+      const schema = local.schema ? `"${local.schema}"` : await TABLE_SQL[dialect].schemaOf?.(session, TABLE)
+      const database = new WorkflowDatabase(local, schema ? `${schema}.${TABLE}` : TABLE)
+
+      const table = { name: database.table, columns: columnsOf(dialect), index: `(${INDEXED_COLUMNS})` }
+      await database.retrying(() => ensureTable(local, session, { ...table, module: 'workflow' }), signal)
+      await database.readTime(signal)
+      return database
+    }
+    return reaching(where, () => withDeadline(where, prepare))
+  }
+
+  /** The item of a select list that `queryWithTime` needs. */
+  get timeColumn(): string {
+    return `${TABLE_SQL[this.dialect].nowMs} as now_ms`
+  }
+
+  /** Runs a statement in a transaction of its own. */
+  query<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
+    return this.retrying(() => this.local.query<Row>(text, values, signal), signal)
+  }
+
+  /** Like `query`, for at most one row that has `timeColumn`. It sets the clock. */
+  async queryWithTime<Row>(
+    text: string,
+    values: readonly string[],
+    signal: AbortSignal,
+  ): Promise<(Row & { readonly nowMs: number }) | undefined> {
+    const sentMs = nodeClock.monotonicMs()
+    const [row] = await this.query<Row & { readonly now_ms: unknown }>(text, values, signal)
+    return row && { ...row, nowMs: this.clock.observe(Number(row.now_ms), sentMs) }
+  }
+
+  /** Returns a time that the database's clock has certainly reached. */
+  async readTime(signal: AbortSignal): Promise<number> {
+    return Number((await this.queryWithTime(`select ${this.timeColumn}`, [], signal))?.nowMs)
+  }
+
+  /** Runs several statements in one transaction. */
+  transaction<Result>(work: (query: Query) => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    return this.retrying(() => this.local.ownTransaction(work, signal), signal)
+  }
+
+  /** Runs work that takes a connection, and repeats it after a conflict, which has rolled it back. */
+  async retrying<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    for (let conflicts = 0; ; conflicts++) {
+      try {
+        return await abortable(this.inTurn(work, signal), signal)
+      } catch (error) {
+        if (!this.isConflict(error)) throw error
+      }
+      await backOff(conflicts, signal)
+    }
+  }
+
+  /** On SQLite, runs `work` when the earlier work of this object has ended. */
+  async inTurn<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    if (this.#writer) await this.#writer.acquire(Number.POSITIVE_INFINITY)
+    try {
+      signal.throwIfAborted()
+      return await work()
+    } finally {
+      this.#writer?.release()
+    }
+  }
+
+  isConflict(error: unknown): boolean {
+    if (this.dialect !== 'sqlite') return isConflict(error)
+    return classifySqlError('sqlite', driverErrorOf(error)) === 'lock-timeout'
+  }
+}
+
+/** Waits before the next attempt after a conflict. */
+export function backOff(conflicts: number, signal: AbortSignal): Promise<void> {
+  return sleep(
+    nodeTimers,
+    backoffMs(CONFLICT_BACKOFF_MS, CONFLICT_BACKOFF_MS_MAX, conflicts, Math.random()),
+    signal,
+  )
+}
+
+/** Runs the statements of a caller's request. A failure of the database becomes `WORKFLOW_UNAVAILABLE`. */
+export async function request<Result>(
+  where: string,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await withDeadline(where, work)
+  } catch (cause) {
+    if (isFenbuError(cause)) throw cause
+    const text = `${where}: the database has failed (${shownError(driverErrorOf(cause))}); the call is safe to repeat`
+    throw workflowError('WORKFLOW_UNAVAILABLE', text, { cause })
+  }
+}
+
+export function withDeadline<Result>(
+  where: string,
+  work: (signal: AbortSignal) => Promise<Result>,
+  timeoutMs: number = RUN_TIMEOUT_MS,
+  signal?: AbortSignal,
+): Promise<Result> {
+  const timedOut = (): Error => {
+    const text = `${where}: no answer within ${timeoutMs} ms: check that the database answers, that the pool has a free connection, and that no open transaction locks the run`
+    return workflowError('WORKFLOW_UNAVAILABLE', text)
+  }
+  return runWithTimeout(peerTimers, { timeoutMs, timedOut, signal }, work)
+}

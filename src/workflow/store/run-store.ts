@@ -1,0 +1,213 @@
+import { randomUUID } from 'node:crypto'
+import { TABLE_SQL } from '../../transaction/internal.ts'
+import { RECORD_FORMAT, type Run, type RunKey, runLabel, type Write, workflowError } from '../core/index.ts'
+import type { DatabaseClock } from './clock.ts'
+import { backOff, type Query, type WorkflowDatabase } from './database.ts'
+import { RUN_SQL, type RunSql } from './dialects.ts'
+import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow, runOf } from './table.ts'
+
+/** The runs that a worker may claim. */
+export interface Claimable {
+  /** Never empty. */
+  readonly definitions: readonly Pick<Run, 'name' | 'version'>[]
+  readonly dueByMs: number
+  readonly except: readonly RunKey[]
+}
+
+/** The earliest due time among the runs in one state. */
+export interface Due {
+  readonly state: (typeof UNFINISHED)[number]
+  readonly dueMs: number
+}
+
+/** Each state has its own range of the index, which is ordered by the due time. */
+const UNFINISHED = ['live', 'stuck'] as const
+const FINISHED = ['done', 'unread'] as const
+
+/** Reads and writes the rows of runs. */
+export class RunStore {
+  readonly database: WorkflowDatabase
+  readonly clock: DatabaseClock
+  readonly #sql: RunSql
+  readonly #table: string
+
+  constructor(database: WorkflowDatabase) {
+    this.database = database
+    this.clock = database.clock
+    this.#sql = RUN_SQL[database.dialect]
+    this.#table = database.table
+  }
+
+  /** False if the id or the mutex is taken. */
+  insert(run: Run, signal: AbortSignal): Promise<boolean> {
+    return this.#sql.alone(this.database, (query) => this.#insert(query, run), signal)
+  }
+
+  /** Inserts a run in the application's transaction. If its id is taken, it returns the run with that id instead. */
+  async insertWithin(query: Query, run: Run): Promise<Run | undefined> {
+    const text = `select ${RUN_COLUMNS} from ${this.#table} where name = $1 and id = $2 ${this.#sql.readLatest}`
+
+    // The sweep may delete the other run between the two statements.
+    for (let attempt = 1; attempt <= 2; attempt++) {
+      if (await this.#insert(query, run)) return undefined
+      const [row] = await query<RunRow>(text, [run.name, run.id])
+      if (row) return runOf(row)
+    }
+    throw workflowError('WORKFLOW_UNAVAILABLE', `${runLabel(run)} exists, but the transaction cannot read it`)
+  }
+
+  /** False if the row no longer has the expected stamp. */
+  replace(write: Write, signal: AbortSignal): Promise<boolean> {
+    return this.#sql.alone(this.database, (query) => this.replaceWithin(query, write), signal)
+  }
+
+  replaceWithin(query: Query, write: Write): Promise<boolean> {
+    return this.#sql.replace(query, this.#table, write)
+  }
+
+  /**
+   * Reads a run for a decision. The statement locks the row, so a standby, which may lack what has committed, refuses it. While
+   * another transaction has the lock, the caller waits without a connection.
+   */
+  async read({ name, id }: RunKey, signal: AbortSignal): Promise<Run | undefined> {
+    const row = `${this.#table} where name = $1 and id = $2`
+    const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn},
+  (select stamp from ${row} ${this.#sql.lockOrSkip}) as locked_stamp from ${row}`
+
+    for (let conflicts = 0; ; conflicts++) {
+      const found = await this.database.queryWithTime<RunRow & { locked_stamp: unknown }>(
+        text,
+        [name, id],
+        signal,
+      )
+      if (found === undefined) return undefined
+      if (found.locked_stamp === found.stamp) return runOf(found)
+      await backOff(conflicts, signal)
+    }
+  }
+
+  /** Reads a run without a lock, for display. Only its absence is checked on the primary. */
+  async find(key: RunKey, signal: AbortSignal): Promise<Run | undefined> {
+    const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn} from ${this.#table} where name = $1 and id = $2`
+    const row = await this.database.queryWithTime<RunRow>(text, [key.name, key.id], signal)
+    return row ? runOf(row) : this.read(key, signal)
+  }
+
+  /** Applies one of the core's changes, and returns the row after it. Fails with `WORKFLOW_NOT_FOUND`. */
+  async change(key: RunKey, change: (run: Run, nowMs: number) => Run, signal: AbortSignal): Promise<Run> {
+    for (let conflicts = 0; ; conflicts++) {
+      const found = await this.read(key, signal)
+      if (found === undefined) throw notFound(key)
+      const changed = change(found, this.clock.nowMs())
+      if (changed === found) return found
+
+      const run = { ...changed, stamp: randomUUID() }
+      if (await this.replace({ run, expected: found.stamp }, signal)) return run
+      await backOff(conflicts, signal)
+    }
+  }
+
+  /** The states that have claimable runs, the earliest first. It takes one statement, which reads no run that is due later. */
+  async findDue(claimable: Claimable, signal: AbortSignal): Promise<readonly Due[]> {
+    const parameters = new Parameters()
+    const isClaimable = isClaimableSql(parameters, claimable)
+    const columns = UNFINISHED.map(
+      (state) =>
+        `(select due_ms from ${this.#table} where state = '${state}' and ${isClaimable} order by due_ms limit 1) as ${state}`,
+    )
+
+    const text = `select ${this.database.timeColumn}, ${columns}`
+    const row = await this.database.queryWithTime<Record<Due['state'], unknown>>(
+      text,
+      parameters.values,
+      signal,
+    )
+    return UNFINISHED.filter((state) => row?.[state] !== null)
+      .map((state) => ({ state, dueMs: Number(row?.[state]) }))
+      .sort((a, b) => a.dueMs - b.dueMs)
+  }
+
+  /** Takes a lease on up to `limit` runs. A run that still has an owner has an expired lease, and counts a takeover. */
+  claim(
+    claimable: Claimable,
+    state: Due['state'],
+    limit: number,
+    leaseMs: number,
+    signal: AbortSignal,
+  ): Promise<readonly RunRow[]> {
+    const parameters = new Parameters()
+    const isDue = `state = '${state}' and ${isClaimableSql(parameters, claimable)}`
+
+    // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
+    const token = parameters.of(randomUUID())
+    const assignments = `takeovers = takeovers + case when owner is null then 0 else 1 end,
+  owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}`
+
+    const claim = { parameters, isDue, assignments, limit }
+    return this.#sql.alone(this.database, (query) => this.#sql.claim(query, this.#table, claim), signal)
+  }
+
+  /** The rows of those runs that exist. The record of an unfinished one is left out, and is null. */
+  findFinished(
+    keys: readonly RunKey[],
+    signal: AbortSignal,
+  ): Promise<readonly (RunRow | (RunKey & { readonly record: null }))[]> {
+    const parameters = new Parameters()
+    const columns = RUN_COLUMNS.replace(
+      'record',
+      `case when state in ('done', 'unread') then record end as record`,
+    )
+    const text = `select ${columns} from ${this.#table} where ${parameters.isAnyOf(keys)} limit ${keys.length}`
+    return this.database.query(text, parameters.values, signal)
+  }
+
+  /** Deletes a batch of the finished runs that have expired. True if more may be left. */
+  async removeExpired(signal: AbortSignal): Promise<boolean> {
+    const { database } = this
+    const session = await database.local.open(signal)
+    const expiry = {
+      key: ['name', 'id'],
+      column: 'due_ms',
+      before: String(await database.readTime(signal)),
+      isUpdated: true,
+    }
+
+    for (const state of FINISHED) {
+      const remove = (): Promise<boolean> =>
+        TABLE_SQL[database.dialect].removeExpired(session, this.#table, {
+          ...expiry,
+          condition: `state = '${state}'`,
+        })
+      if (await database.retrying(remove, signal)) return true
+    }
+    return false
+  }
+
+  #insert(query: Query, run: Run): Promise<boolean> {
+    const { name, id, version } = run
+    const columns = { name, id, version, format: RECORD_FORMAT, ...changingColumnsOf(run) }
+    const parameters = new Parameters()
+    const values = Object.values(columns).map((value) => parameters.of(value))
+    return this.#sql.insert(
+      query,
+      `insert into ${this.#table} (${Object.keys(columns)}) values (${values})`,
+      parameters.values,
+    )
+  }
+}
+
+export function notFound(key: RunKey): Error {
+  const text = `${runLabel(key)} does not exist: its start has not committed, or it has finished and passed retentionMs`
+  return workflowError('WORKFLOW_NOT_FOUND', text)
+}
+
+function isClaimableSql(parameters: Parameters, { definitions, dueByMs, except }: Claimable): string {
+  const known = definitions.map(
+    ({ name, version }) => `name = ${parameters.of(name)} and version = ${version}`,
+  )
+
+  // `case` keeps the planner from the primary key, by which it would read every run of a workflow.
+  const isKnown = `case when format = ${RECORD_FORMAT} and (${known.join(' or ')}) then 1 else 0 end <> 0`
+  const isDue = `due_ms <= ${dueByMs} and ${isKnown}`
+  return except.length === 0 ? isDue : `${isDue} and not ${parameters.isAnyOf(except)}`
+}

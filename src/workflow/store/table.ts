@@ -1,0 +1,118 @@
+// The table `fenbu_workflow`, and the conversion between its rows and runs.
+import type { ModuleTables, SqlDialect } from '../../platform/engines/index.ts'
+import { indexed, inEachDialect, TABLE_SQL } from '../../transaction/internal.ts'
+import {
+  mutexOf,
+  RECORD_FORMAT,
+  type Run,
+  type RunKey,
+  type RunRecord,
+  runLabel,
+  stateOf,
+  workflowError,
+} from '../core/index.ts'
+
+export const TABLE = 'fenbu_workflow'
+export const INDEXED_COLUMNS = 'state, due_ms'
+
+/** The table as `fenbu schema` prints and creates it. */
+export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => [
+  { ...indexed(dialect, TABLE, columnsOf(dialect), INDEXED_COLUMNS), isOptional: true },
+])
+
+export function columnsOf(dialect: SqlDialect): string {
+  const { key, text } = TABLE_SQL[dialect].types
+  return `name ${key} not null, id ${key} not null, version integer not null, format integer not null,
+  state ${key} not null, outcome ${key}, due_ms bigint not null, owner ${key}, stamp ${key} not null,
+  takeovers integer not null, mutex ${key} unique, record ${text} not null, primary key (name, id)`
+}
+
+/** The columns of a `RunRow`. */
+export const RUN_COLUMNS = 'name, id, version, format, due_ms, owner, stamp, takeovers, record'
+
+/** Clients return numbers as numbers, strings or objects of their own. */
+export interface RunRow extends RunKey {
+  readonly version: unknown
+  readonly format: unknown
+  readonly due_ms: unknown
+  readonly owner: string | null
+  readonly stamp: string
+  readonly takeovers: unknown
+  readonly record: string
+}
+
+/** Throws `WORKFLOW_RECORD_UNREADABLE`. */
+export function runOf(row: RunRow): Run {
+  return {
+    name: row.name,
+    id: row.id,
+    version: Number(row.version),
+    dueMs: Number(row.due_ms),
+    owner: row.owner ?? undefined,
+    stamp: row.stamp,
+    takeovers: Number(row.takeovers),
+    record: recordOf(row),
+  }
+}
+
+export type ColumnValues = Readonly<Record<string, string | number | undefined>>
+
+/** The columns that a write replaces. `state`, `outcome` and `mutex` repeat parts of the record for the sake of queries. */
+export function changingColumnsOf(run: Run): ColumnValues {
+  return {
+    state: stateOf(run.record),
+    outcome: run.record.outcome?.type,
+    due_ms: run.dueMs,
+    owner: run.owner,
+    stamp: run.stamp,
+    takeovers: run.takeovers,
+    mutex: mutexOf(run),
+    record: asciiJsonOf(run.record),
+  }
+}
+
+/** A text that identifies a run within this process. */
+export function keyOf({ name, id }: RunKey): string {
+  return `${name}\0${id}`
+}
+
+/** Collects the parameters of a statement while its text is written. */
+export class Parameters {
+  readonly values: string[] = []
+
+  /** Numbers and nulls become literals, because the ORMs disagree on how to bind them. */
+  of(value: string | number | undefined): string {
+    if (typeof value === 'string') return `$${this.values.push(value)}`
+    return value === undefined ? 'null' : String(value)
+  }
+
+  /** The condition for the rows with these keys. */
+  isAnyOf(keys: readonly RunKey[]): string {
+    const conditions = [...new Set(keys.map(({ name }) => name))].map((name) => {
+      const ids = keys.filter((key) => key.name === name)
+      return `name = ${this.of(name)} and id in (${ids.map(({ id }) => this.of(id))})`
+    })
+    return `(${conditions.join(' or ') || '1 = 0'})`
+  }
+}
+
+function recordOf(row: RunRow): RunRecord {
+  if (Number(row.format) !== RECORD_FORMAT) {
+    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads ${RECORD_FORMAT}: upgrade it`
+    throw workflowError('WORKFLOW_RECORD_UNREADABLE', text)
+  }
+  try {
+    const record = JSON.parse(row.record) as RunRecord
+    if (Array.isArray(record.journal) && Array.isArray(record.signals)) return record
+    throw new Error('it lacks its journal or its signals')
+  } catch (cause) {
+    const text = `${runLabel(row)} has an invalid record: restore or delete its row in ${TABLE}`
+    throw workflowError('WORKFLOW_RECORD_UNREADABLE', text, { cause })
+  }
+}
+
+/** An error message with any character can then be stored, whatever the encoding of the database. */
+function asciiJsonOf(record: RunRecord): string {
+  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return JSON.stringify(record).replace(/[\u0080-\uffff]/g, escaped)
+}

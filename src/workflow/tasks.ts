@@ -1,0 +1,18 @@
+import { BackgroundTask, type TaskOptions } from '../platform/base/index.ts'
+import { nodeTaskWorld } from '../platform/engines/index.ts'
+import { TaskLog } from '../platform/telemetry/index.ts'
+import { RUN_TIMEOUT_MS } from '../transaction/internal.ts'
+
+/** Creates one of this module's background tasks. `name` is for the log. It does not keep the process alive. */
+export function workflowTask(
+  name: string,
+  options: Pick<TaskOptions, 'run' | 'intervalMs' | 'gapMs'>,
+): BackgroundTask {
+  return new BackgroundTask(nodeTaskWorld, {
+    ...options,
+    timeoutMs: RUN_TIMEOUT_MS,
+    backoffMs: 200,
+    backoffMsMax: options.intervalMs ?? 5_000,
+    reporter: new TaskLog(name),
+  })
+}

@@ -1,0 +1,80 @@
+// Values and errors of the application, and their stored forms.
+import { isDeepStrictEqual } from 'node:util'
+import { FenbuError, isFenbuError, isHttpAnswer, shownError } from '../platform/base/index.ts'
+import { ByteWriter } from '../platform/bytes/index.ts'
+import { codecNamed } from '../rpc/internal.ts'
+import { bytesOf, type Encoded, type StoredError, workflowError } from './core/index.ts'
+
+const MESSAGE_LENGTH_MAX = 1_000
+const ERROR_DATA_BYTES_MAX = 16 * 1024
+
+/** Throws `WORKFLOW_VALUE_INVALID`. `what` names the value. */
+export function encode(what: string, value: unknown): Encoded {
+  const writer = new ByteWriter()
+  try {
+    codecNamed('messagepack').encode(writer, value)
+  } catch (cause) {
+    const text = `${what} cannot be stored; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions or cycles (${shownError(cause).split(';')[0]})`
+    throw workflowError('WORKFLOW_VALUE_INVALID', text, { cause })
+  }
+  const bytes = writer.view()
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
+}
+
+export function decode(value: Encoded | undefined): unknown {
+  if (value === undefined) return undefined
+  const bytes = Buffer.from(value, 'base64')
+  return codecNamed('messagepack').decode(bytes, 0, bytes.length)
+}
+
+/** The order of an object's keys does not matter. */
+export function isEqual(a: Encoded, b: Encoded): boolean {
+  return a === b || isDeepStrictEqual(decode(a), decode(b))
+}
+
+/** Keeps the name, the message, the code and the data of any thrown value. */
+export function storedErrorOf(thrown: unknown): StoredError {
+  const { name, message, code } = Object(thrown) as Readonly<Record<string, unknown>>
+  const error = {
+    name: typeof name === 'string' ? shortened(name) : 'Error',
+    message: shortened(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
+    ...(typeof code === 'string' && { code: shortened(code) }),
+    ...(Number.isFinite(code) && { code: Number(code) }),
+  }
+
+  // The failure itself must always be stored, so only its data is given up.
+  const data = dataOf(thrown)
+  if (data === undefined) return error
+  try {
+    const encoded = encode('the data', data)
+    if (bytesOf(encoded) <= ERROR_DATA_BYTES_MAX) return { ...error, data: encoded }
+    return {
+      ...error,
+      message: `${error.message} (its data exceeds ${ERROR_DATA_BYTES_MAX} bytes, and was not stored)`,
+    }
+  } catch {
+    return { ...error, message: `${error.message} (its data cannot be stored)` }
+  }
+}
+
+/** Rebuilds an error without its class. `isFenbuError` still recognises one of fenbu or of `defineError`. */
+export function errorOf({ name, message, code, data }: StoredError): Error {
+  const error = name === 'FenbuError' ? new FenbuError(String(code), 'unknown', message) : new Error(message)
+  return Object.assign(
+    error,
+    { name },
+    code !== undefined && { code },
+    data !== undefined && { data: decode(data) },
+  )
+}
+
+/** An `HttpException` of NestJS gets the same data as it has after an RPC call. */
+export function dataOf(thrown: unknown): unknown {
+  if (isHttpAnswer(thrown)) return { status: thrown.getStatus(), response: thrown.getResponse() }
+  const { data, details } = Object(thrown) as Readonly<Record<string, unknown>>
+  return data === undefined && isFenbuError(thrown) ? details : data
+}
+
+function shortened(text: string): string {
+  return text.length > MESSAGE_LENGTH_MAX ? `${text.slice(0, MESSAGE_LENGTH_MAX)}…` : text
+}

@@ -1,0 +1,151 @@
+import { abortable, isFenbuError } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
+import { isObservable, log } from '../../platform/telemetry/index.ts'
+import {
+  type Attempt,
+  type Call,
+  type Command,
+  type Defect,
+  type Encoded,
+  type FailureReason,
+  labelOf,
+  type Run,
+  type Write,
+  workflowError,
+} from '../core/index.ts'
+import type { Spans } from '../spans.ts'
+import type { RunStore } from '../store/run-store.ts'
+import { decode, storedErrorOf } from '../values.ts'
+import { isAnswer } from './failures.ts'
+import { encodeResult, type RunningFunction } from './running-function.ts'
+import type { Steps } from './steps.ts'
+import type { Transactions } from './transactions.ts'
+
+/** The parts of a worker that all of its executions share. */
+export interface AttemptTools {
+  readonly store: RunStore
+  readonly steps: Steps
+  readonly transactions: Transactions
+  readonly spans: Spans | undefined
+  readonly leaseMs: number
+}
+
+/** Ends an attempt, and rolls back its transaction, for a reason that makes the run stuck. */
+class DefectError extends Error {
+  readonly defect: Defect
+
+  constructor(defect: Defect) {
+    super(defect.message)
+    this.defect = defect
+  }
+}
+
+/** Runs the actions and compensations of one execution, one at a time, each with its time limit and its span. */
+export class Attempts {
+  readonly #run: Run
+  readonly #function: RunningFunction
+  readonly #tools: AttemptTools
+  /** Aborts the attempt in flight. */
+  #current: AbortController | undefined
+  #interruption: Error | undefined
+
+  constructor(run: Run, running: RunningFunction, tools: AttemptTools) {
+    this.#run = run
+    this.#function = running
+    this.#tools = tools
+    running.onDefect = (defect) => this.#current?.abort(new DefectError(defect))
+  }
+
+  async step(call: Call): Promise<Attempt> {
+    const { steps, leaseMs } = this.#tools
+    const graceMs = Math.max(leaseMs, this.#function.effectAt(call.index).operation.timeoutMs)
+    if (call.step.operation === 'cancel') await steps.endOfActions(call.step)
+
+    return this.#attempt(call, async (signal) => {
+      const result = await steps.run(call.step, (argument) => this.#invoke(call, argument), signal, graceMs)
+      return this.#encoded(call, result)
+    })
+  }
+
+  transaction(call: Extract<Command, { type: 'transact' }>): Promise<Attempt> {
+    return this.#attempt(call, async (signal) => {
+      let value = ''
+      const writeOf = (result: unknown): Write => {
+        value = this.#encoded(call, result)
+        const write = call.commitOf(value)
+        if ('code' in write) throw new DefectError(write)
+        return write
+      }
+      await this.#tools.transactions.run((tx) => this.#invoke(call, tx), writeOf, signal)
+      return value
+    })
+  }
+
+  /** Aborts the attempt in flight, and refuses later ones. */
+  interrupt(reason: Error): void {
+    this.#interruption = reason
+    this.#current?.abort(reason)
+  }
+
+  async #attempt(call: Call, work: (signal: AbortSignal) => Promise<Encoded>): Promise<Attempt> {
+    const { operation, context } = this.#function.effectAt(call.index)
+    const { spans } = this.#tools
+    const { defect } = this.#function
+    const isAction = call.step.operation === 'action'
+    if (defect && isAction) return { type: 'defect', defect }
+
+    const current = new AbortController()
+    this.#current = current
+    const timer = nodeTimers.after(operation.timeoutMs, () => {
+      const pool =
+        operation.kind === 'transaction' ? ', which includes the wait for a connection of the pool' : ''
+      const text = `${labelOf(operation)} has passed its timeoutMs of ${operation.timeoutMs}${pool}`
+      current.abort(workflowError('WORKFLOW_TIMEOUT', text))
+    })
+
+    const name = `${isAction ? operation.kind : 'compensate'} ${operation.name}`
+    const limited = (): Promise<Encoded> => abortable(work(current.signal), current.signal)
+    try {
+      if (this.#interruption) throw this.#interruption
+      const value = await context.run(() => (spans ? spans.attempt(this.#run, name, limited) : limited()))
+      return { type: 'succeeded', value }
+    } catch (error) {
+      // An ORM may report a lost connection while the application's work is still running.
+      if (operation.kind === 'transaction') current.abort(error)
+      if (error instanceof DefectError) return { type: 'defect', defect: error.defect }
+
+      const reason = this.#reasonOf(error, operation.kind)
+      if (reason === 'transient' || (reason === 'final' && !isAction))
+        log('workflow.attempt.failed', { workflow: this.#run.name, id: this.#run.id, operation: name, error })
+      return { type: 'failed', error: storedErrorOf(error), reason }
+    } finally {
+      timer.cancel()
+      this.#current = undefined
+    }
+  }
+
+  #invoke({ index, step, value }: Call, argument: object): unknown {
+    const { action, compensate } = this.#function.effectAt(index)
+    return step.operation === 'action' ? action(argument) : compensate?.(decode(value), argument)
+  }
+
+  #encoded({ index, step }: Call, result: unknown): Encoded {
+    const label = labelOf(this.#function.effectAt(index).operation)
+    if (isObservable(result)) {
+      const message = `a function of ${label} has returned an Observable, whose work has not run: return lastValueFrom(observable)`
+      throw new DefectError({ code: 'WORKFLOW_VALUE_INVALID', message })
+    }
+
+    const encoded = encodeResult(`the result of ${label}`, step.operation === 'action' ? result : undefined)
+    if (typeof encoded !== 'string') throw new DefectError(encoded)
+    return encoded
+  }
+
+  #reasonOf(error: unknown, kind: 'step' | 'transaction'): FailureReason {
+    if (isAnswer(error)) return 'final'
+    if (kind === 'step') return isFenbuError(error, 'TX_STEP_OVER') ? 'duplicate' : 'transient'
+    return isFenbuError(error, 'TX_CONFLICT') || this.#tools.store.database.isConflict(error)
+      ? 'conflict'
+      : 'transient'
+  }
+}

@@ -1,0 +1,149 @@
+import { backoffMs, isFenbuError, sleep, unreachable, withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
+import { log, TaskLog } from '../../platform/telemetry/index.ts'
+import {
+  type Attempt,
+  type Command,
+  execute,
+  OwnedRun,
+  type Request,
+  type Run,
+  runLabel,
+  type WorkerWorld,
+  workflowError,
+} from '../core/index.ts'
+import { withDeadline } from '../store/database.ts'
+import { Attempts, type AttemptTools } from './attempts.ts'
+import { RunningFunction, type WorkflowFunction } from './running-function.ts'
+
+const READ_BACKOFF_MS = 50
+const READ_BACKOFF_MS_MAX = 2_000
+const STATEMENT_MS_MIN = 2_000
+const STATEMENT_MS_MAX = 120_000
+
+/** Executes one claimed run: it carries out the core's commands with SQL, timers and the application's functions. */
+export class Driver {
+  readonly claimed: Run
+  /** The error of the last statement, until a write gets an answer. */
+  problem: unknown
+  readonly #owned: OwnedRun
+  readonly #tools: AttemptTools
+  readonly #function: RunningFunction
+  readonly #attempts: Attempts
+  readonly #abandoned = new AbortController()
+  readonly #log = new TaskLog('write of a workflow run')
+  #work: Promise<Request | Attempt | undefined> = Promise.resolve(undefined)
+  #failures = 0
+
+  constructor(claimed: Run, workflowFunction: WorkflowFunction, world: WorkerWorld, tools: AttemptTools) {
+    this.claimed = claimed
+    this.#owned = new OwnedRun(claimed, world)
+    this.#tools = tools
+    this.#function = new RunningFunction(claimed, workflowFunction)
+    this.#attempts = new Attempts(claimed, this.#function, tools)
+  }
+
+  get leaseEndMs(): number {
+    return this.#owned.leaseEndMs
+  }
+
+  /** The value that the function has thrown in this execution, with its stack. */
+  get thrown(): unknown {
+    return this.#function.thrown
+  }
+
+  /** Resolves with the row that the execution has left, or with undefined if it has lost or abandoned the run. */
+  async run(): Promise<Run | undefined> {
+    const { signal } = this.#abandoned
+    const execution = execute(this.#owned)
+    try {
+      let command = execution.next().value
+      while (command.type !== 'stop') {
+        const reply = await this.#carryOut(command)
+        signal.throwIfAborted()
+        command = execution.next(reply).value
+      }
+      if (command.released) return command.released
+      log('workflow.lost', { workflow: this.claimed.name, id: this.claimed.id })
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+
+    this.abandon()
+    return undefined
+  }
+
+  /** Ends the execution without a further statement. The run keeps its lease until that expires. */
+  abandon(): void {
+    const reason = workflowError(
+      'WORKFLOW_INTERRUPTED',
+      `this process no longer executes ${runLabel(this.claimed)}`,
+    )
+    this.#abandoned.abort(reason)
+    this.#attempts.interrupt(reason)
+  }
+
+  #carryOut(command: Exclude<Command, { type: 'stop' }>): Promise<unknown> | undefined {
+    const { signal } = this.#abandoned
+    switch (command.type) {
+      case 'write':
+        return this.#write(command)
+      case 'read':
+        return this.#read()
+      case 'resume':
+        this.#work = this.#function.resume(command.settlement)
+        return undefined
+      case 'call':
+        this.#work = this.#attempts.step(command)
+        return undefined
+      case 'await':
+        return withTimeout(nodeTimers, command.timeoutMs, this.#work, () => undefined, signal)
+      case 'transact':
+        return this.#attempts.transaction(command)
+      case 'sleep':
+        return sleep(nodeTimers, command.delayMs, signal)
+      default:
+        return unreachable(command)
+    }
+  }
+
+  async #write(write: Extract<Command, { type: 'write' }>): Promise<boolean> {
+    try {
+      const isWritten = await this.#statement((signal) => this.#tools.store.replace(write, signal))
+      this.#failures = 0
+      this.problem = undefined
+      this.#log.recovered()
+      return isWritten
+    } catch (error) {
+      this.#failed(error)
+      return false
+    }
+  }
+
+  /** Keeps trying during an outage, because giving up would lose the result of the last step. */
+  async #read(): Promise<Run | undefined> {
+    for (;;) {
+      try {
+        return await this.#statement((signal) => this.#tools.store.read(this.claimed, signal))
+      } catch (error) {
+        if (isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
+        this.#failed(error)
+      }
+      const delayMs = backoffMs(READ_BACKOFF_MS, READ_BACKOFF_MS_MAX, this.#failures - 1, Math.random())
+      await sleep(nodeTimers, delayMs, this.#abandoned.signal)
+    }
+  }
+
+  /** The first time limit leaves room to renew the lease on another connection. It then doubles, in case the pool is only busy. */
+  #statement<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const firstMs = Math.max(STATEMENT_MS_MIN, Math.ceil(this.#tools.leaseMs / 6))
+    const timeoutMs = backoffMs(firstMs, STATEMENT_MS_MAX, this.#failures)
+    return withDeadline('storing a run', send, timeoutMs, this.#abandoned.signal)
+  }
+
+  #failed(error: unknown): void {
+    this.#abandoned.signal.throwIfAborted()
+    this.problem = error
+    this.#log.failed(error, ++this.#failures)
+  }
+}

@@ -1,0 +1,15 @@
+import { isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
+import { dataOf } from '../values.ts'
+
+/** The areas of fenbu's own error codes. A remote error of `defineError` differs from those only in its code. */
+const OWN_CODE =
+  /^(?:APP|BYTES|CLI|CLUSTER|COMMIT|CONSENSUS|CONSOLE|COORDINATION|DAL|DUBBO|ENGINE|FILE|GOVERNANCE|HOST|ID|INSPECT|KV|LOCK|MQ|OPTION|REGISTRY|RPC|SERVER|SESSION|STORAGE|TX|WORKFLOW)_/
+/** Request Timeout and Too Many Requests ask for a retry. */
+const RETRIED_STATUSES: readonly unknown[] = [408, 429]
+
+/** True for an error that is the application's answer, such as "out of stock", which a retry would not change. */
+export function isAnswer(error: unknown): boolean {
+  if (isHttpAnswer(error) || isFenbuError(error, 'RPC_HTTP_EXCEPTION'))
+    return !RETRIED_STATUSES.includes(Object(dataOf(error)).status)
+  return isFenbuError(error) && ('definition' in error || !OWN_CODE.test(error.code))
+}

@@ -1,0 +1,176 @@
+import { AsyncContext } from '../../platform/async-context/index.ts'
+import { assert, shownError } from '../../platform/base/index.ts'
+import {
+  type Defect,
+  type EffectOperation,
+  labelOf,
+  type Operation,
+  type Request,
+  type Run,
+  type Settlement,
+} from '../core/index.ts'
+import type { Flow, WaitOptions } from '../flow.ts'
+import { decode, encode, errorOf, storedErrorOf } from '../values.ts'
+import { type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
+
+export type WorkflowFunction = (flow: Flow, input: unknown) => unknown
+
+/** A step or a transaction with the application's functions. Their last argument is the call or the transaction. */
+export interface RequestedEffect {
+  readonly operation: EffectOperation
+  readonly action: (argument: object) => unknown
+  readonly compensate: ((result: unknown, argument: object) => unknown) | undefined
+  /** The async context in which the workflow function has requested it. */
+  readonly context: AsyncContext
+}
+
+interface Pending {
+  readonly operation: Operation
+  resolve(value: unknown): void
+  reject(error: unknown): void
+}
+
+const BUGS: readonly unknown[] = ['TypeError', 'ReferenceError']
+
+/**
+ * One call of a workflow function, which advances only when `resume` settles its pending operation. When the run waits, this object
+ * is dropped with that promise unsettled, so no `catch` or `finally` runs, and the garbage collector frees the function's state.
+ */
+export class RunningFunction {
+  /** The first misuse of the flow. From then on no operation is accepted. */
+  defect: Defect | undefined
+  /** Called with that defect, which may occur while a step runs. */
+  onDefect: ((defect: Defect) => void) | undefined
+  /** The value that the function has thrown, for the log. */
+  thrown: unknown
+  readonly #run: Run
+  readonly #function: WorkflowFunction
+  readonly #effects = new Map<number, RequestedEffect>()
+  /** The errors of operations. They are no bugs of the function if it passes them on. */
+  readonly #operationErrors = new Set<unknown>()
+  #operations = 0
+  #pending: Pending | undefined
+  #onRequest: (request: Request) => void = () => {}
+
+  constructor(run: Run, workflowFunction: WorkflowFunction) {
+    this.#run = run
+    this.#function = workflowFunction
+  }
+
+  /** Starts the function, or settles its pending operation. Resolves with what it does next. */
+  async resume(settlement: Settlement | undefined): Promise<Request> {
+    const request = await new Promise<Request>((resolve) => {
+      this.#onRequest = resolve
+      if (this.defect) resolve({ type: 'defect', defect: this.defect })
+      else if (settlement) this.#settle(settlement)
+      else void this.#start()
+    })
+
+    // `Promise.all` has requested its second operation by now, so not even the first one begins.
+    return this.defect ? { type: 'defect', defect: this.defect } : request
+  }
+
+  effectAt(index: number): RequestedEffect {
+    const effect = this.#effects.get(index)
+    assert(effect !== undefined, 'the core calls only effects that the function has requested')
+    return effect
+  }
+
+  async #start(): Promise<void> {
+    let end: Request
+    try {
+      const workflowFunction = this.#function
+      const result = await workflowFunction(this.#flow(), decode(this.#run.record.input))
+      const encoded = encodeResult('the result of the function', result)
+      end =
+        typeof encoded === 'string'
+          ? { type: 'returned', value: encoded }
+          : { type: 'defect', defect: encoded }
+    } catch (thrown) {
+      const error = storedErrorOf(thrown)
+      this.thrown = thrown
+      end = { type: 'threw', error, isBug: BUGS.includes(error.name) && !this.#operationErrors.has(thrown) }
+    }
+
+    if (this.#pending)
+      this.#refuse(`the function has ended without awaiting ${labelOf(this.#pending.operation)}`)
+    else this.#onRequest(end)
+  }
+
+  #settle(settlement: Settlement): void {
+    const pending = this.#pending
+    this.#pending = undefined
+    if ('value' in settlement) {
+      pending?.resolve(decode(settlement.value))
+      return
+    }
+
+    const error = errorOf(settlement.error)
+    this.#operationErrors.add(error)
+    pending?.reject(error)
+  }
+
+  #flow(): Flow {
+    const effect =
+      (kind: EffectOperation['kind']) =>
+      <Result>(name: string, action: unknown, options: EffectOptions = {}): Promise<Result> =>
+        this.#request(() => {
+          const operation = effectOf(kind, name, action, options)
+          const requested = {
+            operation,
+            action,
+            compensate: options.compensate,
+            context: AsyncContext.current(),
+          }
+          this.#effects.set(this.#operations, requested as RequestedEffect)
+          return operation
+        })
+
+    return {
+      id: this.#run.id,
+      step: effect('step'),
+      transaction: effect('transaction'),
+      sleep: (name, durationMs) => this.#request(() => sleepOf(name, durationMs)),
+      waitFor: <Value>(name: string, options: WaitOptions = {}) =>
+        this.#request<Value>(() => waitOf(name, options)),
+    }
+  }
+
+  /** A refused operation never settles. If it threw, the function could take the mistake for a failure of its work. */
+  #request<Result>(checked: () => Operation): Promise<Result> {
+    const settled = new Promise<unknown>((resolve, reject) => {
+      let operation: Operation
+      try {
+        operation = checked()
+      } catch (error) {
+        return this.#refuse(shownError(error))
+      }
+      if (this.#pending)
+        return this.#refuse(
+          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, request none inside a step, and put Promise.all inside one step`,
+        )
+
+      this.#operations++
+      this.#pending = { operation, resolve, reject }
+      this.#onRequest({ type: 'operation', operation })
+    })
+
+    // The failure of an operation that the function awaits only later must not end the process.
+    settled.catch(() => {})
+    return settled as Promise<Result>
+  }
+
+  #refuse(message: string): void {
+    this.defect ??= { code: 'WORKFLOW_FUNCTION_INVALID', message }
+    this.#onRequest({ type: 'defect', defect: this.defect })
+    this.onDefect?.(this.defect)
+  }
+}
+
+export function encodeResult(what: string, result: unknown): string | Defect {
+  try {
+    return encode(what, result)
+  } catch (error) {
+    return { code: 'WORKFLOW_VALUE_INVALID', message: (error as Error).message }
+  }
+}

@@ -1,0 +1,88 @@
+import { abortable } from '../../platform/base/index.ts'
+import {
+  ApplicationPool,
+  admitted,
+  type Context,
+  currentContext,
+  HandlerBypassWarning,
+  inContext,
+  txError,
+} from '../../transaction/internal.ts'
+import { type Write, workflowError } from '../core/index.ts'
+import type { RunStore } from '../store/run-store.ts'
+
+interface FlowContext extends Context {
+  /** The `flow.transaction` that has called this code. Its `isWorking` ends with it, unlike the async context. */
+  readonly flowTransaction?: { readonly isWorking: boolean }
+}
+
+const BYPASS_WARNING =
+  'was queried inside flow.transaction, but not through its tx. That query is not rolled back with the transaction, so a retry repeats its effect: use tx, also with typeorm-transactional or @nestjs-cls/transactional'
+
+/** Runs the application's work and the write of its run in one transaction of the application's client. */
+export class Transactions {
+  readonly #store: RunStore
+  /** Undefined for SQLite. */
+  readonly #pool: ApplicationPool | undefined
+  readonly #bypass: HandlerBypassWarning
+
+  constructor(client: object, store: RunStore) {
+    const { orm } = store.database.local
+    this.#store = store
+    this.#pool = ApplicationPool.ofOrm(client, orm)
+    this.#bypass = new HandlerBypassWarning(orm, this.#pool, BYPASS_WARNING)
+  }
+
+  /** Fails with `TX_CONFLICT` if the run's row has changed. Once `signal` has aborted, `writeOf` is not called. */
+  run(
+    work: (tx: object) => unknown,
+    writeOf: (result: unknown) => Write,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { database } = this.#store
+
+    const handler = async (tx: object): Promise<void> => {
+      signal.throwIfAborted()
+      const { query } = await database.local.within('flow.transaction', tx, true)
+
+      // On SQLite `tx` may be the connection itself, on which abandoned work would commit by itself after a rollback.
+      const result = await abortable(this.#call(work, tx), database.dialect === 'sqlite' ? undefined : signal)
+      signal.throwIfAborted()
+
+      if (!(await this.#store.replaceWithin(query, writeOf(result))))
+        throw txError('TX_CONFLICT', 'the run was signalled, cancelled or taken over during its transaction')
+    }
+
+    const begin = (onConnected?: () => void): Promise<void> => {
+      const connected = (tx: object): Promise<void> => {
+        onConnected?.()
+        return handler(tx)
+      }
+      return database.local.transaction(connected, { signal, refusesCommit: true })
+    }
+    return this.#pool ? admitted(this.#pool, database.local.orm.name, begin) : database.inTurn(begin, signal)
+  }
+
+  close(): void {
+    this.#bypass.close()
+  }
+
+  async #call(work: (tx: object) => unknown, tx: object): Promise<unknown> {
+    const flowTransaction = { isWorking: true }
+    const context: FlowContext = { ...currentContext(), flowTransaction }
+    try {
+      return await inContext(context, () => this.#bypass.watch(async () => work(tx)))
+    } finally {
+      flowTransaction.isWorking = false
+    }
+  }
+}
+
+/** Refuses a call that needs a connection of its own while the caller holds one. */
+export function checkNotInTransaction(where: string): void {
+  const { flowTransaction }: FlowContext = currentContext()
+  if (!flowTransaction?.isWorking) return
+
+  const text = `${where} was called inside flow.transaction, where it would wait for a second connection and would not roll back: pass { tx } to start, and make other calls in a step`
+  throw workflowError('WORKFLOW_IN_TRANSACTION', text)
+}

@@ -1,0 +1,88 @@
+import type { AsyncClosable } from '../platform/base/index.ts'
+import type { TransactionOf } from '../platform/orm/internal.ts'
+import type { MetricSource } from '../platform/telemetry/index.ts'
+import type { Flow } from './flow.ts'
+import type { DefineOptions, ScheduleOptions } from './options.ts'
+import type { RunStatus } from './status.ts'
+
+/** The id of a run within its workflow, of up to 800 bytes. An integer stands for its decimal text. */
+export type RunId = string | number | bigint
+
+/** The workflows and schedules of one database. Experimental. */
+export interface Workflows<Client = unknown> extends AsyncClosable {
+  /** Defines a workflow, whose runs this process executes from now on. Throws `OPTION_INVALID` if the version is defined already. */
+  define<Input = void, Result = void>(
+    name: string,
+    run: (flow: Flow<Client>, input: Input) => Result | PromiseLike<Result>,
+    options?: DefineOptions,
+  ): Workflow<Input, Result, Client>
+  /**
+   * Starts one run for each tick of a cron expression, however many processes have this schedule. The expression has five fields, or
+   * six with the seconds first. The id of a run is `at.toISOString()`, and the result of `job` is ignored. Throws `OPTION_INVALID`.
+   */
+  schedule(
+    name: string,
+    cron: string,
+    job: (flow: Flow<Client>, tick: Tick) => unknown,
+    options?: ScheduleOptions,
+  ): WorkflowRuns<void>
+  /** The runs of any workflow that are stuck, are overdue or have left a signal unread, and failures of the database. Empty when healthy. */
+  readonly problems: readonly string[]
+  /** The metrics, for `prometheusText` or the option `metrics` of a server. */
+  readonly metrics: MetricSource
+  /**
+   * Stops claiming runs and starting ticks, gives running operations ten seconds, and releases their runs. Call it before closing
+   * the client. `start`, `signal`, `cancel` and `status` keep working while the client is open.
+   */
+  close(): Promise<void>
+}
+
+/** The input of a scheduled job. */
+export interface Tick {
+  /** The time for which the tick was scheduled. */
+  readonly at: Date
+}
+
+/** One version of a workflow. Only `start` depends on the version. */
+export interface Workflow<Input, Result = void, Client = unknown> extends WorkflowRuns<Result> {
+  readonly version: number
+  /**
+   * Stores a new run, and does not wait for its end. A repeat with an equal input does nothing. Fails with `WORKFLOW_ID_REUSED`,
+   * `WORKFLOW_VALUE_INVALID` or `WORKFLOW_TOO_LARGE`.
+   */
+  start(id: RunId, input: Input, options?: StartOptions<Client>): Promise<void>
+}
+
+/** Options of `start`. */
+export interface StartOptions<Client> {
+  /** An open transaction of the client. The run exists if and only if it commits. */
+  readonly tx?: TransactionOf<Client> | undefined
+}
+
+/** The runs of a workflow or a schedule. After `WORKFLOW_UNAVAILABLE`, each call is safe to repeat. */
+export interface WorkflowRuns<Result> {
+  readonly name: string
+  /**
+   * Stores a value for the run's `waitFor` of this name. It must not be undefined, which means a timeout. A repeat with an equal
+   * value does nothing. Fails with `WORKFLOW_TOO_LATE`, `WORKFLOW_SIGNAL_REUSED` or `WORKFLOW_NOT_FOUND`.
+   */
+  signal<Value>(id: RunId, name: string, value: Value): Promise<void>
+  /**
+   * Waits until the run has finished, including its compensations. Rejects with the error of a failed run, or with
+   * `WORKFLOW_CANCELLED`, `WORKFLOW_NOT_FOUND`, `WORKFLOW_TIMEOUT` or `WORKFLOW_CLOSED`. By default it has no time limit.
+   */
+  result(id: RunId, options?: ResultOptions): Promise<Result>
+  /** The state and the timeline of the run, or undefined if there is none. */
+  status(id: RunId): Promise<RunStatus | undefined>
+  /**
+   * If this resolves, the run begins no further operation, is compensated and ends as cancelled. Fails with `WORKFLOW_TOO_LATE` if it
+   * has completed or failed, and with `WORKFLOW_NOT_FOUND`.
+   */
+  cancel(id: RunId): Promise<void>
+}
+
+/** Options of `result`. They end only the wait, and never the run. */
+export interface ResultOptions {
+  readonly timeoutMs?: number
+  readonly signal?: AbortSignal
+}

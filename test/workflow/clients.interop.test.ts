@@ -1,0 +1,17 @@
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { describe } from 'vitest'
+import { repeatsInDeepRun } from '../effort.ts'
+import { itRunsWorkflows } from './contract.ts'
+
+const on = (name, ...dialects) => dialects.map((dialect) => [name, dialect])
+
+describe.each([
+  ...on('driver', 'postgres', 'mysql', 'sqlite'),
+  ...on('prisma', 'postgres', ...repeatsInDeepRun('mysql', 'sqlite')),
+  ...on('typeorm', 'postgres', ...repeatsInDeepRun('mysql', 'sqlite')),
+  ...on('drizzle', 'sqlite', ...repeatsInDeepRun('postgres', 'mysql')),
+  ...on('kysely', 'mysql', ...repeatsInDeepRun('postgres', 'sqlite')),
+  ...on('knex', 'sqlite', ...repeatsInDeepRun('postgres', 'mysql')),
+  ...on('sequelize', 'mysql', ...repeatsInDeepRun('postgres', 'sqlite')),
+  ...repeatsInDeepRun(['prismaBinary', 'mysql'], ['drizzlePostgresJs', 'postgres']),
+])('workflows: %s on %s', itRunsWorkflows)

@@ -1,0 +1,210 @@
+import { expect, it } from 'vitest'
+import { openWorkflows } from '../../src/workflow/index.ts'
+import { closing, openShop } from '../platform/orm/databases.ts'
+import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordLog } from './setup.ts'
+
+/** Texts that some quoting, placeholder syntax or collation gets wrong. */
+const TEXTS = ['a', 'A', 'a ', '键😀', `'); --`, '\\', `\\'`, '"', '$1', '$$', '?', ':name', '$&', '[1]']
+
+/** The contract of `openWorkflows`, for one client on one dialect. */
+export function itRunsWorkflows(name: string, dialect: string): void {
+  async function openWithShop(options = {}) {
+    const shop = await openShop(name, dialect)
+    return { ...shop, workflows: await open(shop.client, options) }
+  }
+
+  it('completes a paid order, and compensates an unpaid and a cancelled one in reverse order', async () => {
+    const { workflows, insert, ids } = await openWithShop()
+    const undone = []
+    const fulfil = workflows.define('fulfil', async (flow, id) => {
+      await flow.step('reserve', () => `shelf ${id}`, { compensate: (shelf) => undone.push(shelf) })
+      await flow.transaction('place', (tx) => insert(tx, id).then(() => id), {
+        compensate: (placed, tx) => insert(tx, -placed).then(() => undone.push(placed)),
+      })
+      const payment = await flow.waitFor('paid', { timeoutMs: 15 * MINUTE_MS })
+      if (payment === undefined) throw Declined('unpaid', { id })
+      await flow.sleep('cooling-off', 7 * DAY_MS)
+      return payment
+    })
+    const payment = { cents: 2n ** 70n, at: new Date(5), lines: new Map([['键', Buffer.from('\0')]]) }
+
+    for (const id of [1, 2, 3]) await fulfil.start(id, id)
+    await workflows.advance(MINUTE_MS)
+    await fulfil.signal(1, 'paid', payment)
+    await fulfil.cancel(3)
+    await workflows.advance(DAY_MS)
+    expect(await fulfil.status(1)).toMatchObject({ state: 'waiting', input: 1 })
+    await workflows.advance(7 * DAY_MS)
+
+    expect(await fulfil.result(1)).toEqual(payment)
+    await expect(fulfil.result(2)).rejects.toMatchObject({ code: 'SHOP_DECLINED', data: { id: 2 } })
+    expect(await codeOf(fulfil.result(3))).toBe('WORKFLOW_CANCELLED')
+    expect(await codeOf(fulfil.signal(2, 'paid', 1))).toBe('WORKFLOW_TOO_LATE')
+    expect(await codeOf(fulfil.signal(4, 'paid', 1))).toBe('WORKFLOW_NOT_FOUND')
+    expect([undone, await ids(), workflows.problems]).toEqual([
+      [3, 'shelf 3', 2, 'shelf 2'],
+      [-3, -2, 1, 2, 3],
+      [],
+    ])
+  })
+
+  it('starts a run if and only if the transaction of its caller commits', async () => {
+    const { workflows, client, transaction, insert, ids } = await openWithShop()
+    const echo = workflows.define('echo', (_, input) => input)
+    const parent = workflows.define('parent', (flow) =>
+      flow.transaction('fork', (tx) => echo.start('child', 3, { tx })),
+    )
+
+    const failing = transaction(async (tx) => {
+      await echo.start('never', 1, { tx })
+      throw Declined('no')
+    })
+    expect(await codeOf(failing)).toBe('SHOP_DECLINED')
+    await transaction(async (tx) => {
+      await echo.start('kept', { a: 1, b: 2 }, { tx })
+      await echo.start('kept', { b: 2, a: 1 }, { tx })
+      expect(await codeOf(echo.start('kept', 3, { tx }))).toBe('WORKFLOW_ID_REUSED')
+      await insert(tx, 1)
+    })
+    await parent.start(1)
+    await parent.result(1)
+
+    expect([await echo.result('kept'), await echo.result('child'), await ids()]).toEqual([
+      { a: 1, b: 2 },
+      3,
+      [1],
+    ])
+    await workflows.close()
+    expect(await codeOf(echo.start('never', 1, { tx: client }))).toBe('TX_NOT_IN_TRANSACTION')
+    expect(await echo.status('never')).toBeUndefined()
+  })
+
+  it('keeps ids, names and large values as they are', async () => {
+    const { workflows } = await openWithShop()
+    const echo = workflows.define(TEXTS.join(''), async (flow, text) => {
+      const failure = await flow
+        .step(text, () => Promise.reject(Declined(`${text}\0`)))
+        .catch((error) => error)
+      return [flow.id, failure.message, (await flow.waitFor(text)).length]
+    })
+
+    for (const text of TEXTS) await echo.start(text, text)
+    await workflows.advance(0)
+    for (const text of TEXTS) await echo.signal(text, text, 'x'.repeat(text === 'a' ? 250_000 : 1))
+    await workflows.advance(0)
+
+    expect(await Promise.all(TEXTS.map((text) => echo.result(text)))).toEqual(
+      TEXTS.map((text) => [text, `${text}\0`, text === 'a' ? 250_000 : 1]),
+    )
+  })
+
+  it('rolls back the attempts of a transaction that fail, and refuses calls that need a second connection', async () => {
+    const { workflows, insert, ids } = await openWithShop()
+    let attempts = 0
+    const place = workflows.define('place', (flow) =>
+      flow.transaction('insert', async (tx) => {
+        await insert(tx, ++attempts)
+        if (attempts < 3) throw new Error('down')
+        return Promise.all([place.start(2), place.status(1), place.cancel(1), place.result(1)].map(codeOf))
+      }),
+    )
+
+    await place.start(1)
+    await workflows.advance(MINUTE_MS)
+    expect([await place.result(1), await ids()]).toEqual([Array(4).fill('WORKFLOW_IN_TRANSACTION'), [3]])
+  })
+
+  it('executes each of many concurrently started and signalled runs once', async () => {
+    const { client, another, insert, ids } = await openShop(name, dialect)
+    // Two SQLite connections in one process would block each other's event loop.
+    const clients = dialect === 'sqlite' ? [client] : [client, (await another()).client]
+    const steps = []
+    const handles = []
+    for (const each of clients) {
+      const workflows = await closing(openWorkflows(each, { concurrency: 4, pollMs: 50 }))
+      const run = async (flow, id) => {
+        await flow.step('count', () => steps.push(id))
+        await flow.transaction('insert', async (tx) => void (await insert(tx, id)))
+        return (await flow.waitFor('a')) + (await flow.waitFor('b'))
+      }
+      handles.push(workflows.define('order', run))
+    }
+
+    const all = Array.from({ length: 30 }, (_, id) => id)
+    const place = async (id) => {
+      await Promise.all(handles.map((each) => each.start(id, id)))
+      await Promise.all([handles[0].signal(id, 'a', id), handles.at(-1).signal(id, 'b', 0)])
+      return handles[0].result(id)
+    }
+    expect(await Promise.all(all.map(place))).toEqual(all)
+    expect([await ids(), steps.toSorted((a, b) => a - b)]).toEqual([all, all])
+  })
+
+  it('runs and skips ticks, reports stuck runs, and deletes only finished runs', async () => {
+    recordLog()
+    const { workflows, query } = await openWithShop({ retentionMs: 5 * HOUR_MS })
+    workflows.schedule('report', '0 * * * *', (flow) => flow.sleep('work', 90 * MINUTE_MS), { catchUpMs: 0 })
+    await workflows.advance(4 * HOUR_MS)
+    const ticks = await query('select id, outcome from fenbu_workflow order by id')
+    expect(ticks.slice(0, 2).map(({ outcome }) => String(outcome))).toEqual(['completed', 'skipped'])
+
+    await workflows.define('waiting', (flow) => flow.waitFor('never')).start(1)
+    await workflows.advance(6 * HOUR_MS)
+    await workflows.define('broken', () => null.field).start(2)
+    await workflows.advance(0)
+
+    const left = (await query('select id from fenbu_workflow')).map(({ id }) => String(id))
+    expect([left.includes('1'), left.includes(String(ticks[0].id))]).toEqual([true, false])
+    expect(workflows.problems).toEqual([expect.stringMatching(/"2" of "broken" is stuck.*TypeError/)])
+  })
+
+  if (dialect === 'sqlite') return
+
+  it('rolls back the transaction of a worker whose run was taken over', async () => {
+    const { workflows, another, insert, ids } = await openWithShop()
+    const begun = latch()
+    const thawed = latch()
+    const frozen = workflows.define('order', (flow) =>
+      flow.transaction('insert', async (tx) => {
+        await insert(tx, 1)
+        begun.resolve()
+        await thawed
+      }),
+    )
+    await frozen.start(1)
+    await begun
+
+    const second = await another()
+    const successor = await open(second.client)
+    successor.define('order', (flow) =>
+      flow.transaction('insert', (tx) => second.insert(tx, 2).then(() => 'successor')),
+    )
+    await successor.advance(2 * MINUTE_MS)
+    thawed.resolve()
+
+    expect([await frozen.result(1), await ids()]).toEqual(['successor', [2]])
+  })
+
+  it('commits nothing of a transaction that sends COMMIT, or that continues after its timeout', async () => {
+    const { workflows, insert, raw, ids } = await openWithShop()
+    const timedOut = latch()
+    const late = []
+    const retry = { attempts: 1 }
+    const order = workflows.define('order', async (flow) => {
+      const committing = (tx) => insert(tx, 1).then(() => raw(tx, 'commit'))
+      const slow = async (tx) => {
+        late.push(timedOut.then(() => insert(tx, 3)))
+        await insert(tx, 2)
+        await timedOut
+      }
+      await flow.transaction('commit', committing, { retry }).catch(() => {})
+      await flow.transaction('slow', slow, { retry, timeoutMs: 200 })
+    })
+
+    await order.start(1)
+    expect(await codeOf(order.result(1))).toBe('WORKFLOW_TIMEOUT')
+    timedOut.resolve()
+    await Promise.allSettled(late)
+    expect(await ids()).toEqual([])
+  })
+}
