@@ -32,6 +32,10 @@ export class Runtime {
   readonly #isTesting: boolean
   readonly #sweep: BackgroundTask
   #allowExit: (() => void) | undefined
+  /** True if this process has a schedule, or a definition whose runs it executes. */
+  #hasWork = false
+  #isPaused = false
+  #draining: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
   private constructor(client: object, store: RunStore, settings: Settings, isTesting: boolean) {
@@ -76,13 +80,40 @@ export class Runtime {
   }
 
   define(where: string, definition: Definition, schedule?: Schedule): void {
-    if (this.#closing) throw workflowError('WORKFLOW_CLOSED', `${where} was called after close()`)
+    if (this.#draining) throw workflowError('WORKFLOW_CLOSED', `${where} was called after close()`)
     this.worker.define(where, definition)
     this.metrics.define(definition.name)
 
     // With catch-up, the result of a test would depend on the time of day.
     if (schedule) this.scheduler.add(this.#isTesting ? { ...schedule, catchUpMs: 0 } : schedule)
-    if (schedule || this.settings.concurrency > 0) this.#allowExit ??= keepAlive()
+    if (schedule || this.settings.concurrency > 0) this.#hasWork = true
+    this.#keepAliveForWork()
+  }
+
+  /** Executes no run, starts no tick and lets the process exit, until `resume`. Call it before the first `define`. */
+  pause(): void {
+    this.#isPaused = true
+    this.worker.pause()
+    this.scheduler.pause()
+  }
+
+  resume(): void {
+    if (this.#draining) return
+    this.#isPaused = false
+    this.worker.resume()
+    this.scheduler.resume()
+    this.#keepAliveForWork()
+  }
+
+  /** The first part of `close`. Afterwards `result` still waits for the runs that other processes finish. */
+  async drain(): Promise<void> {
+    this.#draining ??= Promise.all([
+      this.scheduler.close(),
+      this.worker.close(),
+      this.monitor.close(),
+      closeTask(nodeTimers, this.#sweep),
+    ])
+    await this.#draining
   }
 
   close(): Promise<void> {
@@ -91,16 +122,15 @@ export class Runtime {
   }
 
   async #close(): Promise<void> {
-    await Promise.all([
-      this.scheduler.close(),
-      this.worker.close(),
-      this.monitor.close(),
-      closeTask(nodeTimers, this.#sweep),
-    ])
+    await this.drain()
 
     // Runs that have finished during the drain have delivered their results by now.
     await this.results.close()
     this.#allowExit?.()
+  }
+
+  #keepAliveForWork(): void {
+    if (this.#hasWork && !this.#isPaused) this.#allowExit ??= keepAlive()
   }
 
   #onReleased(claimed: Run, released: Run, thrown: unknown): void {

@@ -30,6 +30,7 @@ export class Scheduler {
   /** By schedule: the first tick that this process has neither started nor dropped. */
   readonly #pendingMs = new Map<Schedule, number>()
   readonly #task: BackgroundTask
+  #isPaused = false
 
   constructor(store: RunStore, worker: Worker, onSkipped: (run: Run) => void) {
     this.#store = store
@@ -53,7 +54,17 @@ export class Scheduler {
 
   add(schedule: Schedule): void {
     this.#pendingMs.set(schedule, schedule.next(this.#store.clock.nowMs() - schedule.catchUpMs))
-    this.#task.schedule(0)
+    if (!this.#isPaused) this.#task.schedule(0)
+  }
+
+  /** Starts no tick until `resume`. Call it before the first `add`. */
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    this.#isPaused = false
+    if (this.#pendingMs.size > 0) this.#task.schedule(0)
   }
 
   /** Starts the latest due tick of each schedule. Resolves with the delay before the next call. */

@@ -55,6 +55,7 @@ export class Worker {
   #reserved = 0
   /** True if due runs may be waiting for a slot. New runs then queue behind them. */
   #hasBacklog = false
+  #isPaused = false
   #isClosed = false
 
   constructor(client: object, store: RunStore, options: WorkerOptions) {
@@ -96,9 +97,19 @@ export class Worker {
     this.#pollWithin(0)
   }
 
+  /** Claims no run until `resume`. */
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    this.#isPaused = false
+    this.#pollWithin(0)
+  }
+
   /** Inserts a new run. With a free slot, the same statement claims it. False if its id or its mutex is taken. */
   async start(run: Run, signal: AbortSignal): Promise<boolean> {
-    if (this.#freeSlots === 0 || this.#hasBacklog || this.#world.isStopping) {
+    if (this.#freeSlots === 0 || this.#hasBacklog || !this.#canClaim) {
       const isNew = await this.#store.insert(run, signal)
       if (isNew) this.noteDue(run)
       return isNew
@@ -173,7 +184,8 @@ export class Worker {
   }
 
   get #canClaim(): boolean {
-    return this.#options.concurrency > 0 && this.#definitions.length > 0 && !this.#world.isStopping
+    if (this.#isPaused || this.#world.isStopping) return false
+    return this.#options.concurrency > 0 && this.#definitions.length > 0
   }
 
   #pollWithin(delayMs: number): void {
