@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { closing, openShop } from '../platform/orm/databases.ts'
-import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordLog } from './setup.ts'
+import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordWarnings } from './setup.ts'
 
 /** Texts that some quoting, placeholder syntax or collation gets wrong. */
 const TEXTS = ['a', 'A', 'a ', '键😀', `'); --`, '\\', `\\'`, '"', '$1', '$$', '?', ':name', '$&', '[1]']
@@ -141,7 +141,7 @@ export function itRunsWorkflows(name: string, dialect: string): void {
   })
 
   it('runs and skips ticks, reports stuck runs, and deletes only finished runs', async () => {
-    recordLog()
+    recordWarnings()
     const { workflows, query } = await openWithShop({ retentionMs: 5 * HOUR_MS })
     workflows.schedule('report', '0 * * * *', (flow) => flow.sleep('work', 90 * MINUTE_MS), { catchUpMs: 0 })
     await workflows.advance(4 * HOUR_MS)

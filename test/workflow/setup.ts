@@ -1,5 +1,5 @@
 import Libsql from 'libsql'
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
 import { useLogger } from '../../src/platform/telemetry/index.ts'
 import { defineError } from '../../src/rpc/index.ts'
 import { openSkippingTime } from '../../src/workflow/internal.ts'
@@ -30,7 +30,14 @@ export function latch() {
   return Object.assign(promise, { resolve })
 }
 
-/** Collects the fields of the log records until the end of the test. */
+/** Collects the process warnings until the end of the test, instead of printing them. */
+export function recordWarnings() {
+  const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warning.mockRestore())
+  return warning
+}
+
+/** Collects the fields of the log records until the end of the test. The log's rate limit is shared by all files of a process. */
 export function recordLog() {
   const records = []
   const write = (_, fields) => records.push(fields)
@@ -43,3 +50,13 @@ export const codeOf = (work) =>
     () => 'succeeded',
     (error) => error.code ?? error,
   )
+
+/** Starts one run of a function on a new database, skips `ms`, and returns its status. */
+export async function runOnce(run, options = {}, ms = HOUR_MS) {
+  recordWarnings()
+  const workflows = await open(undefined, options)
+  const order = workflows.define('order', run)
+  await order.start(1)
+  await workflows.advance(ms)
+  return order.status(1)
+}

@@ -23,6 +23,8 @@ export interface Orm {
   readonly insertIn?: ((transaction: object) => Promise<Query>) | undefined
   /** SQLite: true if the result of `queryIn` refuses statements after SQLite has rolled the transaction back. */
   readonly noticesRollback?: boolean
+  /** SQLite: true if a transaction is the client's only connection, which accepts statements after a rollback too. */
+  readonly sharesConnection?: boolean
   /** Runs `work` in a new transaction, and commits unless it throws. */
   transaction<Result>(
     work: (transaction: object) => Promise<Result>,

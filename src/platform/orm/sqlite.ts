@@ -41,6 +41,7 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     name: 'SQLite',
     dialect: 'sqlite',
     noticesRollback: true,
+    sharesConnection: true,
     queryIn: async (transaction) => (transaction === database && isBusy() ? queryIfOpen : undefined),
     queryAlone: (text, values, signal) => whenIdle(isBusy, () => query(text, values), signal),
     transaction: (work) =>

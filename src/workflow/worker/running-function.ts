@@ -8,10 +8,12 @@ import {
   type Request,
   type Run,
   type Settlement,
+  workflowError,
 } from '../core/index.ts'
 import type { Flow, WaitOptions } from '../flow.ts'
 import { decode, encode, errorOf, storedErrorOf } from '../values.ts'
 import { type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
+import { isInAttempt } from './transactions.ts'
 
 export type WorkflowFunction = (flow: Flow, input: unknown) => unknown
 
@@ -139,6 +141,14 @@ export class RunningFunction {
   /** A refused operation never settles. If it threw, the function could take the mistake for a failure of its work. */
   #request<Result>(checked: () => Operation): Promise<Result> {
     const settled = new Promise<unknown>((resolve, reject) => {
+      // Here it must throw, because a rollback or a compensation may be waiting for the end of the caller.
+      if (isInAttempt()) {
+        const message =
+          'an operation was requested inside a step or a transaction: move it into the workflow function'
+        this.#refuse(message)
+        throw workflowError('WORKFLOW_FUNCTION_INVALID', message)
+      }
+
       let operation: Operation
       try {
         operation = checked()
@@ -147,7 +157,7 @@ export class RunningFunction {
       }
       if (this.#pending)
         return this.#refuse(
-          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, request none inside a step, and put Promise.all inside one step`,
+          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, and put Promise.all inside one step`,
         )
 
       this.#operations++

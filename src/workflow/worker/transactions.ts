@@ -45,8 +45,11 @@ export class Transactions {
       signal.throwIfAborted()
       const { query } = await database.local.within('flow.transaction', tx, true)
 
-      // On SQLite `tx` may be the connection itself, on which abandoned work would commit by itself after a rollback.
-      const result = await abortable(this.#call(work, tx), database.dialect === 'sqlite' ? undefined : signal)
+      // On a shared connection the rollback waits for the work, whose later statements would otherwise commit by themselves.
+      const result = await abortable(
+        this.#call(work, tx),
+        database.local.orm.sharesConnection ? undefined : signal,
+      )
       signal.throwIfAborted()
 
       if (!(await this.#store.replaceWithin(query, writeOf(result))))
@@ -76,6 +79,12 @@ export class Transactions {
       flowTransaction.isWorking = false
     }
   }
+}
+
+/** True in the function of a step or a transaction. */
+export function isInAttempt(): boolean {
+  const { flowTransaction, step }: FlowContext = currentContext()
+  return flowTransaction !== undefined || step !== undefined
 }
 
 /** Refuses a call that needs a connection of its own while the caller holds one. */

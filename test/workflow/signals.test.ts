@@ -1,0 +1,74 @@
+import { expect, it } from 'vitest'
+import { codeOf, HOUR_MS, MINUTE_MS, open, recordWarnings } from './setup.ts'
+
+async function started(run) {
+  recordWarnings()
+  const workflows = await open()
+  const order = workflows.define('order', run)
+  await order.start(1)
+  await workflows.advance(0)
+  return { workflows, order }
+}
+
+it('an early signal is kept, an equal repeat succeeds even after the end, and another value is refused', async () => {
+  const { workflows, order } = await started(async (flow) => {
+    await flow.sleep('paid', HOUR_MS)
+    return flow.waitFor('paid', { timeoutMs: 0 })
+  })
+  await order.signal(1, 'paid', { a: 1, b: 2 })
+  await workflows.advance(0)
+  expect((await order.status(1)).state).toBe('waiting')
+  await workflows.advance(HOUR_MS)
+
+  await order.signal(1, 'paid', { b: 2, a: 1 })
+  expect(await codeOf(order.signal(1, 'paid', { a: 2 }))).toBe('WORKFLOW_SIGNAL_REUSED')
+  expect(await codeOf(order.signal(1, 'other', 1))).toBe('WORKFLOW_TOO_LATE')
+  expect(await order.result(1)).toEqual({ a: 1, b: 2 })
+})
+
+it.each([
+  [false, 'WORKFLOW_TOO_LATE', undefined],
+  [true, 'succeeded', null],
+])('a timeout closes its signal unless it has keepOpen (%s)', async (keepOpen, sent, result) => {
+  const { workflows, order } = await started(async (flow) => {
+    await flow.waitFor('paid', { timeoutMs: MINUTE_MS, keepOpen })
+    return flow.waitFor('paid', { timeoutMs: HOUR_MS })
+  })
+  await workflows.advance(MINUTE_MS)
+
+  expect(await codeOf(order.signal(1, 'paid', null))).toBe(sent)
+  await workflows.advance(HOUR_MS)
+  expect(await order.result(1)).toBe(result)
+})
+
+it('a signal that arrives during a step or just before the timeout is stored reaches its wait', async () => {
+  const workflows = await open()
+  const order = workflows.define('order', async (flow) => {
+    await flow.step('ask', () => order.signal(1, 'paid', 5))
+    return flow.waitFor('paid', { timeoutMs: 0 })
+  })
+  await order.start(1)
+  expect(await order.result(1)).toBe(5)
+})
+
+it('a signal that the run never read is reported', async () => {
+  const { workflows, order } = await started((flow) => flow.waitFor('paid', { timeoutMs: HOUR_MS }))
+  await order.signal(1, 'payed', 5)
+  await workflows.advance(HOUR_MS)
+
+  expect(await order.status(1)).toMatchObject({
+    state: 'completed',
+    signals: [{ name: 'payed', value: 5, isRead: false }],
+  })
+  expect(workflows.problems).toEqual([expect.stringContaining('without reading the signal "payed"')])
+})
+
+it('a loop cannot receive one signal twice', async () => {
+  let handled = 0
+  const { workflows, order } = await started(async (flow) => {
+    while (await flow.waitFor('message')) await flow.step('handle', () => handled++)
+  })
+  await order.signal(1, 'message', true)
+  await workflows.advance(MINUTE_MS)
+  expect([handled, (await order.status(1)).problem.code]).toEqual([1, 'WORKFLOW_FUNCTION_INVALID'])
+})

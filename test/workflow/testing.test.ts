@@ -1,0 +1,54 @@
+import { expect, it } from 'vitest'
+import { testWorkflows } from '../../src/testing/index.ts'
+import { openInbox } from '../../src/transaction/index.ts'
+import { DAY_MS, HOUR_MS, memoryDatabase, recordWarnings } from './setup.ts'
+
+it('testWorkflows stops at each due time, and runs each step twice and each transaction once', async () => {
+  await using workflows = await testWorkflows(memoryDatabase())
+  const events = []
+  const order = workflows.define('order', async (flow) => {
+    await flow.sleep('first', DAY_MS)
+    await flow.step('remind', () => events.push('step'))
+    await flow.sleep('second', DAY_MS)
+    await flow.transaction('close', () => events.push('transaction'))
+  })
+
+  await order.start(1)
+  await workflows.advance(2 * DAY_MS - HOUR_MS)
+  expect(events).toEqual(['step', 'step'])
+  await workflows.advance(HOUR_MS)
+  expect(events).toEqual(['step', 'step', 'transaction'])
+  await workflows.advance(365 * DAY_MS)
+  expect((await order.status(1)).state).toBe('completed')
+})
+
+it('testWorkflows exposes a function that is not deterministic', async () => {
+  recordWarnings()
+  await using workflows = await testWorkflows(memoryDatabase())
+  let calls = 0
+  await workflows.define('order', (flow) => flow.step(`call ${calls++}`, () => {})).start(1)
+  await workflows.advance(0)
+  expect(workflows.problems).toEqual([expect.stringContaining('WORKFLOW_REPLAY_MISMATCH')])
+})
+
+it('testWorkflows compensates and repeats a guarded step, at no cost of an attempt', async () => {
+  const db = memoryDatabase()
+  await using inbox = await openInbox(db)
+  await using workflows = await testWorkflows(db)
+  const moves = []
+  const move = inbox.guarded(async (_, pieces) => moves.push(pieces))
+  const order = workflows.define('order', (flow) =>
+    flow.step('take', () => move(-1), { compensate: () => move(1), retry: { attempts: 1 } }),
+  )
+
+  await order.start(1)
+  expect([await order.result(1), moves]).toEqual([3, [-1, 1, -1]])
+})
+
+it('testWorkflows runs each tick of the skipped time, and none from before', async () => {
+  await using workflows = await testWorkflows(memoryDatabase())
+  let ticks = 0
+  workflows.schedule('report', '*/10 * * * *', () => ticks++)
+  await workflows.advance(DAY_MS)
+  expect(ticks).toBe(144)
+})

@@ -1,0 +1,192 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { openWorkflows } from '../../src/workflow/index.ts'
+import { DatabaseClock } from '../../src/workflow/store/clock.ts'
+import {
+  codeOf,
+  DAY_MS,
+  HOUR_MS,
+  latch,
+  MINUTE_MS,
+  memoryDatabase,
+  open,
+  recordLog,
+  recordWarnings,
+} from './setup.ts'
+
+/** SQLite keeps its real clock, so no lease expires. */
+function useVirtualTimers() {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setImmediate'] })
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => vi.getMockedSystemTime().getTime())
+  onTestFinished(() => {
+    now.mockRestore()
+    vi.useRealTimers()
+  })
+}
+
+it('a process executes at most concurrency runs at once, and none with 0', async () => {
+  const db = memoryDatabase()
+  const starter = (await open(db, { concurrency: 0 })).define('order', () => 'starter')
+  const ids = [1, 2, 3, 4, 5, 6]
+  for (const id of ids.slice(0, 3)) await starter.start(id)
+
+  const released = latch()
+  const order = (await open(db, { concurrency: 2 })).define('order', (flow) =>
+    flow.step('work', () => released),
+  )
+  for (const id of ids.slice(3)) await order.start(id)
+  const states = async () => (await Promise.all(ids.map(order.status))).map(({ state }) => state).sort()
+  await expect.poll(states).toEqual(['queued', 'queued', 'queued', 'queued', 'running', 'running'])
+
+  released.resolve('worker')
+  expect(await Promise.all(ids.map((id) => starter.result(id)))).toEqual(Array(6).fill('worker'))
+})
+
+it('the statements of an idle process do not depend on the waiting runs, and all results share one poll', async () => {
+  useVirtualTimers()
+  const db = memoryDatabase()
+  const prepare = vi.spyOn(db, 'prepare')
+  await using workflows = await openWorkflows(db)
+  const order = workflows.define('order', (flow) => flow.sleep('long', DAY_MS))
+  const statementsPerMinute = async () => {
+    await vi.advanceTimersByTimeAsync(10_500)
+    prepare.mockClear()
+    await vi.advanceTimersByTimeAsync(MINUTE_MS)
+    return prepare.mock.calls.length
+  }
+
+  const idle = await statementsPerMinute()
+  expect(idle).toBeCloseTo(65, -1)
+  for (let id = 0; id < 100; id++) await order.start(id)
+  expect(await statementsPerMinute()).toBeCloseTo(idle, -1)
+
+  const results = Array.from({ length: 100 }, (_, id) => codeOf(order.result(id)))
+  expect(await statementsPerMinute()).toBeCloseTo(idle + 60, -1)
+  await workflows.close()
+  expect(new Set(await Promise.all(results))).toEqual(new Set(['WORKFLOW_CLOSED']))
+})
+
+it('close waits for a running step, and releases its run with the result', async () => {
+  const db = memoryDatabase()
+  const begun = latch()
+  const ended = latch()
+  const first = await open(db)
+  const twoSteps = (work) => async (flow) => [await flow.step('a', work), await flow.step('b', work)]
+  const order = first.define(
+    'order',
+    twoSteps(() => begun.resolve() ?? ended),
+  )
+  await order.start(1)
+  await begun
+
+  const closed = first.close()
+  ended.resolve('first')
+  await closed
+  await order.start(2)
+  expect([(await order.status(1)).dueAt < Date.now() + 1_000, (await order.status(2)).operations]).toEqual([
+    true,
+    [],
+  ])
+
+  const successor = (await open(db)).define(
+    'order',
+    twoSteps(() => 'second'),
+  )
+  expect(await successor.result(1)).toEqual(['first', 'second'])
+})
+
+it('close aborts a step after ten seconds, and leaves it its lease', async () => {
+  useVirtualTimers()
+  recordWarnings()
+  const workflows = await openWorkflows(memoryDatabase(), { leaseMs: HOUR_MS })
+  const begun = latch()
+  const order = workflows.define('order', (flow) =>
+    flow.step('hung', (call) => begun.resolve(call) ?? latch()),
+  )
+  await order.start(1)
+  const { signal } = await begun
+
+  const closed = workflows.close()
+  await vi.advanceTimersByTimeAsync(9_900)
+  expect(signal.aborted).toBe(false)
+  await vi.advanceTimersByTimeAsync(200)
+  await closed
+
+  expect(signal.reason.code).toBe('WORKFLOW_INTERRUPTED')
+  expect(await order.status(1)).toMatchObject({ state: 'running', operations: [{ failures: 0 }] })
+})
+
+it('a long step renews its lease, and is aborted when another worker has its run', async () => {
+  const db = memoryDatabase()
+  const calls = []
+  const workflows = await open(db, { leaseMs: 100, pollMs: 5 })
+  const order = workflows.define('order', (flow) => flow.step('long', (call) => calls.push(call) && latch()))
+  await order.start(1)
+  const { startedAt } = await order.status(1)
+  await expect.poll(async () => (await order.status(1)).dueAt - startedAt).toBeGreaterThan(400)
+
+  db.exec(`update fenbu_workflow set owner = 'other', stamp = 'other', due_ms = due_ms + ${HOUR_MS}`)
+  await expect.poll(() => calls.map(({ signal }) => signal.reason?.code)).toEqual(['WORKFLOW_INTERRUPTED'])
+})
+
+it.each([
+  [8, { state: 'completed' }],
+  [9, { state: 'stuck', problem: { code: 'WORKFLOW_CRASH_LOOP' } }],
+])('a takeover after %i others without progress leaves the run as %o', async (takeovers, expected) => {
+  recordWarnings()
+  const db = memoryDatabase()
+  await (await open(db, { concurrency: 0 })).define('order', () => {}).start(1)
+  db.exec(`update fenbu_workflow set owner = 'dead', takeovers = ${takeovers}`)
+
+  const workflows = await open(db)
+  const order = workflows.define('order', () => {})
+  await workflows.advance(DAY_MS)
+  expect(await order.status(1)).toMatchObject(expected)
+})
+
+it('an id is free again after retentionMs, and the new run has other step keys', async () => {
+  const workflows = await open(undefined, { retentionMs: DAY_MS })
+  const keys = new Set()
+  const order = workflows.define('order', (flow) =>
+    flow.step('a', ({ metadata }) => keys.add(metadata['fenbu-step'])),
+  )
+  for (const expected of [1, 1, 2]) {
+    await order.start(1)
+    await workflows.advance(13 * HOUR_MS)
+    expect(keys.size).toBe(expected)
+  }
+})
+
+it('the log has failed attempts, failed and stuck runs, and failed and skipped ticks', async () => {
+  const records = recordLog()
+  const workflows = await open()
+  const failing = (flow) =>
+    flow.step('send', () => Promise.reject(new Error('down')), { retry: { attempts: 1 } })
+  await workflows.define('failing', failing).start(1)
+  await workflows.define('broken', () => null.field).start(1)
+  workflows.schedule('report', '* * * * *', (flow) =>
+    flow.sleep('work', 1.5 * MINUTE_MS).then(() => failing(flow)),
+  )
+  await workflows.advance(5 * MINUTE_MS)
+
+  expect([...new Set(records.map(({ event, workflow }) => `${event} ${workflow}`))].sort()).toEqual([
+    'schedule.failed report',
+    'schedule.skipped report',
+    'workflow.attempt.failed failing',
+    'workflow.attempt.failed report',
+    'workflow.failed failing',
+    'workflow.stuck broken',
+  ])
+})
+
+it("the clock ignores a slow reply, and follows a step of the database's clock in either direction", () => {
+  let monotonicMs = 0
+  const clock = new DatabaseClock({ monotonicMs: () => monotonicMs })
+  const after = (databaseMs, replyMs) => {
+    monotonicMs += replyMs
+    clock.observe(databaseMs, monotonicMs - replyMs)
+    return clock.nowMs()
+  }
+  expect([after(1_000, 0), after(1_000, 500), after(9_000, 0), after(2_000, 0)]).toEqual([
+    1_000, 1_500, 9_000, 2_000,
+  ])
+})
