@@ -1,11 +1,10 @@
 // An order as two local transactions on PostgreSQL: as a saga of fenbu, as the same protocol by hand, as a workflow of DBOS, and
 // as two plain commits.
-import { Child } from './harness/child.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { idleRoundTrips } from './saga/idle.js'
+import { ITEMS, measureOrders } from './saga/measure.js'
 import { startPostgres } from './transaction/postgres.js'
-import { measureInTurns } from './transaction/turns.js'
 
 export const title = 'Saga'
 
@@ -13,8 +12,6 @@ const FULL = { warmUp: { 1: 300, 16: 3_000 }, rounds: 20, roundMs: 400 }
 const QUICK = { warmUp: { 1: 1, 16: 1 }, rounds: 1, roundMs: 100 }
 /** A multiple of every poll interval. */
 const IDLE_MS = 20_000
-const ITEMS = 1_000
-const STOCK = 1e9
 const WAYS = {
   fenbu: 'fenbu: a guarded step and a pivot',
   byHand: 'the same protocol by hand',
@@ -22,44 +19,19 @@ const WAYS = {
   plain: 'two plain commits, not atomic',
 }
 
-const TABLES = `create table shelf (item int primary key, remaining bigint);
-  insert into shelf select item, ${STOCK} from generate_series(0, ${ITEMS - 1}) as item;
-  create table taken (id text primary key, item int);
-  create table placed (id text primary key, item int);
-  create table saga (gid text primary key, steps text);
-  create table barrier (gid text, branch text, op text, primary key (gid, branch, op))`
-
-const AUDIT = `select (select sum(${STOCK} - remaining) from shelf) as deducted, count(*) as orders,
-  count(taken.id || placed.id) as complete from taken full join placed using (id)`
-
 export async function run({ log, quick }) {
   const versions = await peers(['pg', '@dbos-inc/dbos-sdk'], log)
-  const { default: pg } = await import('pg')
   const postgres = await startPostgres()
-  const url = postgres.urlOf('postgres')
-  const admin = new pg.Client(url)
-  const workers = []
   try {
-    await admin.connect()
-    await admin.query(TABLES)
-    for (const way of Object.keys(WAYS)) {
-      const setup = JSON.stringify({ way, url, items: ITEMS, connections: 16 })
-      workers.push([way, new Child(new URL('./saga/orders.js', import.meta.url), [setup])])
-      await workers.at(-1)[1].answer()
-    }
-    const { figures, ratio } = await measureInTurns(workers, postgres, quick ? QUICK : FULL, log)
-    const [audit] = (await admin.query(AUDIT)).rows
-    if (audit.deducted !== audit.orders || audit.complete !== audit.orders)
-      throw new Error(`orders and stock differ: ${JSON.stringify(audit)}`)
+    const ways = Object.fromEntries(Object.keys(WAYS).map((way) => [way, way]))
+    const { figures, ratio } = await measureOrders(postgres, ways, quick ? QUICK : FULL, log)
     const ratios = Object.fromEntries(
       Object.keys(WAYS).map((way) => [way, { 1: ratio(way, 1), 16: ratio(way, 16) }]),
     )
     log('counting the round trips of idle processes')
-    const idle = await idleRoundTrips(url, quick ? 500 : IDLE_MS)
+    const idle = await idleRoundTrips(postgres.urlOf('postgres'), quick ? 500 : IDLE_MS)
     return { bench: 'saga', ratios, idle, ...figures, versions }
   } finally {
-    for (const [, worker] of workers) await worker.stop()
-    await admin.end()
     await postgres.stop()
   }
 }

@@ -11,7 +11,7 @@ const pools = [1, 2, 3].map(
   () => new pg.Pool({ connectionString: url, max: connections, idleTimeoutMillis: 0 }),
 )
 const [orders, stock, log] = pools
-const { place, close } = await { fenbu, byHand, dbos, plain }[way]()
+const { place, close } = await { fenbu, byHand, dbos, plain, workflowSteps, workflowTransactions }[way]()
 
 let placed = 0
 answerRounds(
@@ -62,6 +62,35 @@ async function fenbu() {
         await write(await tx.use(orders), line)
       }),
     close: () => transactions.close(),
+  }
+}
+
+function workflowSteps() {
+  return workflow(async (flow, line) => {
+    await flow.step('take', () => commit(stock, (client) => take(client, line)))
+    await flow.step('write', () => commit(orders, (client) => write(client, line)))
+  })
+}
+
+function workflowTransactions() {
+  return workflow(async (flow, line) => {
+    await flow.transaction('take', (tx) => take(tx, line))
+    await flow.transaction('write', (tx) => write(tx, line))
+  })
+}
+
+/** As in DBOS, the runs have a pool of their own, with the driver's default size. */
+async function workflow(run) {
+  const { openWorkflows } = await import('fenbu/workflow')
+  pools.push(new pg.Pool({ connectionString: url }))
+  const workflows = await openWorkflows(pools.at(-1))
+  const order = workflows.define(way, run)
+  return {
+    async place(line) {
+      await order.start(line.id, line)
+      await order.result(line.id)
+    },
+    close: () => workflows.close(),
   }
 }
 

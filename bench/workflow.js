@@ -1,0 +1,87 @@
+// A workflow of two steps on PostgreSQL, in fenbu and in DBOS, and what waiting runs cost an idle worker.
+import { Child } from './harness/child.js'
+import { table } from './harness/page.js'
+import { peers } from './harness/peers.js'
+import { rounded } from './harness/statistics.js'
+import { measureOrders } from './saga/measure.js'
+import { startPostgres } from './transaction/postgres.js'
+
+export const title = 'Workflows'
+
+const FULL = { warmUp: { 16: 3_000 }, rounds: 21, roundMs: 1_000, runs: 100_000, idleMs: 60_000 }
+const QUICK = { warmUp: { 16: 1 }, rounds: 1, roundMs: 100, runs: 100, idleMs: 300 }
+const WAYS = { fenbu: 'workflowSteps', transactions: 'workflowTransactions', dbos: 'dbos', plain: 'plain' }
+const NAMES = {
+  fenbu: 'fenbu: two steps',
+  transactions: 'fenbu: two transactions, each exactly once',
+  dbos: 'DBOS: two steps',
+  plain: 'two plain commits, without a workflow',
+}
+
+export async function run({ log, quick }) {
+  const versions = await peers(['pg', '@dbos-inc/dbos-sdk'], log)
+  const plan = quick ? QUICK : FULL
+  const postgres = await startPostgres()
+  try {
+    const { figures } = await measureOrders(postgres, WAYS, plan, log)
+    const { perSecond } = figures
+    const ratios = Object.fromEntries(
+      Object.keys(WAYS).map((way) => [way, rounded(perSecond.fenbu[16] / perSecond[way][16])]),
+    )
+    const idle = await measureIdle(postgres, plan, log)
+    return { bench: 'workflow', ratios, idle, ...figures, versions }
+  } finally {
+    await postgres.stop()
+  }
+}
+
+async function measureIdle(postgres, { runs, idleMs }, log) {
+  const { default: pg } = await import('pg')
+  const admin = new pg.Pool({ connectionString: postgres.urlOf('postgres') })
+  for (const database of ['empty', 'waiting']) await admin.query(`create database ${database}`)
+  await admin.end()
+
+  const workers = []
+  const startWorker = async (database) => {
+    workers.push(new Child(new URL('./workflow/idle-worker.js', import.meta.url), [postgres.urlOf(database)]))
+    await workers.at(-1).answer()
+  }
+  try {
+    await startWorker('empty')
+    await startWorker('waiting')
+    log(`starting ${runs} runs`)
+    await workers[1].ask({ runs })
+    await startWorker('waiting')
+
+    log(`measuring idle workers for ${idleMs} ms`)
+    const [empty, starter, restarted] = await Promise.all(workers.map((each) => each.ask({ forMs: idleMs })))
+    return { runs, idleMs, empty, starter, restarted }
+  } finally {
+    for (const worker of workers) await worker.stop()
+  }
+}
+
+export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }) {
+  const head = ['', 'runs/s, 16 at a time', 'fenbu ÷ this', 'CPU µs in Node', 'CPU µs in PostgreSQL']
+  const rows = Object.entries(NAMES).map(([way, name]) => [
+    name,
+    perSecond[way][16],
+    ratios[way],
+    nodeUs[way][16],
+    postgresUs[way][16],
+  ])
+  const idleRows = [
+    ['with no runs', idle.empty],
+    [`started beside ${idle.runs.toLocaleString('en')} waiting runs`, idle.restarted],
+    ['that has itself executed those runs up to their wait', idle.starter],
+  ].map(([name, { statements, heapMiB }]) => [name, statements, rounded(heapMiB)])
+
+  return `${table(head, rows)}
+
+The order and its check are those of the [saga benchmark](#saga), on one PostgreSQL with fsync on. Each caller starts a run and waits for its
+result. fenbu and DBOS have their default options, and each variant has its own process. A ratio is that of the medians of alternating rounds.
+
+${table(['an idle worker', `round trips in ${idle.idleMs / 1_000} s`, 'heap after a garbage collection, MiB'], idleRows)}
+
+Versions: pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}.`
+}
