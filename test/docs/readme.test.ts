@@ -42,7 +42,7 @@ describe.each(READMES)('$page', ({ page, suffix, adoptFirst, experimental }) => 
 
   it('lists the experimental features, and their guides mark them too', () => {
     const guides = pagesWithStatus(page, experimental)
-    expect(guides.map(guideName)).toEqual(['dal', 'dal-orm', ...Array(3).fill('frozen-features')])
+    expect(guides.map(guideName)).toEqual(['workflow', 'dal', 'dal-orm', ...Array(3).fill('frozen-features')])
     expect(guides.filter((guide) => !/experimental|实验性/.test(readFileSync(guide, 'utf8')))).toEqual([])
   })
 })
