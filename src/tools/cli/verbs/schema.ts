@@ -27,6 +27,7 @@ const MODULES: Readonly<Record<string, () => Promise<ModuleTables>>> = {
   session: async () => (await import('../../../session/internal.ts')).SESSION_TABLES,
   registry: async () => (await import('../../../registry/internal.ts')).REGISTRY_TABLES,
   dal: async () => (await import('../../../dal/core/index.ts')).DAL_TABLES,
+  workflow: async () => (await import('../../../workflow/internal.ts')).WORKFLOW_TABLES,
 }
 
 const DIALECTS: Readonly<Record<string, SqlDialect>> = {
