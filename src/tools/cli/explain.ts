@@ -74,6 +74,7 @@ async function allErrors(): Promise<ErrorTable<string>> {
     import('../../id/index.ts'),
     import('../../session/core/index.ts'),
     import('../../transaction/index.ts'),
+    import('../../workflow/core/index.ts'),
     import('../../server/index.ts'),
     import('../../app/index.ts'),
     import('../inspect/internal.ts'),

@@ -30,6 +30,7 @@ const GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   'Maintain transactions and databases:': [
     { name: 'tx', load: async () => (await import('./verbs/tx.ts')).txCommand() },
     { name: 'outbox', load: async () => (await import('./verbs/outbox.ts')).outboxCommand() },
+    { name: 'workflow', load: async () => (await import('./verbs/workflow.ts')).workflowCommand() },
     { name: 'schema', load: async () => (await import('./verbs/schema.ts')).schemaCommand() },
     { name: 'dal', load: async () => (await import('./verbs/dal.ts')).dalCommand() },
   ],

@@ -17,6 +17,7 @@
 // A POST has a JSON body. A refusal has a status of 400 or above, and a `Failure` as its body. The files need no token, because
 // they hold no data.
 import type {
+  Answers,
   CallRequest,
   CallResult,
   Cluster,
@@ -36,11 +37,15 @@ import type {
   ResolveRequest,
   ResolveResult,
   RetryRequest,
+  RunDetail,
+  RunQuery,
+  RunRow,
   ServiceDetail,
   ServiceRow,
   Source,
   TransactionDetail,
   TransactionList,
+  WorkflowList,
   Znode,
 } from '../inspect/types.ts'
 
@@ -84,6 +89,10 @@ export interface Views {
   readonly transaction: { readonly query: { readonly id: string }; readonly data: TransactionDetail }
   /** The events that have failed or are overdue. */
   readonly outbox: { readonly query: ListQuery; readonly data: OutboxList }
+  /** The list query applies to the runs. */
+  readonly workflows: { readonly query: ListQuery; readonly data: WorkflowList }
+  /** The runs with an id. A single readable one has its details. */
+  readonly run: { readonly query: RunQuery; readonly data: Answers<RunRow | RunDetail> }
   /** A lock with several holders has a row for each. */
   readonly locks: { readonly query: ListQuery; readonly data: Page<LockRow> }
   /** The list query applies to the children. The default path is `/`. */

@@ -23,7 +23,7 @@ export const DEAD_LETTERS_DEFAULT = 200
 export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): CommandTable {
   const { settings } = inspector
   const { isDubbo: dubbo, hasTlsProviders, schema } = settings
-  const at = (source: Exclude<Source, 'outbox'>): CommandFlags => ({
+  const at = (source: Exclude<Source, 'outbox' | 'workflows'>): CommandFlags => ({
     url: addressOf(settings, source),
     ...(tlsFor(settings, urlsOf(settings, source)[0]).tls && tlsFlags),
   })

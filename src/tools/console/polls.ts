@@ -7,6 +7,8 @@ export interface Poll<Value = unknown> {
   readonly source: Source
   /** True if a long duration means waiting for a silent peer, and no load on the engine. */
   readonly isCheap?: boolean
+  /** Replaces `PAUSE_FACTOR` for a question that is expensive and not urgent. */
+  readonly pauseFactor?: number
   read(signal: AbortSignal): Promise<Value>
 }
 
@@ -63,7 +65,7 @@ export class Polls {
   }
 
   /** A poll without listeners ends only when its next run is due, so a change of page or search reuses its reading. */
-  #add({ key, source, isCheap, read }: Poll): Shared {
+  #add({ key, source, isCheap, pauseFactor = PAUSE_FACTOR, read }: Poll): Shared {
     const publish = (reading: Reading): void => {
       if (shared.isOutdated) return
       shared.last = reading
@@ -84,7 +86,7 @@ export class Polls {
       if (isCheap) return this.#intervalMs
       return Math.max(
         this.#intervalMs,
-        Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (this.#world.clock.monotonicMs() - startMs)),
+        Math.min(PAUSE_MS_MAX, pauseFactor * (this.#world.clock.monotonicMs() - startMs)),
       )
     }
     const task = new BackgroundTask(this.#world, {

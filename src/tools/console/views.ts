@@ -23,6 +23,8 @@ type ViewTable = { readonly [Name in ViewName]: (fields: Fields) => View<Views[N
 const CALLS_KEY = 'calls'
 /** Number of services with unknown calls that the overview names. */
 const UNREAD_SHOWN = 10
+/** Counting reads every unfinished run of the workflows, so its poll pauses much longer than the others. */
+const COUNTS_PAUSE_FACTOR = 100
 
 /** The views by name. Each function validates its query. */
 export function viewsOf(inspector: Inspector): ViewTable {
@@ -33,6 +35,11 @@ export function viewsOf(inspector: Inspector): ViewTable {
   const alarms = poll('alarms', 'management', (signal) => inspector.brokerAlarms(signal))
   const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
   const outbox = poll('outbox', 'outbox', (signal) => inspector.outbox(signal))
+  const runGroups = poll('run groups', 'workflows', (signal) => inspector.runGroups(signal))
+  const runCounts = {
+    ...poll('run counts', 'workflows', (signal) => inspector.runCounts(signal)),
+    pauseFactor: COUNTS_PAUSE_FACTOR,
+  }
   const locks = poll('locks', 'lock', (signal) => inspector.locks(signal))
   const cluster = { ...poll('cluster', 'cluster', () => inspector.cluster()), isCheap: true }
   const checks = [
@@ -43,6 +50,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
     check(alarms, inspect.brokerProblems),
     check(transactions, ({ rows }) => inspect.transactionProblems(rows)),
     check(outbox, inspect.outboxProblems),
+    check(runGroups, inspect.runProblems),
   ]
   // The remaining engines have no problems but their absence. One that another check reaches is not asked twice.
   const addressOf = (source: Source): string | undefined => inspect.addressOf(inspector.settings, source)
@@ -118,6 +126,18 @@ export function viewsOf(inspector: Inspector): ViewTable {
         ...totals,
         unlisted: Math.max(0, topics.reduce((sum, { count }) => sum + count, 0) - events.length),
       })),
+    workflows: (fields) => workflows(runGroups, runCounts, listQuery(fields)),
+    run(fields) {
+      const query = {
+        id: fields.text('id'),
+        ...fields.optional('workflow', fields.text),
+        ...fields.optional('database', fields.text),
+      }
+      return single(
+        poll(JSON.stringify(['run', query]), 'workflows', (signal) => inspector.runsWithId(query, signal)),
+        (one) => one,
+      )
+    },
     locks: (fields) =>
       listView(fields, locks, (rows, query) =>
         pageOf(rows.flatMap(rowsOfHolders), query, ({ name, holders }) =>
@@ -204,7 +224,7 @@ function overview(
       const calls = readings[checks.findIndex(({ key }) => key === CALLS_KEY)]
       const unread = calls && 'value' in calls ? (calls.value as inspect.CallHealth).unread : []
       return {
-        atMs: Math.min(Date.now(), ...readings.flatMap((one) => (one && 'atMs' in one ? one.atMs : []))),
+        atMs: oldestMs(readings),
         value: {
           problems: page,
           unchecked,
@@ -214,6 +234,47 @@ function overview(
       }
     },
   }
+}
+
+/** A slow or failed count does not hold back the runs that need attention. */
+function workflows(
+  runGroups: Poll<inspect.Answers<inspect.RunGroup>>,
+  runCounts: Poll<inspect.Answers<inspect.VersionRow>>,
+  query: ListQuery,
+): View<inspect.WorkflowList> {
+  const textOf = ({ id, workflow, database, problem = '' }: inspect.RunRow): string =>
+    [id, workflow, database, problem].join(' ')
+  return {
+    polls: [runGroups, runCounts],
+    render(readings) {
+      const groups = readings[0] as Reading<inspect.Answers<inspect.RunGroup>> | undefined
+      const counts = readings[1] as Reading<inspect.Answers<inspect.VersionRow>> | undefined
+      if (groups && 'failure' in groups) return groups
+
+      const found = groups?.value.items ?? []
+      const counted: Partial<inspect.Answers<inspect.VersionRow>> | undefined =
+        counts && 'value' in counts ? counts.value : counts
+      return {
+        atMs: oldestMs(readings),
+        value: {
+          runs:
+            groups &&
+            pageOf(
+              found.flatMap(({ runs }) => runs),
+              query,
+              textOf,
+            ),
+          unlisted: found.reduce((sum, { count, runs }) => sum + Math.max(0, count - runs.length), 0),
+          counts: counted?.items,
+          failure: groups?.value.failure ?? counted?.failure,
+        },
+      }
+    },
+  }
+}
+
+function oldestMs(readings: readonly (Reading | undefined)[]): number {
+  return Math.min(Date.now(), ...readings.flatMap((one) => (one && 'atMs' in one ? one.atMs : [])))
 }
 
 /** A read lock or a semaphore can have any number of holders. With one row for each, they are paged too. */

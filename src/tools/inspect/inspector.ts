@@ -4,21 +4,14 @@ import { parseMqUrl } from '../../mq/client/internal.ts'
 import type { MqClient } from '../../mq/index.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import type { CoordinationClient } from '../../platform/engines/index.ts'
-import { nodeTimers } from '../../platform/host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { openRegistries } from '../../registry/internal.ts'
 import { databasesLeftOut, listInDoubt } from '../../transaction/index.ts'
+import type { WorkflowOperator } from '../../workflow/internal.ts'
 import { cliError } from './cli-errors.ts'
 import { ClusterMonitor } from './cluster/index.ts'
-import {
-  checkChroot,
-  KeptClients,
-  openBroker,
-  openTargets,
-  openTree,
-  withinTime,
-  withOwn,
-} from './connections.ts'
+import { checkChroot, KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
+import { askEach, STATEMENT_MS_MAX, targetsOf } from './databases.ts'
 import { inspectError } from './errors.ts'
 import { listLocks, openLocks } from './locks.ts'
 import {
@@ -44,13 +37,20 @@ import {
   ServiceList,
   serviceCalls,
 } from './services/index.ts'
-import { failureOf, type InspectSettings, notConfigured, timeoutFor, tlsFor, urlsOf } from './settings.ts'
 import {
+  failureOf,
+  type InspectSettings,
+  notConfigured,
+  ownTargetsOf,
+  timeoutFor,
+  tlsFor,
+  urlsOf,
+} from './settings.ts'
+import {
+  type DatabaseTarget,
   describeTransaction,
   type OutboxState,
-  type OutboxTarget,
   openOutboxDatabase,
-  parseOutbox,
   readOutbox,
   resolveTransaction,
   retryEvents,
@@ -58,6 +58,7 @@ import {
 } from './transactions/index.ts'
 import type * as Types from './types.ts'
 import { shownValue } from './values.ts'
+import { findRuns, openWorkflowTable, readRunGroups, targetFlags } from './workflows/index.ts'
 import { readZnode } from './znodes.ts'
 
 type Signal = AbortSignal | undefined
@@ -68,8 +69,6 @@ export interface InDoubtList {
   readonly databasesLeftOut: readonly string[]
 }
 
-/** Time limit of one outbox in a poll, and of its statements on MySQL, in ms. It is below that of the whole poll. */
-const STATEMENT_MS_MAX = 25_000
 /** Time limit of an action of many requests, as a multiple of the limit of one. A replay has limits of its own. */
 const ACTION_TIMEOUTS = 12
 
@@ -182,7 +181,7 @@ export class Inspector {
   /** The events that have failed or are overdue. Rejects only if no database answers. */
   async outbox(signal?: AbortSignal): Promise<OutboxState> {
     const { outboxes, schema } = this.settings
-    const read = (target: OutboxTarget, signal: AbortSignal): Promise<readonly OutboxState[]> =>
+    const read = (target: DatabaseTarget, signal: AbortSignal): Promise<readonly OutboxState[]> =>
       this.#clients.use(
         `outbox ${target.name}`,
         () => openOutboxDatabase(target, schema, STATEMENT_MS_MAX),
@@ -196,30 +195,42 @@ export class Inspector {
         },
         signal,
       )
-    const targets = this.#outboxes
-    const answers = await Promise.allSettled(
-      targets.map((target) =>
-        withinTime(nodeTimers, { timeoutMs: STATEMENT_MS_MAX, signal }, (limit) => read(target, limit)),
-      ),
+    const { items: found, failure } = await askEach(
+      'outbox',
+      targetsOf(this.settings, 'outbox'),
+      read,
+      signal,
     )
-    const errors = answers.flatMap((answer, at) =>
-      answer.status === 'rejected' ? { name: targets[at]!.name, error: answer.reason } : [],
-    )
-    if (errors.length === targets.length) throw errors[0]!.error
-    const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
-    const message = errors
-      .map(({ name, error }) => {
-        const { message: text } = failureOf(error)
-        return text.startsWith(`${name} `) ? text : `${name}: ${text}`
-      })
-      .join('\n')
     return {
-      ...(errors[0] && { failure: { ...failureOf(errors[0].error, 'outbox'), message } }),
+      ...(failure && { failure }),
       events: found.flatMap(({ events }) => events).sort((a, b) => b.ageMs - a.ageMs),
       topics: found.flatMap(({ topics }) => topics),
       waiting: found.reduce((sum, { waiting }) => sum + waiting, 0),
       withoutFailures: found.flatMap(({ withoutFailures }) => withoutFailures),
     }
+  }
+
+  /** The runs of workflows that are stuck or overdue, or have left a signal unread. */
+  runGroups(signal?: AbortSignal): Promise<Types.Answers<Types.RunGroup>> {
+    return this.#withWorkflows(signal, (operator, { name }, limit) => readRunGroups(name, operator, limit))
+  }
+
+  runCounts(signal?: AbortSignal): Promise<Types.Answers<Types.VersionRow>> {
+    return this.#withWorkflows(signal, async (operator, { name: database }, limit) =>
+      (await operator.counts(limit)).map((count) => ({ database, ...count })),
+    )
+  }
+
+  runsWithId(
+    query: Types.RunQuery,
+    signal?: AbortSignal,
+  ): Promise<Types.Answers<Types.RunRow | Types.RunDetail>> {
+    return this.#withWorkflows(
+      signal,
+      (operator, target, limit) =>
+        findRuns(target.name, operator, query, targetFlags(target, this.settings.schema), limit),
+      query.database,
+    )
   }
 
   /** Rejects unless the broker opens a channel. Its management API may answer although it does not. */
@@ -307,24 +318,14 @@ export class Inspector {
   }
 
   /** Throws `INSPECT_NOT_FOUND`. */
-  outboxNamed(name: string): OutboxTarget {
-    const target = this.#outboxes.find((each) => each.name === name)
+  outboxNamed(name: string): DatabaseTarget {
+    const target = targetsOf(this.settings, 'outbox').find((each) => each.name === name)
     if (target === undefined) throw inspectError('INSPECT_NOT_FOUND', `no database has the name ${name}`)
     return target
   }
 
   close(): Promise<void> {
     return this.#clients.close()
-  }
-
-  get #outboxes(): readonly OutboxTarget[] {
-    const { databases, outboxes } = this.settings
-    const all = [
-      ...Object.entries(databases).map(([name, url]) => parseOutbox('--database', `${name}=${url}`)),
-      ...outboxes,
-    ]
-    if (all.length === 0) throw notConfigured('outbox')
-    return all.filter(({ url }, at) => all.findLastIndex((other) => other.url === url) === at)
   }
 
   get #registryMs(): number {
@@ -343,6 +344,35 @@ export class Inspector {
   /** Undefined for Dubbo providers, which have no built-in services to ask. */
   get #probeAccess(): ProviderAccess | undefined {
     return this.settings.isDubbo ? undefined : forProbes(this.#providerAccess)
+  }
+
+  /** Asks each database that has workflows, or only the one with the name `database`. */
+  async #withWorkflows<Item>(
+    signal: Signal,
+    read: (
+      operator: WorkflowOperator,
+      target: DatabaseTarget,
+      signal: AbortSignal,
+    ) => Promise<readonly Item[]>,
+    database?: string,
+  ): Promise<Types.Answers<Item>> {
+    const { settings } = this
+    const targets = targetsOf(settings, 'workflows').filter(
+      ({ name }) => database === undefined || name === database,
+    )
+    if (targets.length === 0) throw inspectError('INSPECT_NOT_FOUND', `no database has the name ${database}`)
+
+    const ask = (target: DatabaseTarget, limit: AbortSignal): Promise<readonly Item[]> =>
+      this.#clients.use(
+        `workflows ${target.name}`,
+        () => openWorkflowTable(target, settings.schema, STATEMENT_MS_MAX),
+        async (table) => {
+          const isRequired = ownTargetsOf(settings, 'workflows').includes(target)
+          return isRequired || (await table.exists()) ? read(await table.operator(), target, limit) : []
+        },
+        limit,
+      )
+    return await askEach('workflows', targets, ask, signal)
   }
 
   async #withManagement<Result>(

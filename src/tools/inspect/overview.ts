@@ -2,11 +2,13 @@
 import type { BrokerAlarm, WatchedQueue } from './queues/index.ts'
 import type { OutboxState } from './transactions/index.ts'
 import type {
+  Answers,
   CallHealth,
   Cluster,
   Failure,
   Problem,
   ProblemCause,
+  RunGroup,
   ServiceRow,
   Source,
   TransactionRow,
@@ -24,6 +26,9 @@ const ORDER: readonly ProblemCause['code'][] = [
   'member-down',
   'calls-rejected',
   'outbox-stuck',
+  'run-stuck',
+  'run-overdue',
+  'run-unread',
   'no-consumer',
   'queue-growing',
   'dead-letters',
@@ -40,6 +45,7 @@ const VIEWS = {
   management: 'queues',
   log: 'transactions',
   outbox: 'outbox',
+  workflows: 'workflows',
   cluster: 'cluster',
 } as const
 
@@ -138,6 +144,19 @@ export function transactionProblems(
 export function outboxProblems({ topics, failure }: OutboxState): readonly Problem[] {
   const stuck = topics.map((topic) => problem({ code: 'outbox-stuck', ...topic }, { view: 'outbox' }))
   return failure ? [sourceProblem('outbox', failure), ...stuck] : stuck
+}
+
+/** A bad deploy makes thousands of runs stuck. They are one problem, so that they do not hide the others. */
+export function runProblems({ items, failure }: Answers<RunGroup>): readonly Problem[] {
+  const problems = items.flatMap(({ runs, ...group }) => {
+    const cause = { code: `run-${group.attention}`, ...group } as const
+    if (runs.length < group.count)
+      return problem({ ...cause, error: runs[0]?.problem }, { view: 'workflows' })
+    return runs.map(({ id, workflow, database, problem: error }) =>
+      problem({ ...cause, count: 1, id, error }, { view: 'run', id, workflow, database }),
+    )
+  })
+  return failure ? [sourceProblem('workflows', failure), ...problems] : problems
 }
 
 function alarmCause(

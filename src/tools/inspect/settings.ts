@@ -3,22 +3,27 @@ import { accessProblemOf } from '../../platform/engines/index.ts'
 import type { ClientCredentials } from '../../rpc/index.ts'
 import type { PeerCredentials } from '../../server/cluster/peers/index.ts'
 import { inspectError } from './errors.ts'
-import type { OutboxTarget } from './transactions/index.ts'
+import type { DatabaseTarget } from './transactions/index.ts'
 import type { Failure, Source } from './types.ts'
 import { shortText } from './values.ts'
 
 export type Certificates = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>
 
+/** The sources that are tables in the application's databases. */
+export type DatabaseSource = 'outbox' | 'workflows'
+
 /** The engines of one deployment, and how to reach them. */
 export interface InspectSettings {
   /** Only `registry` and `cluster` can have several URLs. Those of `cluster` are `host:port`. */
-  readonly urls: Readonly<Partial<Record<Exclude<Source, 'outbox'>, readonly string[]>>>
+  readonly urls: Readonly<Partial<Record<Exclude<Source, DatabaseSource>, readonly string[]>>>
   /** The store of the governance rules. */
   readonly rules?: string | undefined
-  /** The URLs of the databases of transactions, by name. Their outboxes are listed too. */
+  /** The URLs of the databases of transactions, by name. Their outboxes and workflows are listed too. */
   readonly databases: Readonly<Record<string, string>>
   /** Further databases with an outbox. */
-  readonly outboxes: readonly OutboxTarget[]
+  readonly outboxes: readonly DatabaseTarget[]
+  /** Further databases with workflows. */
+  readonly workflows?: readonly DatabaseTarget[]
   readonly schema?: string | undefined
   /** True to list and call the Dubbo providers of the registry. */
   readonly isDubbo?: boolean | undefined
@@ -43,6 +48,7 @@ export const SOURCES: readonly Source[] = [
   'management',
   'log',
   'outbox',
+  'workflows',
   'cluster',
 ]
 
@@ -51,21 +57,26 @@ export function flagOf(source: Source): string {
 }
 
 /** The address of a source without credentials; undefined if it has none. */
-export function addressOf(
-  { urls, databases, outboxes }: InspectSettings,
-  source: Source,
-): string | undefined {
-  const all =
-    source === 'outbox'
-      ? [...Object.values(databases), ...outboxes.map(({ url }) => url)]
-      : (urls[source] ?? [])
-  return all.map(withoutCredentials).join(source === 'outbox' ? '\n' : ',') || undefined
+export function addressOf(settings: InspectSettings, source: Source): string | undefined {
+  const isTable = source === 'outbox' || source === 'workflows'
+  const all = isTable
+    ? [...Object.values(settings.databases), ...ownTargetsOf(settings, source).map(({ url }) => url)]
+    : (settings.urls[source] ?? [])
+  return all.map(withoutCredentials).join(isTable ? '\n' : ',') || undefined
+}
+
+/** The databases that the flag of a source names. Unlike a database of transactions, each must have the source's table. */
+export function ownTargetsOf(
+  { outboxes, workflows = [] }: InspectSettings,
+  source: DatabaseSource,
+): readonly DatabaseTarget[] {
+  return source === 'outbox' ? outboxes : workflows
 }
 
 /** The URLs of a source, with `digest` as the login of those that have none. Throws `INSPECT_NOT_CONFIGURED`. */
 export function urlsOf(
   { urls, digest }: InspectSettings,
-  source: Exclude<Source, 'outbox'>,
+  source: Exclude<Source, DatabaseSource>,
 ): readonly [string, ...string[]] {
   const login = digest && `${encodeURIComponent(digest).replace('%3A', ':')}@`
   const [first, ...others] = (urls[source] ?? []).map((url) =>
@@ -96,8 +107,9 @@ export function failureOf(error: unknown, source?: Source): Failure {
   const because = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : ''
   const problem = accessProblemOf(error)
   const lead = problem === undefined ? '' : `${problem.what}; ${problem.todo}. `
-  // Transactions and outboxes are also read from each `--database`, so it may be one of those that has failed.
-  const mayBeDatabase = (source === 'log' || source === 'outbox') && code !== 'INSPECT_NOT_CONFIGURED'
+  // Transactions, outboxes and workflows are also read from each `--database`, so it may be one of those that has failed.
+  const mayBeDatabase =
+    (source === 'log' || source === 'outbox' || source === 'workflows') && code !== 'INSPECT_NOT_CONFIGURED'
   return {
     code: typeof code === 'string' ? shortText(code) : 'UNKNOWN',
     message: shortText(lead + message + because),

@@ -21,7 +21,16 @@ export interface Page<Item> {
 export type QueueOrder = 'name' | 'ready' | 'dead'
 
 /** An engine that answers some of the questions. */
-export type Source = 'registry' | 'coordination' | 'lock' | 'mq' | 'management' | 'log' | 'outbox' | 'cluster'
+export type Source =
+  | 'registry'
+  | 'coordination'
+  | 'lock'
+  | 'mq'
+  | 'management'
+  | 'log'
+  | 'outbox'
+  | 'workflows'
+  | 'cluster'
 
 export interface Failure {
   /**
@@ -37,6 +46,13 @@ export interface Failure {
   readonly flag?: string
   /** For an action: whether it has taken effect. */
   readonly outcome?: 'not-executed' | 'executed' | 'unknown'
+}
+
+/** The answers of several databases. */
+export interface Answers<Item> {
+  readonly items: readonly Item[]
+  /** Names the databases that did not answer, whose items are missing. */
+  readonly failure?: Failure
 }
 
 /** A value of the application, which may be large or binary. */
@@ -67,9 +83,10 @@ export type Problem = ProblemCause & {
   readonly severity: 'critical' | 'warning'
   /** The view that has the details. */
   readonly link:
-    | { readonly view: 'cluster' | 'services' | 'queues' | 'transactions' | 'outbox' | 'locks' }
+    | { readonly view: 'cluster' | 'services' | 'queues' | 'transactions' | 'outbox' | 'workflows' | 'locks' }
     | { readonly view: 'service' | 'queue'; readonly name: string }
     | { readonly view: 'transaction'; readonly id: string }
+    | ({ readonly view: 'run' } & RunQuery)
 }
 
 /** In the order of the overview. */
@@ -109,6 +126,12 @@ export type ProblemCause =
       readonly ageMs: number
       readonly error?: string
     }
+  /** One run with its `id`, or a group that has too many to name each. */
+  | ({
+      readonly code: `run-${RunAttention}`
+      readonly id?: string
+      readonly error?: string | undefined
+    } & Omit<RunGroup, 'runs'>)
   | { readonly code: 'no-consumer'; readonly queue: string; readonly ready: number }
   | {
       readonly code: 'queue-growing'
@@ -460,6 +483,103 @@ export interface RetryRequest {
   readonly database: string
   /** Default: all events of the database that have failed. */
   readonly messageIds?: readonly string[]
+}
+
+/** The reason why a run of a workflow needs attention. `unread`: it has ended without reading a signal that it had accepted. */
+export type RunAttention = 'stuck' | 'overdue' | 'unread'
+
+/** The runs and the counts have a poll each, and are absent until it has answered. */
+export interface WorkflowList {
+  /** The runs that need attention. */
+  readonly runs: Page<RunRow> | undefined
+  /** Number of further such runs, which are beyond the limits of a poll. */
+  readonly unlisted: number
+  readonly counts: readonly VersionRow[] | undefined
+  readonly failure: Failure | undefined
+}
+
+/** The unfinished runs of one version of a workflow. They include the stuck and the overdue ones. */
+export interface VersionRow {
+  readonly database: string
+  readonly name: string
+  readonly version: number
+  readonly unfinished: number
+  readonly stuck: number
+  readonly overdue: number
+}
+
+/** The runs of one version that need attention for the same reason. */
+export interface RunGroup {
+  readonly database: string
+  readonly workflow: string
+  readonly version: number
+  readonly attention: RunAttention
+  readonly count: number
+  /** Up to 10 of them. */
+  readonly runs: readonly RunRow[]
+}
+
+export interface RunQuery {
+  readonly id: string
+  readonly workflow?: string | undefined
+  readonly database?: string | undefined
+}
+
+export interface RunRow {
+  readonly database: string
+  readonly workflow: string
+  readonly id: string
+  readonly version: number
+  readonly state:
+    | 'queued'
+    | 'running'
+    | 'waiting'
+    | 'compensating'
+    | 'stuck'
+    | 'completed'
+    | 'failed'
+    | 'cancelled'
+    | 'skipped'
+    | 'unreadable'
+  readonly attention: RunAttention | undefined
+  /** The reason why it is stuck or unreadable. */
+  readonly problem: string | undefined
+  readonly startedMs: number | undefined
+}
+
+/** Its values are JSON. */
+export interface RunDetail extends RunRow {
+  readonly dueMs: number | undefined
+  readonly endedMs: number | undefined
+  readonly input: Value
+  readonly result: Value | undefined
+  readonly error: string | undefined
+  readonly operations: readonly RunOperation[]
+  readonly signals: readonly {
+    readonly name: string
+    readonly value: Value
+    readonly sentMs: number
+    readonly isRead: boolean
+  }[]
+  /** The commands that apply to its present state. */
+  readonly commands: readonly {
+    readonly action: 'retry' | 'resolve' | 'cancel' | 'signal'
+    readonly command: string
+  }[]
+}
+
+export interface RunOperation {
+  /** From 1. */
+  readonly position: number
+  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait'
+  readonly name: string
+  readonly state: 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
+  readonly failures: number
+  readonly compensation?: 'declared' | 'done' | 'resolved'
+  readonly result: Value | undefined
+  readonly error: string | undefined
+  readonly startedMs: number
+  readonly endedMs: number | undefined
 }
 
 export interface LockRow {

@@ -24,17 +24,19 @@ it.each([
   ['RabbitMQ', 'rejects the user or the password', 'mq get orders', sharedRabbitMq],
   ['PostgreSQL', 'rejects the user or the password', 'outbox list', sharedPostgres],
   ['MariaDB', 'rejects the user or the password', 'outbox list', sharedMariaDb],
+  ['MariaDB', 'rejects the user or the password', 'workflow list', sharedMariaDb],
   ['ZooKeeper', 'does not speak TLS', 'zk ls', sharedZooKeeper],
   ['RabbitMQ', 'does not speak TLS', 'mq get orders', sharedRabbitMq],
   ['etcd', 'does not speak TLS', 'services', sharedEtcd],
   ['Consul', 'does not speak TLS', 'services', sharedConsul],
   ['PostgreSQL', 'does not speak TLS', 'outbox list', sharedPostgres],
+  ['PostgreSQL', 'does not speak TLS', 'workflow list', sharedPostgres],
 ])('the first line says that %s %s, in doctor and in %s', async (_name, cause, command, shared) => {
   const target = CAUSES[cause]((await shared()).url)
   for (const verb of ['doctor', command]) {
     // A command waits for its timeout after a failure of TLS. If it did so for a password, the test would time out.
     const waits = cause.includes('TLS') && !target[0].startsWith('postgres')
-    const timeout = verb.startsWith('outbox') ? [] : ['--timeout-ms', waits ? '200' : '600000']
+    const timeout = /^(outbox|workflow) /.test(verb) ? [] : ['--timeout-ms', waits ? '200' : '600000']
     const { exitCode, stdout, stderr } = await fenbu(...verb.split(' '), '--url', ...target, ...timeout)
     expect({ exitCode, first: (stdout + stderr).split('\n')[0] }).toEqual({
       exitCode: EXIT.FAILED,

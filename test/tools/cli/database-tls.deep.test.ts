@@ -110,6 +110,7 @@ describe.each([
     'schema status': flagged('schema', 'status'),
     'outbox list': flagged('outbox', 'list'),
     'outbox retry': flagged('outbox', 'retry'),
+    'workflow list': flagged('workflow', 'list'),
     'id next': flagged('id', 'next', '--scheme', 'strict', '--timeout-ms', '3000'),
     doctor: flagged('doctor'),
     // Only PostgreSQL can hold the decision log.

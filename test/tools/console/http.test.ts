@@ -149,7 +149,7 @@ describe('a view', () => {
     const overview = await page.view('overview')
     expect(overview).toMatchObject({
       problems: { items: [{ code: 'source-down', source: 'management' }] },
-      unchecked: { length: 4 },
+      unchecked: { length: 5 },
     })
     expect(JSON.stringify([overview, await (await page.request('session')).json()])).not.toContain('hunter2')
   })

@@ -103,7 +103,12 @@ it('reports a killed PostgreSQL, and recovers with it', async () => {
   await (await connect({ log: url, databases: { orders } })).close()
   await createOutbox(orders)
   const flags = ['--lock', url, '--log', url, '--database', `orders=${url}`]
-  await expectRecovery(flags, ['transactions', 'outbox', 'locks'], ['log', 'outbox'], postgres)
+  await expectRecovery(
+    flags,
+    ['transactions', 'outbox', 'locks', 'workflows'],
+    ['log', 'outbox', 'workflows'],
+    postgres,
+  )
 })
 
 it('reports a killed RabbitMQ, and recovers with it', async () => {

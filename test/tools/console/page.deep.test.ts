@@ -8,6 +8,7 @@ import { launchChromium, newPage } from '../../pages/chromium.ts'
 import { LOW_CONTRAST } from '../../pages/low-contrast.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
 import { closing } from '../../platform/orm/databases.ts'
+import { openRuns } from '../workflow-runs.ts'
 import { dataWhere, startConsole } from './client.ts'
 import {
   button,
@@ -391,7 +392,8 @@ it('says what is missing: the token, --write, a flag, an engine, or the console 
 })
 
 it('opens each view from its URL, with readable text in both languages and themes, also on a phone', async () => {
-  const { world, served, page } = await open('fenbu')
+  const { url } = await openRuns('sqlite')
+  const { world, served, page } = await open('fenbu', ['--write', '--workflows', url])
   await situations.deadLetters(world)
   await situations.provideService(world)
   await situations.stuckStep(world)
@@ -412,6 +414,8 @@ it('opens each view from its URL, with readable text in both languages and theme
     ['/locks', 'Fencing token', '持有者'],
     ['/znodes?path=/fenbu', 'Data and stat', '数据与状态'],
     ['/cluster', 'Safe to stop', '可安全停止'],
+    ['/workflows', 'Unfinished runs by version', '各版本未结束的实例'],
+    ['/workflows?id=stuck', 'Timeline', '时间线'],
   ]
   const expectReadable = async (language, theme) => {
     for (const [path, ...texts] of views) {

@@ -3,13 +3,13 @@ import { sleep } from '../../../src/platform/base/index.ts'
 import { Polls } from '../../../src/tools/console/polls.ts'
 import { virtualTaskWorld } from '../../task-world.ts'
 
-function open(read, isCheap = false) {
+function open(read, options = {}) {
   const { world, time, until } = virtualTaskWorld()
   const [polls, startsMs] = [new Polls(world, 2_000), []]
   const poll = {
     key: 'queues',
     source: 'management',
-    isCheap,
+    ...options,
     read: (signal) => read(startsMs.push(Math.floor(time.nowMs)), world, signal),
   }
   const watch = () => {
@@ -43,12 +43,13 @@ it('shares one poll, and polls only while somebody watches', async () => {
 })
 
 it.each([
-  ['five times as long as a slow poll took', false, [0, 6_000, 12_000]],
-  ['no longer than usual after a poll that only waited', true, [0, 3_000, 6_000, 9_000, 12_000]],
-])('pauses %s', async (_, isCheap, expected) => {
+  ['five times as long as a slow poll took', {}, [0, 6_000, 12_000]],
+  ['no longer than usual after a poll that only waited', { isCheap: true }, [0, 3_000, 6_000, 9_000, 12_000]],
+  ['by the factor of a poll that has its own', { pauseFactor: 10 }, [0, 11_000]],
+])('pauses %s', async (_, options, expected) => {
   const { startsMs, until, watch } = open(
     (count, { timers }) => sleep(timers, 1_000).then(() => count),
-    isCheap,
+    options,
   )
   watch()
   await until(13_000)

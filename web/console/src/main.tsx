@@ -8,12 +8,13 @@ import { OverviewView } from './pages/overview.tsx'
 import { QueuesView, QueueView } from './pages/queues.tsx'
 import { ServicesView, ServiceView } from './pages/services.tsx'
 import { OutboxView, TransactionsView, TransactionView } from './pages/transactions.tsx'
+import { RunView, WorkflowsView } from './pages/workflows.tsx'
 import { badge } from './parts/text.tsx'
 import { currentPlace, navigate, urlOf } from './route.ts'
 import { changes, state, store, update } from './state.ts'
 import { language, setLanguage, t } from './words/language.ts'
 
-/** The pages in the order of their keys 1 to 6, each with the path of its icon. */
+/** The pages in the order of their keys 1 to 7, each with the path of its icon. */
 const PAGES = [
   ['overview', 'M2 10h4l2.5-6 3 12 2.5-6h4'],
   ['services', 'M10 2.5 17 6v8l-7 3.5L3 14V6zM3 6l7 3.5L17 6M10 9.5v8'],
@@ -21,6 +22,7 @@ const PAGES = [
   ['transactions', 'M3 6.5h13.5m-3-3 3 3-3 3M17 13.5H3.5m3-3-3 3 3 3'],
   ['locks', 'M4 9h12v8.5H4zM6.5 9V6a3.5 3.5 0 0 1 7 0v3M10 12v2.5'],
   ['cluster', 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.5M6 14h.5'],
+  ['workflows', 'M2.5 3h6v5h-6zM11.5 12h6v5h-6zM8.5 5.5h6V12'],
 ] as const
 
 type PageName = (typeof PAGES)[number][0]
@@ -37,6 +39,8 @@ const VIEWS: Readonly<Record<ViewName, readonly [PageName, FunctionComponent<{ s
   locks: ['locks', LocksView],
   znode: ['locks', ZnodeView],
   cluster: ['cluster', ClusterView],
+  workflows: ['workflows', WorkflowsView],
+  run: ['workflows', RunView],
 }
 
 function Console(): VNode {

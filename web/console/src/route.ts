@@ -1,7 +1,7 @@
-import type { ListQuery, ViewName } from '../../../src/tools/console/api.ts'
+import type { ListQuery, RunQuery, ViewName } from '../../../src/tools/console/api.ts'
 import { update } from './state.ts'
 
-/** A view, and the service, queue, transaction or znode that it shows. */
+/** A view, and the service, queue, transaction, run or znode that it shows. */
 export interface Place {
   readonly view: ViewName
   readonly subject?: string
@@ -21,6 +21,8 @@ const ROUTES: Readonly<Record<ViewName, { readonly path: string; readonly parame
   locks: { path: '/locks' },
   znode: { path: '/znodes', parameter: 'path' },
   cluster: { path: '/cluster' },
+  run: { path: '/workflows', parameter: 'id' },
+  workflows: { path: '/workflows' },
   overview: { path: '/' },
 }
 
@@ -35,6 +37,10 @@ export function currentPlace(): Place {
 export function urlOf(view: ViewName, subject: string = view): string {
   const { path, parameter } = ROUTES[view]
   return path + queryString(parameter === undefined ? {} : { [parameter]: subject })
+}
+
+export function urlOfRun({ id, workflow, database }: RunQuery): string {
+  return ROUTES.run.path + queryString({ id, workflow, database })
 }
 
 /** The current URL with other values of some parameters; undefined removes one. */
@@ -53,7 +59,7 @@ export function parameter(name: string): string | undefined {
 }
 
 /** The second list of a view has a prefix before its parameters, as in `methods-page`. */
-export type ListPrefix = '' | 'methods-' | 'calls-' | 'errors-'
+export type ListPrefix = '' | 'methods-' | 'calls-' | 'errors-' | 'runs-' | 'versions-' | 'signals-'
 
 export function listQuery(prefix: ListPrefix = ''): ListQuery {
   const [search, page] = [parameter(`${prefix}search`), Number(parameter(`${prefix}page`))]

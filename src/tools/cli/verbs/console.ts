@@ -3,7 +3,12 @@ import { Command } from 'commander'
 import { isFenbuError, normalizeUrl } from '../../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../../platform/host/index.ts'
 import type { InspectSettings } from '../../inspect/index.ts'
-import { checkLogUrl, parseDatabases, parseOutbox } from '../../inspect/transactions/index.ts'
+import {
+  checkLogUrl,
+  type DatabaseTarget,
+  parseDatabases,
+  parseDatabaseTarget,
+} from '../../inspect/transactions/index.ts'
 import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
 import type { EngineFlags } from '../engine-urls.ts'
 import { cliError } from '../errors.ts'
@@ -23,6 +28,7 @@ interface ConsoleFlags extends EngineFlags, CredentialFlags, AccessFlags, Provid
   readonly log?: string
   readonly database?: readonly string[]
   readonly outbox?: readonly string[]
+  readonly workflows?: readonly string[]
   readonly schema?: string
   readonly write?: true
   readonly port?: number
@@ -48,7 +54,7 @@ Each action is logged to stderr. All local users can read a command line, so put
 
 export function consoleCommand(): Command {
   const verb = new Command('console')
-    .description('Serve a web console for services, queues, transactions, locks and the cluster.')
+    .description('Serve a web console for services, queues, transactions, workflows, locks and the cluster.')
     .option('--write', 'allow actions: call, read dead letters, replay, resolve and retry')
     .option(
       '--port <port>',
@@ -74,10 +80,19 @@ export function consoleCommand(): Command {
     .option('--dubbo', 'show and call the Dubbo providers of the registry')
     .optionsGroup('Databases, as for fenbu tx:')
     .option('--log <url>', 'decision log: a database URL, fenbu:// or zookeeper://')
-    .option('--database <name=url>', 'a participating database, and its outbox; repeat for each one', collect)
+    .option(
+      '--database <name=url>',
+      'a participating database, with its outbox and workflows; repeat for each one',
+      collect,
+    )
     .option(
       '--outbox <url>',
       'another database with an outbox, optionally after NAME=; may be repeated',
+      collect,
+    )
+    .option(
+      '--workflows <url>',
+      'another database with workflows, optionally after NAME=; may be repeated',
       collect,
     )
     .option(
@@ -124,17 +139,22 @@ async function serve(verb: Command): Promise<void> {
 
 async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
   // The local server would otherwise be shown as a part of another deployment, and take its replays.
-  const hasDefault = !(flags.management ?? flags.cluster ?? flags.log ?? flags.database ?? flags.outbox)
+  const hasDefault = !(
+    flags.management ??
+    flags.cluster ??
+    flags.log ??
+    flags.database ??
+    flags.outbox ??
+    flags.workflows
+  )
   const { rules, ...urls } = (await import('../engine-urls.ts')).engineUrls(flags, hasDefault)
   const { schema, timeoutMs } = flags
   const [log, databases] = [flags.log && normalizeUrl(flags.log), parseDatabases(flags.database ?? [])]
-  const outboxes = (flags.outbox ?? []).map((text) => parseOutbox('--outbox', text))
-  const names = [...Object.keys(databases), ...outboxes.map(({ name }) => name)]
+  const outboxes = furtherDatabases('--outbox', flags.outbox ?? [], databases)
+  const workflows = furtherDatabases('--workflows', flags.workflows ?? [], databases)
   if (log) checkLogUrl(log)
   if (log && flags.database === undefined)
     throw invalid('--log needs --database NAME=URL for each participating database')
-  if (new Set(names).size < names.length)
-    throw invalid('--outbox: each database needs a name of its own, as NAME=URL')
   if (schema !== undefined && !/^[\p{L}\p{N}_-]{1,63}$/u.test(schema))
     throw invalid('--schema allows up to 63 letters, digits, _ and -')
   if (flags.dubbo && flags.tlsProviders) throw invalid('--dubbo does not support --tls-providers')
@@ -154,7 +174,7 @@ async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
       log: log ? [log] : [],
       cluster: cluster === undefined ? [] : serverAddresses(cluster),
     },
-    ...{ rules: rules[0], databases, outboxes, schema, timeoutMs },
+    ...{ rules: rules[0], databases, outboxes, workflows, schema, timeoutMs },
     isDubbo: flags.dubbo,
     tls: readTls(flags),
     hasTlsProviders: flags.tlsProviders,
@@ -163,6 +183,18 @@ async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
     digest: readDigest(flags),
     clusterCredentials: await readCredentials(flags),
   }
+}
+
+function furtherDatabases(
+  flag: string,
+  texts: readonly string[],
+  databases: InspectSettings['databases'],
+): readonly DatabaseTarget[] {
+  const targets = texts.map((text) => parseDatabaseTarget(flag, text))
+  const names = [...Object.keys(databases), ...targets.map(({ name }) => name)]
+  if (new Set(names).size < names.length)
+    throw invalid(`${flag}: each database needs a name of its own, as NAME=URL`)
+  return targets
 }
 
 function invalid(message: string): Error {

@@ -1,17 +1,7 @@
-import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
-import type { SqlDialect } from '../../../platform/engines/index.ts'
 import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
-import { cliError } from '../cli-errors.ts'
 import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
 import { LOOKAHEAD, shortText, shownValue } from '../values.ts'
-import { BUSY_MS, hasTable, openDatabase } from './targets.ts'
-
-export interface OutboxTarget {
-  /** The given name, or else the URL without credentials. */
-  readonly name: string
-  readonly dialect: SqlDialect
-  readonly url: string
-}
+import { BUSY_MS, type DatabaseTarget, hasTable, openDatabase } from './targets.ts'
 
 export interface OutboxDatabase {
   /** Looks for the tables. Rejects with `ENGINE_TABLE_MISSING` if the database has no outbox. */
@@ -31,28 +21,13 @@ interface Opened {
   close(): unknown
 }
 
-const DATABASE = /^(?:([\w-]+)=\s*)?((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i
 /** Age from which an event without a recorded failure counts as stuck, in ms: no relay may be running. */
 const OVERDUE_MS = 60_000
 /** Each poll reads this much of up to 1,000 events. */
 const PAYLOAD_BYTES_MAX = 2 * 1024
 
-/** Parses `URL` or `NAME=URL`, the value of `flag`. Throws `CLI_ARGUMENT_INVALID`. */
-export function parseOutbox(flag: string, target: string): OutboxTarget {
-  const [, name, given] = DATABASE.exec(target.trim()) ?? []
-  // The text is not quoted, because it may hold a password.
-  if (given === undefined)
-    throw cliError(
-      'CLI_ARGUMENT_INVALID',
-      `${flag}: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, optionally after NAME=`,
-    )
-  const url = normalizeUrl(given)
-  const dialect = url.startsWith('postgres') ? 'postgres' : url.startsWith('sqlite') ? 'sqlite' : 'mysql'
-  return { name: name ?? withoutCredentials(url), dialect, url }
-}
-
 export async function openOutboxDatabase(
-  { name, dialect, url }: OutboxTarget,
+  { name, dialect, url }: DatabaseTarget,
   schema: string | undefined,
   statementMs?: number,
 ): Promise<OutboxDatabase> {

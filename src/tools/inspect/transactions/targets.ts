@@ -1,7 +1,7 @@
 // The decision log and the databases that an operator names.
 import { existsSync } from 'node:fs'
-import { normalizeUrl } from '../../../platform/base/index.ts'
-import type { CoordinationClient } from '../../../platform/engines/index.ts'
+import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
+import type { CoordinationClient, SqlDialect } from '../../../platform/engines/index.ts'
 import type { DatabaseHandle } from '../../../transaction/index.ts'
 import { cliError } from '../cli-errors.ts'
 
@@ -11,6 +11,14 @@ export interface Targets {
   readonly schema: string | undefined
 }
 
+export interface DatabaseTarget {
+  /** The given name, or else the URL without credentials. */
+  readonly name: string
+  readonly dialect: SqlDialect
+  readonly url: string
+}
+
+const DATABASE = /^(?:([\w-]+)=\s*)?((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i
 /** The part of `--database` that is safe to quote. In an invalid URL, the password could be anywhere after it. */
 const BEFORE_CREDENTIALS = /^[\w-]*(=\w+:)?/
 
@@ -31,6 +39,20 @@ export function parseDatabases(texts: readonly string[]): Readonly<Record<string
     urls[name] = normalizeUrl(url)
   }
   return urls
+}
+
+/** Parses `URL` or `NAME=URL`, the value of `flag`. Throws `CLI_ARGUMENT_INVALID`. */
+export function parseDatabaseTarget(flag: string, target: string): DatabaseTarget {
+  const [, name, given] = DATABASE.exec(target.trim()) ?? []
+  // The text is not quoted, because it may hold a password.
+  if (given === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${flag}: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, optionally after NAME=`,
+    )
+  const url = normalizeUrl(given)
+  const dialect = url.startsWith('postgres') ? 'postgres' : url.startsWith('sqlite') ? 'sqlite' : 'mysql'
+  return { name: name ?? withoutCredentials(url), dialect, url }
 }
 
 export async function openDatabases(
@@ -100,7 +122,7 @@ export async function hasTable(url: string, table: string): Promise<boolean> {
 }
 
 /** Opening a misspelled path would create an empty database, in which nothing seems to be in doubt. */
-async function checkFile(url: string): Promise<void> {
+export async function checkFile(url: string): Promise<void> {
   const { sqlitePathOf } = await import('../../../platform/engines/sqlite/index.ts')
   const path = sqlitePathOf(url)
   if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)

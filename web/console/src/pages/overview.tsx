@@ -3,7 +3,7 @@ import type { Problem, Source } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
 import { badge, link, Notice, names, prose } from '../parts/text.tsx'
-import { listQuery, urlOf } from '../route.ts'
+import { listQuery, urlOf, urlOfRun } from '../route.ts'
 import { state } from '../state.ts'
 import { bytes, clock, duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -29,7 +29,7 @@ export function OverviewView(): VNode {
           <List
             title={t.overview.problems}
             page={problems}
-            keyOf={(problem) => `${problem.code} ${describe(problem)[0]}`}
+            keyOf={(problem) => `${problem.code} ${describe(problem)[0]} ${linkOf(problem)}`}
             empty={pending.length > 0 ? t.loading : badge('ok', t.overview.allClear)}
             columns={[
               [t.overview.severity, ({ severity }) => badge(severity, t.overview[severity])],
@@ -90,6 +90,7 @@ function outcomeOf(outcome: string): VNode {
 }
 
 function linkOf({ link: to }: Problem): string {
+  if (to.view === 'run') return urlOfRun(to)
   return urlOf(to.view, 'name' in to ? to.name : 'id' in to ? to.id : to.view)
 }
 
@@ -133,6 +134,14 @@ function describe(problem: Problem): readonly [string, ComponentChildren, (strin
         causes.outbox(number(problem.count), duration(problem.ageMs)),
         problem.error,
       ]
+    case 'run-stuck':
+    case 'run-overdue':
+    case 'run-unread': {
+      const { database, workflow, version, id, count, attention, error } = problem
+      const cause = t.workflows.causes[attention](version)
+      if (id !== undefined) return [`${workflow} → ${id}`, cause, error]
+      return [`${database} → ${workflow} v${version}`, t.workflows.several(number(count), cause), error]
+    }
     case 'no-consumer':
       return [problem.queue, causes.noConsumer(number(problem.ready))]
     case 'queue-growing':

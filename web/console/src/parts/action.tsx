@@ -97,17 +97,28 @@ export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode
 
 function Command({ name, body }: { readonly name: ActionName; readonly body: string }): VNode {
   const [command, setCommand] = useState<string | Failure>('')
-  const [copied, setCopied] = useState<string>()
   useEffect(() => {
     const asking = new AbortController()
     void commandOf(name, body, asking.signal).then((next) => asking.signal.aborted || setCommand(next))
     return () => asking.abort()
   }, [name, body])
+  return <CommandLine caption={t.action.command} command={command} />
+}
+
+/** A command with a button that copies it, or the reason why there is none. */
+export function CommandLine({
+  caption,
+  command,
+}: {
+  readonly caption: string
+  readonly command: string | Failure
+}): VNode {
+  const [copied, setCopied] = useState<string>()
   const copy = (text: string): Promise<void> =>
     navigator.clipboard.writeText(text).then(() => setCopied(text))
   return (
     <figure class="command">
-      <figcaption>{t.action.command}</figcaption>
+      <figcaption>{caption}</figcaption>
       {typeof command === 'string' ? <pre>{command}</pre> : <pre class="warning">{command.message}</pre>}
       {typeof command === 'string' && (
         <button type="button" onClick={() => copy(command)}>

@@ -10,7 +10,7 @@ import { FailureNotice, names } from './text.tsx'
 interface ViewProps<Data> {
   readonly title: string
   /** The list to which this detail view belongs. */
-  readonly parent?: 'services' | 'queues' | 'transactions'
+  readonly parent?: 'services' | 'queues' | 'transactions' | 'workflows'
   readonly tabs?: readonly (keyof typeof t.tabs)[]
   readonly event: EventOf<Data> | undefined
   readonly children: (data: Data) => ComponentChildren

@@ -1,0 +1,110 @@
+import { Command, Option } from 'commander'
+import type { RunFilter } from '../../../workflow/internal.ts'
+import { cliError } from '../errors.ts'
+import { wholeNumber } from '../numbers.ts'
+import { withTlsFlags } from '../tls.ts'
+
+const STATES = [
+  'stuck',
+  'overdue',
+  'unread',
+  'queued',
+  'running',
+  'waiting',
+  'compensating',
+  'completed',
+  'failed',
+  'cancelled',
+  'skipped',
+] as const satisfies readonly RunFilter['state'][]
+
+const EXAMPLES = `
+Examples:
+  fenbu workflow list --url postgres://localhost/shop --state stuck
+  fenbu workflow show A-17 --url postgres://localhost/shop
+  fenbu workflow retry A-17 --url postgres://localhost/shop
+  fenbu workflow cancel A-17 --url postgres://localhost/shop --yes
+  fenbu workflow signal A-17 paid '{"cents":1999}' --url postgres://localhost/shop
+  fenbu workflow resolve A-17 --url postgres://localhost/shop      only show the repair, and the command that records it
+
+These commands are experimental. They change only the stored run; the workers of the application execute it.`
+
+const reads = () => import('./workflow-reads.ts')
+const changes = () => import('./workflow-changes.ts')
+
+export function workflowCommand(): Command {
+  return new Command('workflow')
+    .description('Inspect and repair the runs of workflows and schedules (experimental).')
+    .addHelpText('after', EXAMPLES)
+    .addCommand(
+      subcommand(
+        'list',
+        'Count the unfinished runs of each version, and list runs, those with a problem first.',
+      )
+        .option('--workflow <name>', 'only this workflow or schedule')
+        .addOption(new Option('--state <state>', 'list only the runs in this state').choices(STATES))
+        .option('--limit <count>', 'most runs to list', wholeNumber(1, 1_000), 50)
+        .option('--json', 'print JSON')
+        .action(async (flags) => (await reads()).list(flags)),
+    )
+    .addCommand(
+      runCommand(
+        'show',
+        'Show the input, timeline, signals and problem of a run, and the commands that apply to it.',
+      )
+        .option('--json', 'print JSON')
+        .action(async (id, flags) => (await reads()).show(id, flags)),
+    )
+    .addCommand(
+      runCommand(
+        'retry',
+        'End the backoff of a stuck run, so that a worker executes it at its next poll.',
+      ).action(async (id, flags) => (await changes()).retry(id, flags)),
+    )
+    .addCommand(
+      runCommand('cancel', 'Cancel a run. A worker then runs its compensations.')
+        .option('--yes', 'confirm the cancellation; without it, only show the run')
+        .action(async (id, flags) => (await changes()).cancel(id, flags)),
+    )
+    .addCommand(
+      runCommand('signal', 'Send a signal to a run. It accepts one value for each name.')
+        .argument('<name>', 'name of the signal')
+        .argument('<json>', 'value of the signal')
+        .action(async (id, name, json, flags) => (await changes()).sendSignal(id, name, json, flags)),
+    )
+    .addCommand(
+      runCommand(
+        'resolve',
+        'Record that you have completed a stuck step, undone an operation, or handled unread signals by hand.',
+      )
+        .option('--result <json>', 'the result of the stuck step; default: undefined')
+        .option('--repair <key>', 'the repair to record, as this command shows it without --yes')
+        .option('--yes', 'confirm the repair of --repair; without it, only show the repair')
+        .action(async (id, flags) => (await changes()).resolve(id, flags)),
+    )
+}
+
+function subcommand(name: string, description: string): Command {
+  const verb = new Command(name)
+    .description(description)
+    .requiredOption(
+      '--url <url>',
+      'the PostgreSQL, MySQL, MariaDB or SQLite database of the workflows',
+      onlyUrl,
+    )
+    .option('--schema <name>', 'PostgreSQL: the schema of the table; default: that of the search_path')
+    .addHelpText('after', EXAMPLES)
+  return withTlsFlags(verb, 'verifies the database and enables TLS')
+}
+
+function runCommand(name: string, description: string): Command {
+  return subcommand(name, description)
+    .argument('<id>', 'id of the run')
+    .option('--workflow <name>', 'the workflow or schedule; needed only if several have a run with this id')
+}
+
+/** `fenbu outbox` takes several databases, so a second one must not silently replace the first. */
+function onlyUrl(url: string, earlier: string | undefined): string {
+  if (earlier === undefined) return url
+  throw cliError('CLI_ARGUMENT_INVALID', '--url is given twice; run the command once for each database')
+}

@@ -1,0 +1,3 @@
+export { findRuns, readRunGroups } from './runs.ts'
+export { openWorkflowTable } from './table.ts'
+export { commandOf, errorText, jsonOf, targetFlags } from './texts.ts'

@@ -1,0 +1,39 @@
+// The texts about a run that the command line and the console have in common.
+import { stringifyExactJson, withoutCredentials } from '../../../platform/base/index.ts'
+import { type CommandFlags, commandHint } from '../../../platform/base/internal.ts'
+import type { RunError } from '../../../workflow/index.ts'
+import type { RunAction, RunKey } from '../../../workflow/internal.ts'
+import type { DatabaseTarget } from '../transactions/index.ts'
+import { readable } from '../values.ts'
+
+/** Writes a bigint as its digits, bytes in base64, a Set as an array, and a Map as an object or else as an array of pairs. */
+export function jsonOf(value: unknown, indent: number = 0): string {
+  return stringifyExactJson(value, { replacer, indent })?.text ?? 'undefined'
+}
+
+export function errorText({ name, code, message, data }: Partial<RunError>): string {
+  const text = `${code ?? name}: ${message}`
+  return data === undefined ? text : `${text} ${jsonOf(data)}`
+}
+
+/** The flags that name a database in a command, without its credentials. */
+export function targetFlags({ url, dialect }: DatabaseTarget, schema: string | undefined): CommandFlags {
+  return { url: withoutCredentials(url), schema: dialect === 'postgres' ? schema : undefined }
+}
+
+/** The placeholder for the value of a signal is not valid JSON, so the command sends nothing until it is replaced. */
+export function commandOf({ name, id }: RunKey, action: RunAction, flags: CommandFlags): string {
+  const operands = action.type === 'signal' ? [id, action.signal, 'JSON'] : [id]
+  return commandHint(`fenbu workflow ${action.type}`, operands, { workflow: name, ...flags })
+}
+
+function replacer(this: unknown, key: string, value: unknown): unknown {
+  // `toJSON` has already turned a Buffer into an object with an array of numbers.
+  const original = (this as Readonly<Record<string, unknown>>)[key]
+  if (original instanceof Uint8Array) return readable(key, original)
+
+  // The console recognises a secret by the name of its field, which it would not find in a pair.
+  if (value instanceof Map && [...value.keys()].every((each) => typeof each === 'string'))
+    return Object.fromEntries(value)
+  return typeof value === 'bigint' ? value : readable(key, value)
+}

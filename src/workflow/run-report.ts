@@ -1,0 +1,109 @@
+// A run as an operator sees it: its status, and the commands that apply to it.
+import { isFenbuError, shown, shownError } from '../platform/base/index.ts'
+import {
+  isOverdue,
+  labelOf,
+  type Run,
+  repairOf,
+  runLabel,
+  stateOf,
+  wasRead,
+  workflowError,
+} from './core/index.ts'
+import { type RunState, type RunStatus, statusOf } from './status.ts'
+import type { ProblemKind } from './store/reports.ts'
+import { type RunRow, runOf, TABLE } from './store/table.ts'
+
+export interface RunReport extends RunStatus {
+  readonly attention: ProblemKind | undefined
+  readonly actions: readonly RunAction[]
+}
+
+/** A subcommand of `fenbu workflow` that lets the run continue or end. */
+export type RunAction =
+  | { readonly type: 'retry' | 'resolve' | 'cancel' }
+  | { readonly type: 'signal'; readonly signal: string }
+
+/** One line of a list. It has none of the application's values. */
+export interface RunSummary extends Pick<RunStatus, 'name' | 'id' | 'version'> {
+  /** `unreadable`: the record cannot be decoded, for the reason in `problem`. */
+  readonly state: RunState | 'unreadable'
+  readonly attention?: ProblemKind | undefined
+  /** The name of the last operation in the journal. */
+  readonly operation?: string | undefined
+  readonly problem?: RunStatus['problem']
+  readonly startedAt?: Date
+  readonly dueAt?: Date | undefined
+}
+
+/** The work that `fenbu workflow resolve` would record as done by hand. */
+export interface RepairReport {
+  readonly type: 'step' | 'compensation' | 'signals'
+  /** Differs from the key of every other repair, also of a later run with the same id. */
+  readonly key: string
+  /** A clause such as `the step "reserve" was undone by hand`. */
+  readonly text: string
+}
+
+/** Throws `WORKFLOW_RECORD_UNREADABLE`. */
+export function reportOf(row: RunRow, nowMs: number): RunReport {
+  const run = runOf(row)
+  try {
+    return { ...statusOf(run, nowMs), attention: attentionOf(run, nowMs), actions: actionsOf(run, nowMs) }
+  } catch (cause) {
+    const text = `${runLabel(run)} has an invalid record (${shownError(cause)}): restore or delete its row in ${TABLE}`
+    throw workflowError('WORKFLOW_RECORD_UNREADABLE', text, { cause })
+  }
+}
+
+export function summaryOf(row: RunRow, nowMs: number): RunSummary {
+  const key = { name: row.name, id: row.id, version: Number(row.version) }
+  try {
+    const { state, attention, operations, problem, startedAt, dueAt } = reportOf(row, nowMs)
+    return { ...key, state, attention, operation: operations.at(-1)?.name, problem, startedAt, dueAt }
+  } catch (error) {
+    if (!isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
+    return { ...key, state: 'unreadable', problem: { code: error.code, message: error.message } }
+  }
+}
+
+/** Undefined if the run has nothing to resolve. */
+export function repairReportOf(run: Run, nowMs: number): RepairReport | undefined {
+  const repair = repairOf(run, nowMs)
+  if (repair === undefined) return undefined
+  const { type } = repair
+  const uid = run.record.uid.slice(0, 8)
+
+  if (type === 'signals') {
+    const unread = run.record.signals.filter(({ name }) => !wasRead(run.record, name))
+    const text = `each unread signal (${unread.map(({ name }) => shown(name)).join(', ')}) was handled by hand`
+    return { type, key: `${type}-${uid}`, text }
+  }
+  const text = `${labelOf(repair.entry)} (operation ${repair.index + 1}) was ${type === 'step' ? 'completed' : 'undone'} by hand`
+  return { type, key: `${type}-${repair.entry.number}-${uid}`, text }
+}
+
+function attentionOf(run: Run, nowMs: number): ProblemKind | undefined {
+  const state = stateOf(run.record)
+  if (state === 'stuck' || state === 'unread') return state
+  return isOverdue(run, nowMs) ? 'overdue' : undefined
+}
+
+function actionsOf(run: Run, nowMs: number): readonly RunAction[] {
+  const { outcome, journal, signals } = run.record
+  const attention = attentionOf(run, nowMs)
+  const hasRepair = repairOf(run, nowMs) !== undefined
+  const actions: RunAction[] = []
+  if (attention === 'stuck') actions.push({ type: 'retry' })
+  if (hasRepair) actions.push({ type: 'resolve' })
+
+  // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.
+  const needsSecondCancel = outcome?.type === 'cancelled' && isOverdue(run, nowMs) && !hasRepair
+  if ((attention && !outcome) || needsSecondCancel) actions.push({ type: 'cancel' })
+
+  const last = journal.at(-1)
+  const isWaiting = !attention && !outcome && last?.kind === 'wait' && last.state === 'waiting'
+  if (isWaiting && !signals.some(({ name }) => name === last.name))
+    actions.push({ type: 'signal', signal: last.name })
+  return actions
+}

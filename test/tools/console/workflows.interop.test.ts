@@ -1,0 +1,104 @@
+// The MySQL case uses sharedMariaDb, so the deep run repeats this file on MySQL.
+import { expect, it } from 'vitest'
+import { launchChromium } from '../../pages/chromium.ts'
+import { closing, openDatabase } from '../../platform/orm/databases.ts'
+import { EXIT, fenbu } from '../cli/command-line.ts'
+import { openRuns, readerUrl } from '../workflow-runs.ts'
+import { startConsole } from './client.ts'
+import { button, followProblem, link, MARKUP, row, visit } from './page.ts'
+
+it.each(['postgres', 'mysql', 'sqlite'])(
+  'on %s, a role that may only select sees runs without their secrets',
+  async (dialect) => {
+    const runs = await openRuns(dialect, {
+      login: new Map([['password', 'hunter2']]),
+      filler: '键'.repeat(30_000),
+    })
+    const unused = await openDatabase(dialect)
+    const { view, problems } = await startConsole([
+      '--database',
+      `shop=${await readerUrl(dialect, runs)}`,
+      '--database',
+      `unused=${unused.url}`,
+    ])
+    const kinds = ['stuck', 'overdue', 'unread']
+
+    expect(await problems()).toMatchObject(
+      kinds.map((id) => ({
+        code: `run-${id}`,
+        link: { view: 'run', id, workflow: 'fulfil', database: 'shop' },
+      })),
+    )
+    expect(await view('workflows')).toMatchObject({
+      runs: { total: 3 },
+      unlisted: 0,
+      counts: [
+        { version: 1, unfinished: 2 },
+        { version: 2, overdue: 1 },
+      ],
+    })
+    for (const id of kinds) {
+      const { items } = await view('run', { id })
+      expect(items).toMatchObject([{ attention: id, input: { isCut: true, hasHidden: true } }])
+      expect(JSON.stringify(items)).not.toMatch(/hunter2|:pw/)
+    }
+    for (const id of ['unknown', '', '\0', 'x'.repeat(801)])
+      expect(await view('run', { id })).toEqual({ items: [] })
+    expect(await view('run', { id: 'stuck', database: 'other' })).toMatchObject({ code: 'INSPECT_NOT_FOUND' })
+  },
+)
+
+it('reports many runs as one problem, beside an unreadable run and a database without the table', async () => {
+  const { url, query, removed } = await openRuns('sqlite')
+  for (let id = 0; id < 11; id++) await removed.start(id, id)
+  await query('update fenbu_workflow set due_ms = 0 where version = 2')
+  await query(`update fenbu_workflow set record = '' where id = 'stuck'`)
+  const empty = await openDatabase('sqlite')
+  const { view, problems } = await startConsole(['--workflows', url, '--workflows', `empty=${empty.url}`])
+
+  const failure = { code: 'ENGINE_TABLE_MISSING', message: expect.stringMatching(/^empty: /) }
+  expect(await problems()).toMatchObject([
+    { code: 'source-down', failure },
+    { code: 'run-stuck', error: expect.stringContaining('WORKFLOW_RECORD_UNREADABLE') },
+    { code: 'run-overdue', count: 12, link: { view: 'workflows' } },
+    { code: 'run-unread' },
+  ])
+  expect(await view('workflows')).toMatchObject({ runs: { total: 12 }, unlisted: 2, failure })
+  expect(await view('run', { id: 'stuck' })).toMatchObject({ items: [{ state: 'unreadable' }], failure })
+  expect(await empty.query('select name from sqlite_schema')).toEqual([])
+})
+
+it('in Chromium, the overview leads to a stuck run and its command, and the keyboard finds a run by its id', async () => {
+  const { url, fulfil, label, work } = await openRuns('sqlite', { note: MARKUP, password: 'hunter2' })
+  await fulfil.start(MARKUP, 1)
+  await label.start(MARKUP, 2)
+  await work()
+  const served = await startConsole(['--workflows', `shop=${url}`])
+  const page = await visit(await closing(launchChromium()), served.link, {
+    permissions: ['clipboard-read', 'clipboard-write'],
+  })
+
+  await followProblem(page, 'Run stuck', 'the bank is down')
+  await page.getByText(`"note": "${MARKUP}", "password": "***"`).waitFor()
+  await row(page, 'charge').getByText('{"receipt":"charge","token":"***"}').waitFor()
+  await button(page.getByRole('figure').filter({ hasText: 'workflow retry' }), 'Copy').click()
+  await button(page, 'Copied').waitFor()
+  const command = await page.evaluate(() => navigator.clipboard.readText())
+  expect((await fenbu(...command.split(' ').slice(1))).exitCode).toBe(EXIT.OK)
+  await page.getByText('Compensating').waitFor()
+
+  await page.keyboard.press('7')
+  await page.getByText('Unfinished runs by version').waitFor()
+  await page.keyboard.press('/')
+  await page.keyboard.type('unknown\n')
+  await page.getByText('No run has this id.').waitFor()
+  await page.getByLabel('Run id').fill(MARKUP)
+  await button(page, 'Find run').click()
+  await link(row(page, 'label'), MARKUP).click()
+  await page.getByText('Timeline').waitFor()
+  expect(await page.locator('main img').count()).toBe(0)
+
+  await button(page, '中文').click()
+  await page.reload()
+  await row(page, 'print').getByText('步骤').waitFor()
+})

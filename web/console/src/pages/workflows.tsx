@@ -1,0 +1,243 @@
+import type { ComponentChildren, VNode } from 'preact'
+import type { RunDetail, RunOperation, RunRow, VersionRow } from '../../../../src/tools/console/api.ts'
+import { pageOf } from '../../../../src/tools/inspect/paging.ts'
+import { useView } from '../client.ts'
+import { CommandLine } from '../parts/action.tsx'
+import { Card, type Column, Facts, List, Table, View } from '../parts/layout.tsx'
+import {
+  ago,
+  badge,
+  count,
+  detail,
+  FailureNotice,
+  NONE,
+  Notice,
+  names,
+  prose,
+  type Tone,
+  ValueText,
+} from '../parts/text.tsx'
+import { listQuery, navigate, parameter, urlOfRun } from '../route.ts'
+import { dateTime, duration, number } from '../words/format.ts'
+import { t } from '../words/language.ts'
+
+type State = RunRow['state'] | RunOperation['state']
+
+const TONES: Readonly<Partial<Record<State, Tone>>> = {
+  completed: 'ok',
+  failed: 'warning',
+  'result-lost': 'warning',
+  stuck: 'critical',
+  unreadable: 'critical',
+}
+
+export function WorkflowsView(): VNode {
+  const words = t.workflows
+  return (
+    <View title={t.pages.workflows} event={useView('workflows', listQuery('runs-'))}>
+      {({ runs, unlisted, counts, failure }) => (
+        <>
+          <FindRun />
+          {failure && <FailureNotice failure={failure} />}
+          {unlisted > 0 && <Notice tone="warning">{prose(words.unlisted(number(unlisted)))}</Notice>}
+          {runs && (
+            <List
+              title={t.overview.problems}
+              prefix="runs-"
+              page={runs}
+              keyOf={urlOfRun}
+              empty={words.allClear}
+              columns={runColumns()}
+            />
+          )}
+          {counts && <Counts counts={counts} />}
+          {!failure && !(runs && counts) && <p class="empty">{t.loading}</p>}
+        </>
+      )}
+    </View>
+  )
+}
+
+export function RunView({ subject: id }: { readonly subject: string }): VNode {
+  const query = { id, workflow: parameter('workflow'), database: parameter('database') }
+  return (
+    <View title={id} parent="workflows" event={useView('run', query)}>
+      {({ items, failure }) => {
+        const only = items.length === 1 ? items[0] : undefined
+        return (
+          <>
+            {failure && <FailureNotice failure={failure} />}
+            {items.length === 0 && <FindRun />}
+            {only && hasDetails(only) ? (
+              <Run run={only} />
+            ) : (
+              <Card title={t.workflows.matches}>
+                <Table
+                  rows={items}
+                  keyOf={urlOfRun}
+                  empty={failure ? t.workflows.notInOthers : t.workflows.notFound}
+                  columns={runColumns()}
+                />
+              </Card>
+            )}
+          </>
+        )
+      }}
+    </View>
+  )
+}
+
+function hasDetails(run: RunRow): run is RunDetail {
+  return 'input' in run
+}
+
+function FindRun(): VNode {
+  const find = (event: Event): void => {
+    event.preventDefault()
+    navigate(urlOfRun({ id: String(new FormData(event.target as HTMLFormElement).get('search')) }))
+  }
+  return (
+    <form class="find" onSubmit={find}>
+      <input name="search" required aria-label={t.workflows.id} placeholder={t.workflows.id} />
+      <button type="submit" class="primary">
+        {t.workflows.find}
+      </button>
+    </form>
+  )
+}
+
+function runColumns(): readonly Column<RunRow>[] {
+  const words = t.workflows
+  return [
+    [words.id, (run) => <a href={urlOfRun(run)}>{names(run.id)}</a>, 'text'],
+    [words.workflow, ({ workflow, database }) => [names(workflow), detail(names(database))], 'text'],
+    [t.services.version, ({ version }) => version, 'number'],
+    [words.state, stateOfRun],
+    [t.overview.cause, (run) => causeOf(run) ?? NONE, 'text'],
+    [words.started, ({ startedMs }) => ago(startedMs)],
+  ]
+}
+
+function Counts({ counts }: { readonly counts: readonly VersionRow[] }): VNode {
+  const words = t.workflows
+  return (
+    <List
+      title={words.counts}
+      prefix="versions-"
+      page={pageOf(counts, listQuery('versions-'), ({ name, database }) => `${name} ${database}`)}
+      keyOf={({ database, name, version }) => `${database} ${name} ${version}`}
+      empty={words.noneUnfinished}
+      columns={[
+        [words.workflow, ({ name }) => names(name), 'text'],
+        [t.transactions.database, ({ database }) => names(database), 'text'],
+        [t.services.version, ({ version }) => version, 'number'],
+        [words.unfinished, ({ unfinished }) => count(unfinished), 'number'],
+        [words.attention.stuck, ({ stuck }) => count(stuck, 'critical'), 'number'],
+        [words.attention.overdue, ({ overdue }) => count(overdue, 'warning'), 'number'],
+      ]}
+    />
+  )
+}
+
+function Run({ run }: { readonly run: RunDetail }): VNode {
+  const words = t.workflows
+  return (
+    <>
+      <Card title={words.state} tools={stateOfRun(run)}>
+        <Facts
+          of={[
+            [words.workflow, names(run.workflow)],
+            [t.services.version, run.version],
+            [t.transactions.database, names(run.database)],
+            [t.overview.problem, causeOf(run)],
+            [words.started, run.startedMs && dateTime(run.startedMs)],
+            [words.due, run.dueMs && dateTime(run.dueMs)],
+            [words.ended, run.endedMs && dateTime(run.endedMs)],
+            [words.input, <ValueText key="input" value={run.input} />],
+            [words.result, run.result && <ValueText value={run.result} />],
+            [words.error, run.error],
+          ]}
+        />
+      </Card>
+      <Timeline operations={run.operations} />
+      {run.signals.length > 0 && <Signals signals={run.signals} />}
+      {run.commands.length > 0 && (
+        <Card title={words.commands}>
+          <div class="body">
+            {run.commands.map(({ action, command }) => (
+              <CommandLine key={action} caption={words.conditions[action]} command={command} />
+            ))}
+          </div>
+        </Card>
+      )}
+    </>
+  )
+}
+
+function Timeline({ operations }: Pick<RunDetail, 'operations'>): VNode {
+  const words = t.workflows
+  return (
+    <List
+      title={words.timeline}
+      page={pageOf(operations, listQuery(), ({ name, error = '' }) => `${name} ${error}`)}
+      keyOf={({ position }) => `${position}`}
+      empty={words.noOperations}
+      columns={[
+        ['#', ({ position }) => position, 'number'],
+        [words.operation, ({ kind, name }) => [names(name), detail(words.kinds[kind])], 'text'],
+        [
+          words.state,
+          ({ state, failures }) => [stateOf(state), detail(failures > 0 && words.failures(failures))],
+        ],
+        [words.started, ({ startedMs }) => dateTime(startedMs)],
+        [words.duration, durationOf, 'number'],
+        [words.compensation, ({ compensation }) => (compensation ? words.compensations[compensation] : NONE)],
+        [
+          words.resultOrError,
+          ({ result, error }) => (result ? <ValueText value={result} /> : (error ?? NONE)),
+          'text',
+        ],
+      ]}
+    />
+  )
+}
+
+function Signals({ signals }: Pick<RunDetail, 'signals'>): VNode {
+  const words = t.workflows
+  return (
+    <List
+      title={words.signals}
+      prefix="signals-"
+      page={pageOf(signals, listQuery('signals-'), ({ name }) => name)}
+      keyOf={({ name }) => name}
+      columns={[
+        [words.signal, ({ name }) => names(name), 'text'],
+        [words.state, ({ isRead }) => (isRead ? badge('ok', words.read) : badge('warning', words.notRead))],
+        [words.sent, ({ sentMs }) => dateTime(sentMs)],
+        [words.value, ({ value }) => <ValueText value={value} />, 'text'],
+      ]}
+    />
+  )
+}
+
+function stateOf(state: State): VNode {
+  return badge(TONES[state] ?? 'neutral', t.workflows.states[state])
+}
+
+function stateOfRun({ state, attention }: RunRow): ComponentChildren {
+  return [
+    stateOf(state),
+    ' ',
+    attention && attention !== state && badge('warning', t.workflows.attention[attention]),
+  ]
+}
+
+function causeOf({ problem, attention, version }: RunRow): string | undefined {
+  return problem ?? (attention && t.workflows.causes[attention](version))
+}
+
+function durationOf({ startedMs, endedMs }: RunOperation): ComponentChildren {
+  if (endedMs === undefined) return NONE
+  const ms = Math.max(0, endedMs - startedMs)
+  return ms < 1_000 ? `${ms} ms` : duration(ms)
+}
