@@ -171,7 +171,8 @@ describe.each([
   it('reports a disk alarm until it ends', async () => {
     const { world, page } = await open(kindWithAlarm)
     const clear = await situations.diskAlarm(world)
-    await followProblem(page, 'Disk alarm', 'below the reserve')
+    // The broker of a fenbu server may report the alarm before its member does. Only the member's has sizes, and leads to the cluster.
+    await followProblem(page, 'Disk alarm', kind === 'fenbu' ? 'below the reserve of' : 'below the reserve')
     await (kind === 'fenbu'
       ? row(page, 'Alarm: disk')
       : page.getByRole('heading', { name: 'Queues' })
