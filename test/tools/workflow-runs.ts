@@ -1,4 +1,5 @@
 // Runs of workflows in the states that an operator meets.
+import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
@@ -13,7 +14,7 @@ import { Declined, open, recordLog } from '../workflow/setup.ts'
 export async function openRuns(dialect: string, input: unknown = { sku: 'HHKB' }) {
   recordLog()
   const shop = await openPrivateDatabase(dialect)
-  const { client } = await closing(openClient('driver', shop.url))
+  const client = await openDriver(shop.url)
   /** The steps whose compensations fail, and those that were compensated. */
   const broken = new Set(['reserve', 'charge'])
   const undone = []
@@ -52,7 +53,18 @@ export async function openRuns(dialect: string, input: unknown = { sku: 'HHKB' }
   // The commands use the real clock. These times keep its progress from changing any state.
   await shop.query(`update fenbu_workflow set due_ms = due_ms - 3600000 where id = 'overdue'`)
   await shop.query(`update fenbu_workflow set due_ms = due_ms + 3600000 where id = 'stuck'`)
-  return { ...shop, client, fulfil, label, removed, work, broken, undone }
+  return { ...shop, fulfil, label, removed, work, broken, undone }
+}
+
+/**
+ * The client of a plain driver. The commands run in this process, and `openClient` loads another copy of `libsql` than they do.
+ * Two copies of SQLite in one process do not see each other's locks, so one would delete the WAL that the other still writes.
+ */
+export async function openDriver(url: string) {
+  if (!url.startsWith('sqlite:')) return (await closing(openClient('driver', url))).client
+  const db = new Libsql(url.slice('sqlite:'.length))
+  db.exec('pragma busy_timeout = 5000')
+  return closing(db)
 }
 
 /** A database in which a new role has no privileges. MariaDB grants everyone all of them on those whose names begin with `test_`. */

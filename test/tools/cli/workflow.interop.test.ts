@@ -3,9 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
-import { openClient } from '../../platform/orm/clients.mjs'
 import { closing, openDatabase, restrictedUrl } from '../../platform/orm/databases.ts'
-import { openPrivateDatabase, openRuns, readerUrl } from '../workflow-runs.ts'
+import { openDriver, openPrivateDatabase, openRuns, readerUrl } from '../workflow-runs.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 const failure = (text, exitCode = EXIT.FAILED) => ({ exitCode, stderr: expect.stringContaining(text) })
@@ -169,10 +168,7 @@ it.each([
     const database = await openPrivateDatabase(dialect)
     const flags = schema ? ['--schema', schema] : []
     const tables = (verb) => fenbu('schema', verb, database.url, '--for', 'workflow', ...flags)
-    const open = async (url) =>
-      closing(
-        openWorkflows((await closing(openClient('driver', url))).client, { createTables: false, schema }),
-      )
+    const open = async (url) => closing(openWorkflows(await openDriver(url), { createTables: false, schema }))
 
     expect(await commandsOn(database.url, ...flags).run('list')).toMatchObject(
       failure('ENGINE_TABLE_MISSING'),
