@@ -75,7 +75,11 @@ export class Effect {
       if (!(yield* run.tryAnnounce(run.record, this.#busyMs))) continue
 
       const attempt = yield* this.#execute('cancel', compensated)
-      if (attempt?.type === 'succeeded') run.progress(this.#index, compensated())
+      if (attempt?.type === 'succeeded') {
+        // Undoing a step in order to repeat it only returns the run to where it was.
+        if (this.#entry.state === 'result-lost' && !run.record.outcome) run.amend(this.#index, compensated())
+        else run.progress(this.#index, compensated())
+      }
       if (attempt?.type === 'defect') yield* run.markStuck(attempt.defect)
       if (attempt?.type === 'failed') {
         const { code, name, message: reason } = attempt.error
@@ -153,10 +157,10 @@ export class Effect {
       yield* this.#markStuck({ code: 'WORKFLOW_RESULT_LOST', message })
     }
 
-    // The crash of a worker is no failure of the step.
+    // The crash of a worker is no failure of the step. It is no progress either, because the repeat may end in the same way.
     const isCounted = !(isResultLost && this.#isInterrupted)
     this.#isInterrupted = false
-    if (!isCounted) return run.progress(this.#index, { ...this.#entry, state: 'result-lost' })
+    if (!isCounted) return run.amend(this.#index, { ...this.#entry, state: 'result-lost' })
 
     const nowMs = run.world.nowMs()
     const failures = (this.#entry.failures ?? 0) + 1
