@@ -22,6 +22,7 @@ const SIMULATIONS = {
   mq: { mq: LONG },
   sim: { register: SEEDS },
   transaction: { saga: LONG, tcc: LONG, barrier: LONG, sqlite: LONG, outbox: LONG },
+  workflow: { workflow: LONG },
 }
 /** Arguments of `npm run explore` for each protocol, by area. */
 const EXPLORATIONS = {

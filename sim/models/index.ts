@@ -12,6 +12,7 @@ import { registerModel } from './register/register.ts'
 import { sagaModel, tccModel } from './saga/saga-model.ts'
 import { sharedLogModel } from './shared-log/shared-log-model.ts'
 import { treeModel } from './tree/tree-model.ts'
+import { workflowModel } from './workflow/workflow-model.ts'
 import { zabDatagramsModel, zabModel } from './zab/zab-model.ts'
 
 export { threePhaseCommitModel, twoPhaseCommitModel } from './atomic-commit/commit-model.ts'
@@ -53,6 +54,7 @@ export const MODELS: readonly Model[] = [
   barrierModel,
   sqliteModel,
   outboxModel,
+  workflowModel,
   treeModel,
   cpDataModel,
   apDataModel,

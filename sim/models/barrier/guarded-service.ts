@@ -9,6 +9,10 @@ import type { BarrierCall } from './barrier-call.ts'
 import { type BarrierTable, rowOf } from './barrier-table.ts'
 import { type BarrierAnswer, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
 
+/** The service names only the members that it uses, so that the model of workflows can run it too. */
+type ServiceHost = Pick<Host<BarrierTypes>, 'after' | 'persist' | 'send'>
+type ServiceRun = Pick<Run<BarrierTypes>, 'nowMs' | 'saw' | 'settings'>
+
 interface Transaction {
   readonly from: number
   readonly call: BarrierCall
@@ -24,16 +28,16 @@ interface Transaction {
  * that another one has inserted waits for that transaction to end.
  */
 export class GuardedService {
-  readonly #host: Host<BarrierTypes>
+  readonly #host: ServiceHost
   readonly #table: BarrierTable
-  readonly #run: Run<BarrierTypes>
+  readonly #run: ServiceRun
   readonly #random: RandomSource
   readonly #locks = new Map<number, Transaction>()
   /** Callbacks of the pending writes, in order. */
   readonly #writing: (() => void)[] = []
   #writes = 0
 
-  constructor(host: Host<BarrierTypes>, table: BarrierTable, run: Run<BarrierTypes>, random: RandomSource) {
+  constructor(host: ServiceHost, table: BarrierTable, run: ServiceRun, random: RandomSource) {
     this.#host = host
     this.#table = table
     this.#run = run

@@ -1,0 +1,185 @@
+import { assert, unreachable } from '../../../src/platform/base/index.ts'
+import {
+  type Attempt,
+  type Call,
+  type Command,
+  execute,
+  type FailureReason,
+  OwnedRun,
+  type Request,
+  type Run,
+  type Settlement,
+  type WorkerWorld,
+  type Write,
+} from '../../../src/workflow/core/index.ts'
+import { between, chance } from '../../simulator/index.ts'
+import type { Process } from './process.ts'
+import { nextRequest, type Script, scriptOf } from './script.ts'
+import type { Effect } from './statements.ts'
+import { LEASE_MS } from './workflow-types.ts'
+
+/** The share of calls in which the application's code is slow enough for a renewal. */
+const SLOW_SHARE = 0.05
+
+/** Executes one claimed run with the production core, and carries out its commands on the simulated network. */
+export class Driver {
+  readonly #worker: Process
+  readonly #id: string
+  readonly #script: Script
+  readonly #execution: ReturnType<typeof execute>
+  readonly #settlements: Settlement[] = []
+  /** The work that was started last. */
+  #work: { result?: Request | Attempt } = {}
+  /** The `await` command that has no reply yet. */
+  #awaiting: Command | undefined
+  #hasCrashed = false
+
+  constructor(worker: Process, claimed: Run, world: WorkerWorld) {
+    this.#worker = worker
+    this.#id = claimed.id
+    this.#script = scriptOf(claimed)
+    this.#execution = execute(new OwnedRun(claimed, world))
+  }
+
+  /** Passes the reply to the last command to the core, and carries out the next one. */
+  advance(reply?: unknown): void {
+    const { host, connections } = this.#worker
+    if (this.#hasCrashed || !host.reaches()) return
+    this.#awaiting = undefined
+
+    const command = this.#execution.next(reply).value
+    switch (command.type) {
+      case 'write':
+        this.#write(command, undefined, (isWritten) => this.advance(isWritten === true))
+        break
+      case 'read':
+        connections.read(this.#id, (run) => this.advance(run))
+        break
+      case 'resume':
+        if (command.settlement) this.#settle(command.settlement)
+        this.#startWork((end) => end(nextRequest(this.#script, this.#settlements)))
+        break
+      case 'call':
+        this.#startWork((end) => this.#call(command, end))
+        break
+      case 'await':
+        this.#awaiting = command
+        if (this.#work.result) this.advance(this.#work.result)
+        else host.after(command.timeoutMs, () => this.#awaiting === command && this.advance())
+        break
+      case 'transact':
+        this.#runApplication(() => this.#transact(command))
+        break
+      case 'sleep':
+        host.after(command.delayMs, () => this.advance())
+        break
+      case 'stop':
+        break
+      default:
+        unreachable(command)
+    }
+  }
+
+  #settle(settlement: Settlement): void {
+    const operation = this.#script.operations[this.#settlements.length]
+    this.#settlements.push(settlement)
+    if (operation?.kind !== 'wait') return
+
+    const { ledger } = this.#worker
+    if ('value' in settlement && settlement.value === this.#id) ledger.observed(this.#id, 'wait returned')
+    else if (!operation.keepOpen) ledger.observed(this.#id, 'wait timed out')
+  }
+
+  #startWork(begin: (end: (result: Request | Attempt) => void) => void): void {
+    const work = {}
+    this.#work = work
+    const end = (result: Request | Attempt): void => {
+      // After a cancellation, the core no longer waits for the function.
+      if (this.#work !== work) return
+      this.#work.result = result
+      if (this.#awaiting) this.advance(result)
+    }
+    this.#runApplication(() => begin(end))
+    this.advance()
+  }
+
+  #runApplication(code: () => void): void {
+    const { host, random } = this.#worker
+    if (chance(random, SLOW_SHARE)) host.after(between(random, 0, LEASE_MS), code)
+    else code()
+  }
+
+  #call(call: Call, end: (attempt: Attempt) => void): void {
+    if (this.#isRefused(call)) {
+      end(failed('final'))
+      return
+    }
+
+    const { connections, subjectOf } = this.#worker
+    const { gid, number, operation } = call.step
+    const token = `${number} ${gid}`
+    const effect = { id: this.#id, index: call.index, operation, token: call.value ?? token }
+    connections.call({ type: 'call', subject: subjectOf(token), op: operation, effect }, (verdict) => {
+      const crashes = operation === 'action' && this.#script.operations[call.index]?.fault === 'crashes'
+      if (verdict === 'do' && crashes) this.#hasCrashed = true
+      else if (verdict === 'do' || verdict === 'skip') end({ type: 'succeeded', value: token })
+      else end(failed(verdict === 'too late' ? 'duplicate' : 'transient'))
+    })
+  }
+
+  #transact(call: Extract<Command, { type: 'transact' }>): void {
+    const { connections, random, simulation } = this.#worker
+    const isRefused = this.#isRefused(call)
+    if (isRefused || chance(random, simulation.settings.failing)) {
+      this.advance(failed(isRefused ? 'final' : 'transient'))
+      return
+    }
+
+    const token = call.value ?? connections.token()
+    const write = call.commitOf(token)
+    assert('run' in write, 'the results of the model are within the limits')
+    const effect = { id: this.#id, index: call.index, operation: call.step.operation, token }
+    this.#write(write, effect, (isWritten) => {
+      if (isWritten) this.advance({ type: 'succeeded', value: token })
+      else this.advance(failed(isWritten === false ? 'conflict' : 'transient'))
+    })
+  }
+
+  #isRefused({ index, step }: Call): boolean {
+    const fault = this.#script.operations[index]?.fault
+    return fault === (step.operation === 'action' ? 'refused' : 'compensation fails')
+  }
+
+  /** `then` gets undefined if no reply has arrived in time. */
+  #write(write: Write, effect: Effect | undefined, then: (isWritten: boolean | undefined) => void): void {
+    const { connections, coverage, host } = this.#worker
+    const statement = {
+      type: 'replace',
+      run: write.run,
+      expected: write.expected,
+      ...(effect && { effect }),
+    } as const
+    const replied = (rows: readonly Run[] | undefined): void => {
+      const isWritten = rows && rows.length > 0
+      coverage.ended(write, isWritten)
+      this.#mayInterrupt(write, () => then(isWritten))
+    }
+
+    this.#mayInterrupt(write, () => {
+      coverage.sent(host.node, write)
+      connections.query(statement, replied)
+    })
+  }
+
+  /** The faults of a plan come at random times, and so seldom hit the rarer writes. */
+  #mayInterrupt(write: Write, proceed: () => void): void {
+    const { coverage, host, random, simulation } = this.#worker
+    if (!chance(random, simulation.settings.interrupted / 2)) proceed()
+    else if (chance(random, 0.5)) host.after(between(random, 0, 3 * LEASE_MS), proceed)
+    else coverage.killedAt(write)
+  }
+}
+
+function failed(reason: FailureReason): Attempt {
+  return { type: 'failed', reason, error: { name: 'Error', message: reason } }
+}

@@ -1,0 +1,155 @@
+import { assert } from '../../../src/platform/base/index.ts'
+import { type Run, stateOf } from '../../../src/workflow/core/index.ts'
+import type { Run as Simulation } from '../../simulator/index.ts'
+import { type Script, scriptOf } from './script.ts'
+import type { Effect } from './statements.ts'
+import type { ChangeType } from './workflow-types.ts'
+
+/** An answer that a caller or the workflow function has received. */
+type Observation = `${ChangeType} ${'stored' | 'unchanged' | 'too late'}` | 'wait returned' | 'wait timed out'
+
+interface RunHistory {
+  row: Run
+  readonly script: Script
+  /** The actions that have committed and are not undone, oldest first. */
+  remaining: readonly Effect[]
+  readonly observed: Set<Observation>
+  /** The indexes of the operations that an operator has undone by hand. */
+  readonly resolved: Set<number>
+}
+
+/** Checks the invariants against the committed effects and the answers, not against the journal's account of them. */
+export class Ledger {
+  readonly #simulation: Pick<Simulation, 'saw' | 'violated'>
+  readonly #histories = new Map<string, RunHistory>()
+
+  constructor(simulation: Pick<Simulation, 'saw' | 'violated'>) {
+    this.#simulation = simulation
+  }
+
+  /** True if each run has finished, is stuck for a lasting reason, or waits for a signal that was never sent. */
+  get isSettled(): boolean {
+    return [...this.#histories.values()].every(isSettled)
+  }
+
+  stored(row: Run): void {
+    const history = this.#histories.get(row.id) ?? {
+      row,
+      script: scriptOf(row),
+      remaining: [],
+      observed: new Set(),
+      resolved: new Set(),
+    }
+    const before = history.row.record
+    const { outcome, journal, problem, endedMs } = row.record
+    this.#histories.set(row.id, history)
+    history.row = row
+    for (const [index, { compensation }] of journal.entries())
+      if (compensation === 'resolved') history.resolved.add(index)
+
+    if (before.outcome && before.outcome.type !== outcome?.type)
+      this.#violated('an outcome never changes', history)
+    if (before.outcome && journal.slice(before.journal.length).some(({ state }) => state === 'running'))
+      this.#violated('no operation begins after the outcome', history)
+    this.#check(history)
+
+    if (problem) this.#simulation.saw(problem.code)
+    if (endedMs !== undefined) this.#simulation.saw(`run ${outcome?.type}`)
+    if (stateOf(row.record) === 'unread') this.#simulation.saw('signal unread')
+    if (journal.at(-1)?.state === 'result-lost') this.#simulation.saw('result lost')
+  }
+
+  committed(effect: Effect): void {
+    const history = this.#historyOf(effect.id)
+    const { remaining, resolved } = history
+    const latest = remaining.findLast(({ index }) => isReversible(history, index))
+
+    if (effect.operation === 'cancel') {
+      if (!remaining.some(({ token }) => token === effect.token))
+        this.#violated('an effect is undone once', history)
+      if (latest?.token !== effect.token) this.#violated('effects are undone in reverse order', history)
+      history.remaining = remaining.filter((each) => each !== latest)
+    } else {
+      history.remaining = [...remaining, effect]
+      if (!resolved.has(effect.index) && remaining.some(({ index }) => index === effect.index))
+        this.#violated('an operation takes effect once', history)
+    }
+    this.#check(history)
+  }
+
+  observed(id: string, observation: Observation): void {
+    const history = this.#historyOf(id)
+    history.observed.add(observation)
+    this.#simulation.saw(observation)
+    this.#check(history)
+  }
+
+  #check(history: RunHistory): void {
+    const { observed, row } = history
+    const { outcome, endedMs } = row.record
+    const isAccepted = (type: ChangeType): boolean =>
+      observed.has(`${type} stored`) || observed.has(`${type} unchanged`)
+
+    if (isAccepted('signal') && observed.has('wait timed out'))
+      this.#violated('a wait returns the signal, or its sender is too late', history)
+    if (observed.has('signal too late') && observed.has('wait returned'))
+      this.#violated('no wait returns a refused signal', history)
+    if (isAccepted('cancel') && outcome?.type !== 'cancelled')
+      this.#violated('an accepted cancellation is the outcome', history)
+    if (endedMs === undefined) return
+
+    if (isAccepted('signal') && !observed.has('wait returned') && stateOf(row.record) !== 'unread')
+      this.#violated('an unread signal is reported', history)
+    this.#checkEffects(history, outcome?.type === 'completed' ? JSON.parse(outcome.value) : [])
+  }
+
+  /** `results` holds the token of each effect that must remain in a finished run. */
+  #checkEffects(history: RunHistory, results: readonly (string | null)[]): void {
+    const { remaining, script } = history
+    if (remaining.some(({ index, token }) => isReversible(history, index) && token !== results[index]))
+      this.#violated('failed and cancelled work is undone', history)
+
+    const isMissing = (result: string | null, index: number): boolean =>
+      result !== null &&
+      script.operations[index]?.kind !== 'wait' &&
+      !remaining.some(({ token }) => token === result)
+    if (results.some(isMissing)) this.#violated('the effects of a completed run remain', history)
+  }
+
+  #historyOf(id: string): RunHistory {
+    const history = this.#histories.get(id)
+    assert(history !== undefined, 'a run is durable before anything else happens to it')
+    return history
+  }
+
+  #violated(invariant: string, { row, remaining, observed }: RunHistory): void {
+    const { journal, outcome } = row.record
+    this.#simulation.violated(
+      invariant,
+      JSON.stringify({ id: row.id, outcome, remaining, observed: [...observed], journal }),
+    )
+  }
+}
+
+/** False if the operation has no compensation, or an operator has undone it by hand. */
+function isReversible({ script, resolved }: RunHistory, index: number): boolean {
+  const operation = script.operations[index]
+  return (
+    operation !== undefined &&
+    'hasCompensation' in operation &&
+    operation.hasCompensation &&
+    !resolved.has(index)
+  )
+}
+
+function isSettled({ row, script }: RunHistory): boolean {
+  const { endedMs, problem, outcome, journal, signals } = row.record
+  if (endedMs !== undefined || problem?.code === 'WORKFLOW_CRASH_LOOP') return true
+  if (problem?.code === 'WORKFLOW_COMPENSATION_FAILED')
+    return script.operations.some(({ fault }) => fault === 'compensation fails')
+  if (outcome) return false
+  if (problem) return problem.code === 'WORKFLOW_RESULT_LOST'
+
+  const last = script.operations[journal.length - 1]
+  return last?.kind === 'wait' && last.durationMs === undefined && signals.length === 0
+}

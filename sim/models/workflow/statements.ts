@@ -1,0 +1,37 @@
+import type { Run, Write } from '../../../src/workflow/core/index.ts'
+import type { BarrierCall } from '../barrier/barrier-call.ts'
+
+/** A change of the application's data by the operation at `index` of a run. */
+export interface Effect {
+  readonly id: string
+  readonly index: number
+  readonly operation: 'action' | 'cancel'
+  /** Identifies the work of an action, which returns it as its result. A compensation names the work that it undoes. */
+  readonly token: string
+}
+
+export interface StepCall extends BarrierCall {
+  readonly effect: Effect
+}
+
+/** `effect` commits if and only if the row is replaced. */
+export type Statement =
+  | { readonly type: 'insert'; readonly run: Run }
+  | { readonly type: 'claim'; readonly token: string }
+  | { readonly type: 'read'; readonly id: string }
+  | ({ readonly type: 'replace'; readonly effect?: Effect } & Write)
+
+export interface Reply {
+  readonly type: 'reply'
+  readonly call: Statement
+  /** The rows that the statement has read or written. */
+  readonly rows: readonly Run[]
+  readonly nowMs: number
+}
+
+/** One commit of the database. */
+export interface RowsUnit {
+  readonly type: 'rows'
+  readonly rows: readonly Run[]
+  readonly effect: Effect | undefined
+}

@@ -1,0 +1,64 @@
+import { below, chance, type Model, pick } from '../../simulator/index.ts'
+import { randomScript } from './script.ts'
+import { workflowCluster } from './workflow-cluster.ts'
+import { CHAOS_MS, TIMEOUT_MS, type WorkflowTypes } from './workflow-types.ts'
+import { WRITE_COUNTERS } from './write-coverage.ts'
+
+/** The share of orders that get each change, and the bounds of its delay after the start. */
+const CHANGES = [
+  { type: 'signal', share: 0.7, withinMs: [20, 100, 400] },
+  { type: 'cancel', share: 0.35, withinMs: [20, 100, 400] },
+  { type: 'retry', share: 0.3, withinMs: [1_000] },
+  { type: 'resolve', share: 0.5, withinMs: [1_000] },
+] as const
+const STOP_SHARE = 0.1
+const SHARES = {
+  'run completed': 0.9,
+  'run failed': 0.9,
+  'run cancelled': 0.8,
+  'repeated start': 0.3,
+  'wait returned': 0.8,
+  'wait timed out': 0.8,
+  'signal too late': 0.7,
+  'signal unread': 0.8,
+  'signal unchanged': 0.2,
+  'cancel too late': 0.5,
+  'cancel unchanged': 0.2,
+  'retry stored': 0.2,
+  'resolve stored': 0.1,
+  'result lost': 0.5,
+  'empty compensation': 0.8,
+  WORKFLOW_COMPENSATION_FAILED: 0.7,
+  WORKFLOW_RESULT_LOST: 0.2,
+  WORKFLOW_CRASH_LOOP: 0.1,
+}
+
+export const workflowModel: Model<WorkflowTypes> = {
+  name: 'workflow',
+  about: 'workflows on two workers, with guarded steps, transactions, signals and cancellations',
+  nodes: [4],
+  tickMs: 25,
+  timeoutMs: 200,
+  chaosMs: CHAOS_MS,
+  // Ten takeovers, whose leases double, must fit in.
+  recoveryMs: 30_000,
+  messageTypes: ['insert', 'claim', 'read', 'replace', 'reply', 'call', 'answer'],
+  counters: [...Object.keys(SHARES), ...WRITE_COUNTERS],
+  quota: { eventsPerRun: 4_000, shares: SHARES },
+  probe: { script: { operations: [], throws: false }, changes: [] },
+  settings: (random) => ({
+    workMs: pick(random, [0.2, 10, 60]),
+    failing: pick(random, [0.02, 0.2]),
+    interrupted: pick(random, [0, 0.02, 0.15]),
+    hasCrashingSteps: chance(random, 0.2),
+  }),
+  operation(random, _, { hasCrashingSteps }) {
+    if (chance(random, STOP_SHARE)) return 'stop'
+    const changes = CHANGES.filter(({ share }) => chance(random, share)).map(({ type, withinMs }) => ({
+      type,
+      afterMs: below(random, pick<number>(random, withinMs)),
+    }))
+    return { script: randomScript(random, TIMEOUT_MS, hasCrashingSteps), changes }
+  },
+  begin: workflowCluster,
+}

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest'
+import { workflowModel } from '../../../sim/models/workflow/workflow-model.ts'
+import { randomPlan, Simulation, shortfallsOf, Tally } from '../../../sim/simulator/index.ts'
+import { effort, firstSeed } from '../../effort.ts'
+
+const SEEDS = Math.ceil(600 * effort)
+
+it('each effect remains once or is undone, with faults, signals and cancellations at every write', () => {
+  const tally = new Tally(workflowModel)
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
+    const result = new Simulation(workflowModel, randomPlan(workflowModel, 'swarm', seed)).run()
+    expect(result.violation, `npm run sim -- --protocol workflow --seed ${seed} --shrink`).toBeUndefined()
+    tally.add(seed, result)
+  }
+  expect(shortfallsOf(workflowModel, tally.summary())).toEqual([])
+})
