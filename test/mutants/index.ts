@@ -27,6 +27,7 @@ import { TRANSACTION_MUTANTS } from './transaction.ts'
 import { TRANSACTION_CORE_MUTANTS } from './transaction-cores.ts'
 import { TRANSACTION_ORM_MUTANTS } from './transaction-orm.ts'
 import { TRANSACTION_SERVICE_MUTANTS } from './transaction-services.ts'
+import { WORKFLOW_MUTANTS } from './workflow.ts'
 import { ZAB_MUTANTS } from './zab.ts'
 
 export const MUTANTS: readonly Mutant[] = [
@@ -59,4 +60,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSACTION_ORM_MUTANTS,
   ...TRANSACTION_SERVICE_MUTANTS,
   ...DAL_MUTANTS,
+  ...WORKFLOW_MUTANTS,
 ]

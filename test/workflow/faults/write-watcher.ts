@@ -1,0 +1,138 @@
+// Wraps a driver, and recognises the writes of the workload by their SQL, so that the product needs no hook for faults.
+import { ownerWriteOf } from '../../../sim/models/workflow/write-kinds.ts'
+import { runningStep } from '../../../src/transaction/saga/running-step.ts'
+import type { Database } from './databases.ts'
+
+export interface Point {
+  /** A write of the owner, or `insert`, `claim`, `signal`, `cancel`, `guarded action` or `guarded compensation`. */
+  readonly write: string
+  /** A write is `during` its transaction when only the commit is missing. One that commits by itself has no such phase. */
+  readonly phase: 'before' | 'during' | 'after'
+}
+
+export interface Hit extends Point {
+  /** The record that the write stores, if it stores one. */
+  readonly record?: object
+  /** True if an open transaction of the process may lock the run's row, which prevents a takeover. */
+  readonly locksRun: boolean
+}
+
+/** Calls `onPoint` synchronously at each point. If that throws, the statement fails, and its connection is destroyed. */
+export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) => void): void {
+  const writeOf = writeRecognizer()
+  const lockingConnections = new Set()
+
+  /** Returns a function to call before each statement of one connection. That returns one to call after its success. */
+  function watchConnection(destroy: () => void) {
+    let transaction: { write?: object } | undefined
+    const reach = (phase, write) => {
+      try {
+        if (write) onPoint({ ...write, phase, locksRun: lockingConnections.size > 0 })
+      } catch (error) {
+        destroy()
+        throw error
+      }
+    }
+
+    return (text: string, values = []) => {
+      const isCommit = /^(?:select; )?commit/.test(text)
+      if (isCommit || text.startsWith('rollback')) {
+        const write = isCommit ? transaction?.write : undefined
+        reach('during', write)
+        transaction = undefined
+        lockingConnections.delete(destroy)
+        return () => reach('after', write)
+      }
+
+      const write = transaction?.write ? undefined : writeOf(text, values)
+      reach('before', write)
+      if (transaction && text.includes('fenbu_workflow') && /\b(?:update|insert)\b/.test(text))
+        lockingConnections.add(destroy)
+      return () => {
+        if (/^begin[^;]*$/.test(text)) transaction = {}
+        if (transaction && dialect === 'sqlite') lockingConnections.add(destroy)
+        if (transaction) transaction.write ??= write
+        else reach('after', write)
+      }
+    }
+  }
+
+  if (dialect === 'sqlite')
+    wrapSqlite(
+      client,
+      watchConnection(() => {}),
+    )
+  else wrapPool(client, dialect === 'postgres' ? 'connect' : 'getConnection', watchConnection)
+}
+
+function wrapPool(pool, checkout: string, watchConnection): void {
+  const connect = pool[checkout].bind(pool)
+  pool[checkout] = async () => {
+    const client = await connect()
+    const { query } = Object.getPrototypeOf(client)
+    const before = watchConnection(() =>
+      client.destroy ? client.destroy() : client.connection.stream.destroy(),
+    )
+
+    client.query = async (statement, ...rest) => {
+      const after = before(statement.text ?? statement.sql ?? statement, statement.values)
+      const result = await query.call(client, statement, ...rest)
+      after()
+      return result
+    }
+    return client
+  }
+}
+
+function wrapSqlite(database, before): void {
+  const exec = database.exec.bind(database)
+  const prepare = database.prepare.bind(database)
+  const watched = (text: string, run) => {
+    const after = before(text)
+    const result = run()
+    after()
+    return result
+  }
+
+  database.exec = (text) => watched(text, () => exec(text))
+  database.prepare = (text) => {
+    const statement = prepare(text)
+    return {
+      columns: () => statement.columns(),
+      all: () => watched(text, () => statement.all()),
+      run: () => watched(text, () => statement.run()),
+    }
+  }
+}
+
+/** An update is recognised by comparing its record with the previous one, which this process must have written too. */
+function writeRecognizer() {
+  const records = new Map()
+
+  return (text: string, values: readonly unknown[]) => {
+    if (/insert .*fenbu_barrier/s.test(text))
+      return { write: runningStep().operation === 'action' ? 'guarded action' : 'guarded compensation' }
+    if (text.includes('takeovers = takeovers +')) return { write: 'claim' }
+
+    const json = [...values, ...literalsOf(text)].find((value) => String(value).includes('"journal":'))
+    if (json === undefined) return undefined
+    const record = JSON.parse(json)
+
+    // Only the owner's writes raise the revision.
+    const same = records.get(`${record.uid} ${record.revision}`)
+    if (same && record.signals.length > same.signals.length) return { write: 'signal', record }
+    if (same && record.outcome && !same.outcome) return { write: 'cancel', record }
+
+    records.set(`${record.uid} ${record.revision}`, record)
+    if (text.includes('insert into')) return { write: 'insert', record }
+    const previous = records.get(`${record.uid} ${record.revision - 1}`)
+    return previous && { write: ownerWriteOf(previous, record), record }
+  }
+}
+
+/** The escape strings of PostgreSQL, and the hexadecimal strings of the other databases. */
+function literalsOf(text: string): string[] {
+  return [...text.matchAll(/\b([Ex])'((?:[^'\\]|\\.|'')*)'/g)].map(([, prefix, body]) =>
+    prefix === 'x' ? Buffer.from(body, 'hex').toString() : body.replace(/['\\](.)/g, '$1'),
+  )
+}
