@@ -112,6 +112,16 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     title: 'rolls back a transaction',
   },
   {
+    id: 'workflow transaction waits for its commit without a limit',
+    file: 'src/workflow/worker/transactions.ts',
+    find: 'writeOf(result), this.#leaseMs)',
+    replace: 'writeOf(result))',
+    why: 'After the loss of its machine, a run would stay locked until TCP keepalive ends the connection.',
+    tests: [`${FAULTS}/lost-commit.interop.test.ts`],
+    title: 'goes silent just before the commit',
+    hangs: true,
+  },
+  {
     id: 'workflow claim does not count a takeover',
     file: `${STORE}/run-store.ts`,
     find: 'when owner is null then 0 else 1 end',

@@ -18,8 +18,11 @@ export interface RunSql {
   ): Promise<Result>
   /** Runs an `insert`. False if the primary key or the mutex exists. */
   insert(query: Query, text: string, values: readonly string[]): Promise<boolean>
-  /** False if the row no longer has the expected stamp. */
-  replace(query: Query, table: string, write: Write): Promise<boolean>
+  /**
+   * False if the row no longer has the expected stamp. The row stays locked until the commit, so no worker can take it over.
+   * PostgreSQL therefore rolls back if the commit does not arrive within `commitMs`. The others have no such limit for one transaction.
+   */
+  replace(query: Query, table: string, write: Write, commitMs?: number): Promise<boolean>
   /** Updates and returns the earliest due rows that no other transaction has locked. */
   claim(query: Query, table: string, claim: ClaimSql): Promise<readonly RunRow[]>
 }
@@ -83,23 +86,23 @@ const MYSQL: RunSql = {
 }
 
 export const RUN_SQL: Readonly<Record<SqlDialect, RunSql>> = {
-  postgres: withReturning('for update skip locked', POSTGRES_ON_DISK),
+  postgres: withReturning('for update skip locked', postgresWritten),
   mysql: MYSQL,
-  sqlite: withReturning('', 'stamp'),
+  sqlite: withReturning('', () => 'stamp'),
 }
 
-/** For a database in which each function takes one statement. `written` is the expression that a write returns. */
-function withReturning(lockOrSkip: string, written: string): RunSql {
+/** For a database in which each function takes one statement. `written` gives the expressions that a write returns. */
+function withReturning(lockOrSkip: string, written: (commitMs?: number) => string): RunSql {
   return {
     lockOrSkip,
     readLatest: '',
     alone: (database, work, signal) => work((text, values = []) => database.query(text, values, signal)),
 
     insert: async (query, text, values) =>
-      (await query(`${text} on conflict do nothing returning ${written}`, values)).length > 0,
+      (await query(`${text} on conflict do nothing returning ${written()}`, values)).length > 0,
 
-    replace: async (query, table, write) =>
-      (await query(...updateOf(table, write, `returning ${written}`))).length > 0,
+    replace: async (query, table, write, commitMs) =>
+      (await query(...updateOf(table, write, `returning ${written(commitMs)}`))).length > 0,
 
     claim(query, table, { parameters, isDue, assignments, limit }) {
       const text = `with due as (select name, id from ${table} where ${isDue} order by due_ms limit ${limit} ${lockOrSkip})
@@ -107,6 +110,11 @@ update ${table} set ${assignments} where (name, id) in (select name, id from due
       return query(text, parameters.values)
     },
   }
+}
+
+function postgresWritten(commitMs?: number): string {
+  if (commitMs === undefined) return POSTGRES_ON_DISK
+  return `${POSTGRES_ON_DISK}, set_config('idle_in_transaction_session_timeout', '${commitMs}', true) as commit_limit`
 }
 
 function updateOf(

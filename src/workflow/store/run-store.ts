@@ -61,8 +61,8 @@ export class RunStore {
     return this.#sql.alone(this.database, (query) => this.replaceWithin(query, write), signal)
   }
 
-  replaceWithin(query: Query, write: Write): Promise<boolean> {
-    return this.#sql.replace(query, this.#table, write)
+  replaceWithin(query: Query, write: Write, commitMs?: number): Promise<boolean> {
+    return this.#sql.replace(query, this.#table, write, commitMs)
   }
 
   /**

@@ -22,13 +22,15 @@ const BYPASS_WARNING =
 /** Runs the application's work and the write of its run in one transaction of the application's client. */
 export class Transactions {
   readonly #store: RunStore
+  readonly #leaseMs: number
   /** Undefined for SQLite. */
   readonly #pool: ApplicationPool | undefined
   readonly #bypass: HandlerBypassWarning
 
-  constructor(client: object, store: RunStore) {
+  constructor(client: object, store: RunStore, leaseMs: number) {
     const { orm } = store.database.local
     this.#store = store
+    this.#leaseMs = leaseMs
     this.#pool = ApplicationPool.ofOrm(client, orm)
     this.#bypass = new HandlerBypassWarning(orm, this.#pool, BYPASS_WARNING)
   }
@@ -52,7 +54,7 @@ export class Transactions {
       )
       signal.throwIfAborted()
 
-      if (!(await this.#store.replaceWithin(query, writeOf(result))))
+      if (!(await this.#store.replaceWithin(query, writeOf(result), this.#leaseMs)))
         throw txError('TX_CONFLICT', 'the run was signalled, cancelled or taken over during its transaction')
     }
 

@@ -62,7 +62,13 @@ export class Worker {
     const { leaseMs, spans, isTesting } = options
     this.#store = store
     this.#options = options
-    this.#tools = { store, spans, leaseMs, steps: new Steps(), transactions: new Transactions(client, store) }
+    this.#tools = {
+      store,
+      spans,
+      leaseMs,
+      steps: new Steps(),
+      transactions: new Transactions(client, store, leaseMs),
+    }
     this.#world = {
       workerId: randomUUID(),
       leaseMs,

@@ -89,8 +89,9 @@ export async function expectRecovery(
     const { id } = order
     const finished = namedWait(`the end of "${id}"`, placeOrder(survivor.define(id), order))
     if (fault === 'frozen') {
-      // The survivor gets as far as the locks of the frozen process allow.
-      if (hit.locksRun) await sleep(Math.max(0, row?.owner ? row.due_ms - Date.now() : 0) + LEASE_MS)
+      // The survivor gets as far as the locks of the frozen process allow. PostgreSQL releases the lock of a run by itself.
+      if (hit.locksRun && checker.dialect !== 'postgres')
+        await sleep(Math.max(0, row?.owner ? row.due_ms - Date.now() : 0) + LEASE_MS)
       else if (hit.phase === 'during') await untilTakenOver(checker, id, row)
       else await finished
       worker.child.kill('SIGCONT')
