@@ -16,6 +16,7 @@ import { isPgPool, type PgPool, whileOpen } from './pg.ts'
 import { checkPrivateMembers, replaceMethod } from './private-members.ts'
 import { driverProxy } from './proxy/driver-proxy.ts'
 import { hasMethods, unsupported } from './shape.ts'
+import { SQLITE_WRITE } from './sqlite.ts'
 
 export interface Drizzle {
   readonly $client: object
@@ -41,6 +42,11 @@ interface Connection {
   on(event: 'error', listener: () => void): unknown
   off(event: 'error', listener: () => void): unknown
   release(): void
+}
+
+interface LibsqlClient {
+  executeMultiple(text: string): Promise<void>
+  batch(statements: [string], mode: 'write'): Promise<[{ readonly rows: readonly object[] }]>
 }
 
 interface CorePool {
@@ -112,6 +118,7 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
     },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
+    ...(dialect === 'sqlite' && { queryInOneMessage: (text) => queryOnLibsql(db, text) }),
     take: checkout && (() => take(dialect, checkout)),
     borrow: checkout && (() => borrow(db, dialect, checkout)),
   }
@@ -126,6 +133,16 @@ function queryOf(db: Drizzle, dialect: SqlDialect): Query {
       dialect === 'mysql' ? (result as unknown[])[0] : ((result as { rows?: unknown }).rows ?? result)
     return Array.isArray(rows) ? rows : []
   }
+}
+
+/** See `SQLITE_WRITE`. A batch prepares its BEGIN, so the lock is tried before it. */
+async function queryOnLibsql(db: Drizzle, text: string): Promise<readonly object[]> {
+  if (!SQLITE_WRITE.test(text)) return db.all(text)
+
+  const client = db.$client as LibsqlClient
+  await client.executeMultiple('begin immediate; rollback')
+  const [{ rows }] = await client.batch([text], 'write')
+  return rows
 }
 
 /** The driver returns a list of results. The last has the rows, or is the list of rows; postgres-js omits an empty one. */

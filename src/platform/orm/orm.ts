@@ -39,7 +39,10 @@ export interface Orm {
   readonly queryAlone?:
     | ((...given: [...Parameters<Query>, signal?: AbortSignal]) => ReturnType<Query>)
     | undefined
-  /** PostgreSQL: runs a statement in a READ COMMITTED transaction of its own, in one round trip. `signal` destroys the connection. */
+  /**
+   * Sends a statement together with its BEGIN and COMMIT. On PostgreSQL that is one round trip at READ COMMITTED, and `signal`
+   * destroys the connection.
+   */
   readonly queryInOneMessage?: (...given: [...Parameters<Query>, signal: AbortSignal]) => ReturnType<Query>
   /** Takes a driver connection from the ORM's pool. Absent if the ORM does not expose one. */
   readonly take?: (() => Promise<PooledConnection>) | undefined

@@ -16,6 +16,13 @@ export interface SqliteHandle {
   readonly isTransaction?: boolean
 }
 
+/**
+ * Matches fenbu's statements that change rows. `libsql` keeps a prepared statement active after SQLITE_BUSY, until it is garbage
+ * collected. Later writes of that connection then succeed without committing, whereas an explicit COMMIT fails. So a write first
+ * takes the lock without a prepared statement, and commits explicitly.
+ */
+export const SQLITE_WRITE: RegExp = /^(?:insert|update|delete)\b|\breturning\b/
+
 const POLL_MS = 2
 const WAIT_MS = 30_000
 
@@ -29,12 +36,26 @@ export function isSqliteHandle(client: object): client is SqliteHandle {
  */
 export function sqliteOrm(database: SqliteHandle): Orm {
   const isBusy = (): boolean => database.inTransaction ?? database.isTransaction!
-  const query: Query = async (text) => {
+  const run = (text: string): readonly object[] => {
     const statement = database.prepare(text)
     if (statement.reader ?? statement.columns().length > 0) return statement.all()
     statement.run()
     return []
   }
+  const query: Query = async (text) => run(text)
+
+  // It does not await, so no statement of the application joins its transaction.
+  const write: Query = async (text) => {
+    database.exec('begin immediate')
+    try {
+      const rows = run(text)
+      database.exec('commit')
+      return rows
+    } finally {
+      if (isBusy()) database.exec('rollback')
+    }
+  }
+
   const queryIfOpen: Query = (text, values) =>
     isBusy() ? query(text, values) : Promise.reject(new TransactionEnded())
   return {
@@ -43,7 +64,8 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     noticesRollback: true,
     sharesConnection: true,
     queryIn: async (transaction) => (transaction === database && isBusy() ? queryIfOpen : undefined),
-    queryAlone: (text, values, signal) => whenIdle(isBusy, () => query(text, values), signal),
+    queryAlone: (text, values, signal) =>
+      whenIdle(isBusy, () => (SQLITE_WRITE.test(text) ? write : query)(text, values), signal),
     transaction: (work) =>
       whenIdle(isBusy, async () => {
         database.exec('begin immediate')
