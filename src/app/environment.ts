@@ -8,10 +8,11 @@ const CAPABILITIES = [...PRIMARY, 'lock', 'limits', 'kv', 'session'] as const
 
 /**
  * The first argument of `connect`, from `FENBU_URL` and `FENBU_<CAPABILITY>_URL`. An empty variable counts as unset.
- * Throws `OPTION_INVALID` if none is set.
+ * If none is set, it returns `fallback`, or throws `OPTION_INVALID` without one.
  */
 export function targetsOfEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
+  fallback?: ConnectTargets,
 ): string | ConnectTargets {
   const urlIn = (variable: string): string | undefined =>
     normalizeUrl(environment[variable] ?? '') || undefined
@@ -24,6 +25,7 @@ export function targetsOfEnvironment(
   })
   if (own.length > 0) return Object.fromEntries([...(common ? capabilitiesOf(common) : []), ...own])
   if (common !== undefined) return common
+  if (fallback !== undefined) return fallback
   throw optionError(
     'OPTION_INVALID',
     `connect: no URL was given, and none of FENBU_URL, ${CAPABILITIES.map(variableOf).join(', ')} is set; for a first try set FENBU_URL=embedded:`,

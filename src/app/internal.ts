@@ -1,3 +1,3 @@
-// For `fenbu console`, which takes the URLs and variables of `connect`.
+// For `fenbu console` and `fenbu/nestjs`, which take the URLs and variables of `connect`.
 export { targetsOfEnvironment } from './environment.ts'
-export { resolveTargets } from './targets.ts'
+export { NO_ENGINES, resolveTargets } from './targets.ts'

@@ -124,7 +124,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
   return {
     coordination,
     registry,
-    hasRegistry: (given.registry ?? coordination) !== undefined,
+    hasRegistry: given !== NO_ENGINES && (given.registry ?? coordination) !== undefined,
     ...registryTargets(registries, coordination, given.limits),
     lock,
     shared: registry === coordination,
@@ -137,6 +137,9 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
 
 /** A static registry without addresses. */
 const EMPTY_REGISTRY = 'static:'
+
+/** The targets of an application that needs no engine. Unlike `static:`, they cause a warning if it provides a service. */
+export const NO_ENGINES: ConnectTargets = { registry: EMPTY_REGISTRY }
 
 /** Uses one URL for every capability that its engine supports. */
 function targetsOfSingleUrl(url: string): ResolvedTargets {

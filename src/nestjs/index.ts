@@ -7,6 +7,7 @@ export {
   FENBU_LOCKS,
   FENBU_OUTBOX,
   FENBU_TRANSACTIONS,
+  FENBU_WORKFLOWS,
   InjectFenbu,
   InjectInbox,
   InjectLocks,
@@ -16,6 +17,7 @@ export {
   InjectStep,
   InjectTopic,
   InjectTransactions,
+  InjectWorkflows,
   queueToken,
   serviceToken,
   stepToken,
@@ -28,3 +30,5 @@ export {
   type FenbuModuleOptions,
 } from './module.ts'
 export type { FenbuRequest } from './pipeline/request.ts'
+export type { FenbuWorkflowsOptions } from './workflows/provider.ts'
+export { Schedule } from './workflows/schedules.ts'

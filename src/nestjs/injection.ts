@@ -13,6 +13,8 @@ export const FENBU_OUTBOX = 'fenbu:outbox'
 export const FENBU_INBOX = 'fenbu:inbox'
 /** Token of `app.transactions`. */
 export const FENBU_TRANSACTIONS = 'fenbu:transactions'
+/** Token of the `Workflows` of the root module. Experimental. */
+export const FENBU_WORKFLOWS = 'fenbu:workflows'
 
 const TOPIC_PREFIX = 'fenbu:topic:'
 const STEP_PREFIX = 'fenbu:step:'
@@ -88,4 +90,9 @@ export function InjectOutbox(): Injection {
 /** Injects the `Inbox`, in a module that imports `forFeature({ inbox })`. */
 export function InjectInbox(): Injection {
   return Inject(FENBU_INBOX)
+}
+
+/** Injects `Workflows` in any module, if the root module has the option `workflows`. Experimental. */
+export function InjectWorkflows(): Injection {
+  return Inject(FENBU_WORKFLOWS)
 }

@@ -1,4 +1,9 @@
-import type { OnApplicationBootstrap, OnApplicationShutdown, OnModuleDestroy } from '@nestjs/common'
+import type {
+  BeforeApplicationShutdown,
+  OnApplicationBootstrap,
+  OnApplicationShutdown,
+  OnModuleDestroy,
+} from '@nestjs/common'
 import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
 import type { Queue, Topic } from '../mq/client/index.ts'
@@ -12,14 +17,19 @@ import type { Pipeline } from './pipeline/pipeline.ts'
 import { isSingleton } from './pipeline/scope.ts'
 import { checkSharedQueues } from './shared-queues.ts'
 import { warnOfSkippedGuards } from './skipped-guards.ts'
+import { addSchedules, checkScopeOfSchedules } from './workflows/schedules.ts'
+import type { WorkflowLifecycle } from './workflows/workflow-lifecycle.ts'
 
-/** Starts the decorated services and consumers, and shuts the application down with Nest. */
-export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
+/** Starts the services, consumers and workflows, and shuts the application down with Nest. */
+export class Lifecycle
+  implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown
+{
   readonly #app: App
   readonly #discovery: DiscoveryService
   readonly #config: ApplicationConfig
   readonly #pipeline: Pipeline | undefined
   readonly #handlers: Handlers
+  readonly #workflows: WorkflowLifecycle | undefined
   readonly #databaseUsers: AsyncClosable[] = []
   /** The tables whose metrics the application has. */
   readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
@@ -30,12 +40,18 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     discovery: DiscoveryService,
     config: ApplicationConfig,
     pipeline: Pipeline | undefined,
+    workflows: WorkflowLifecycle | undefined,
   ) {
     this.#app = app
     this.#discovery = discovery
     this.#config = config
     this.#pipeline = pipeline
     this.#handlers = this.#pipeline ?? DIRECT_HANDLERS
+    this.#workflows = workflows
+
+    // A test may have replaced the workflows or the application with a partial substitute.
+    const metrics = workflows?.workflows.metrics
+    if (metrics) app.addMetrics?.(metrics)
   }
 
   /**
@@ -68,20 +84,24 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
 
     try {
       for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
+      for (const wrapper of wrappers) checkScopeOfSchedules(wrapper)
       checkListedTopics(wrappers, this.#app)
       const instances = instancesOf(wrappers)
       checkSharedQueues(instances.values())
-      for (const instance of destroyedInstances(wrappers)) this.#drainBeforeDestroying(instance)
+      addSchedules(instances.values(), this.#workflows?.workflows)
+      for (const instance of instancesWithHooks(wrappers)) {
+        this.#drainBeforeDestroying(instance)
+        if (this.#workflows) this.#closeIfBootstrapFails(instance)
+      }
       if (this.#pipeline === undefined) warnOfSkippedGuards([...instances.keys()], this.#config)
 
       // Services start first, because the first message may make a consumer call one of them.
       for (const wrapper of instances.values()) await this.#provide(wrapper)
       for (const wrapper of instances.values()) await this.#consume(wrapper, wrappers)
       this.#pipeline?.warnOfUnvalidatedMethods()
+      this.#workflows?.start()
     } catch (error) {
-      // Nest runs no shutdown hook after a failed start, and open connections would keep the process alive.
-      await this.#stop()
-      await this.#app.close()
+      await this.#closeAfterFailedStart()
       throw error
     }
   }
@@ -90,8 +110,19 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     return this.#stop()
   }
 
-  onApplicationShutdown(): Promise<void> {
-    return this.#app.close()
+  beforeApplicationShutdown(): void {
+    this.#workflows?.closeWithinDrainTime()
+  }
+
+  async onApplicationShutdown(): Promise<void> {
+    await this.#workflows?.close()
+    await this.#app.close()
+  }
+
+  /** Nest runs no shutdown hook after a failed start, and open connections and workflows would keep the process alive. */
+  async #closeAfterFailedStart(): Promise<void> {
+    await this.#stop()
+    await this.onApplicationShutdown()
   }
 
   #stop(): Promise<void> {
@@ -102,7 +133,9 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
   /** Never rejects: `close` reports a failed drain. */
   async #finishWork(): Promise<void> {
     const drained = Promise.allSettled([this.#app.drain()])
-    await Promise.all([drained, this.#pipeline?.waitForMethods(drained)])
+    await Promise.all([drained, this.#pipeline?.waitForMethods(drained), this.#workflows?.waitForRequests()])
+    // Calls, messages and requests may await a run. Its steps may use transactions, the outbox and the application's own services.
+    await Promise.allSettled([this.#workflows?.drain()])
     // A test's substitute for the application has only the public methods.
     await Promise.allSettled([this.#app.resignLeaders?.()])
     await Promise.allSettled(this.#databaseUsers.map((user) => user.close()))
@@ -115,6 +148,22 @@ export class Lifecycle implements OnApplicationBootstrap, OnModuleDestroy, OnApp
     Reflect.set(instance, 'onModuleDestroy', async (...args: []) => {
       await this.#stop()
       return own.apply(instance, args)
+    })
+  }
+
+  /** Nest may call the hooks of other modules after this one has started the workflows. */
+  #closeIfBootstrapFails(instance: Partial<OnApplicationBootstrap>): void {
+    const own = instance.onApplicationBootstrap
+    if (instance === this || typeof own !== 'function') return
+    Reflect.set(instance, 'onApplicationBootstrap', async () => {
+      // If the application calls the method again later, its failure is not a failed start.
+      Reflect.set(instance, 'onApplicationBootstrap', own)
+      try {
+        return await own.call(instance)
+      } catch (error) {
+        await this.#closeAfterFailedStart()
+        throw error
+      }
     })
   }
 
@@ -157,8 +206,8 @@ function instancesOf(wrappers: readonly Wrapper[]): ReadonlyMap<object, Wrapper>
   return instances
 }
 
-/** The instances whose `onModuleDestroy` Nest calls, which include the classes of guards, interceptors and middleware. */
-function destroyedInstances(wrappers: readonly Wrapper[]): ReadonlySet<object> {
+/** The instances whose lifecycle hooks Nest calls, which include the classes of guards, interceptors and middleware. */
+function instancesWithHooks(wrappers: readonly Wrapper[]): ReadonlySet<object> {
   const modules = new Set(wrappers.flatMap(({ host }) => host ?? []))
   const enhancers = [...modules].flatMap((module) => [
     ...module.injectables.values(),

@@ -6,12 +6,14 @@ import type {
   Provider,
   Type,
 } from '@nestjs/common'
-import { ApplicationConfig, DiscoveryModule, DiscoveryService } from '@nestjs/core'
+import { ApplicationConfig, DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../app/index.ts'
+import { NO_ENGINES, targetsOfEnvironment } from '../app/internal.ts'
 import type { QueueOptions, Topic, TopicOptions } from '../mq/client/index.ts'
 import { checkKnownOptions, invalidOption, optionError } from '../platform/base/index.ts'
 import type { AnyServiceDefinition, ServiceOptions } from '../rpc/index.ts'
 import type { InboxOptions, OutboxOptions, StepFunctions, Transactions } from '../transaction/index.ts'
+import type { Workflows } from '../workflow/index.ts'
 import { FenbuHealthIndicator } from './health-indicator.ts'
 import {
   FENBU_APP,
@@ -19,6 +21,7 @@ import {
   FENBU_LOCKS,
   FENBU_OUTBOX,
   FENBU_TRANSACTIONS,
+  FENBU_WORKFLOWS,
   queueToken,
   serviceToken,
   stepToken,
@@ -28,6 +31,8 @@ import { Lifecycle } from './lifecycle.ts'
 import { listedWith } from './listed-handles.ts'
 import { NEST_LOGGER } from './logger.ts'
 import { Pipeline } from './pipeline/pipeline.ts'
+import { type FenbuWorkflowsOptions, isToken, NO_WORKFLOWS, provideWorkflows } from './workflows/provider.ts'
+import { WorkflowLifecycle } from './workflows/workflow-lifecycle.ts'
 
 /** The options of `connect`. The default `logger` is Nest's, with the context `fenbu`. */
 export interface FenbuModuleOptions extends ConnectOptions {
@@ -38,6 +43,8 @@ export interface FenbuModuleOptions extends ConnectOptions {
    * `@Provide`, `@Consume` and `@Subscribe`, and to allow request-scoped providers there. Default false.
    */
   readonly pipeline?: boolean | undefined
+  /** Opens `Workflows` for `@InjectWorkflows` and `@Schedule`. With this option, an application needs no URL. Experimental. */
+  readonly workflows?: FenbuWorkflowsOptions | undefined
 }
 
 export interface FenbuModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
@@ -76,14 +83,19 @@ export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
 }
 
 /** By application. The options have no provider of their own, so that a test that overrides `FENBU_APP` does not need them. */
-const pipelines = new WeakMap<object, Pipeline>()
+const roots = new WeakMap<object, { readonly options: FenbuModuleOptions; readonly pipeline?: Pipeline }>()
 
 /** Connects a NestJS application. Call `enableShutdownHooks()` on the application, so that SIGTERM drains it. */
 // biome-ignore lint/complexity/noStaticOnlyClass: Nest identifies a module by its class.
 export class FenbuModule {
   /** Connects at start-up. Import it once, in the root module; it is global. */
   static forRoot(options: FenbuModuleOptions = {}): DynamicModule {
-    return FenbuModule.forRootAsync({ useFactory: () => options })
+    const token = options.workflows?.client
+    if (!isToken(token)) return FenbuModule.forRootAsync({ useFactory: () => options })
+    return FenbuModule.forRootAsync({
+      inject: [token],
+      useFactory: (client: object) => ({ ...options, workflows: { ...options.workflows, client } }),
+    })
   }
 
   /** Like `forRoot`, with options from other providers, such as `ConfigService`. */
@@ -93,36 +105,20 @@ export class FenbuModule {
     const app: FactoryProvider = {
       provide: FENBU_APP,
       inject: [ApplicationConfig, ...inject],
-      useFactory: async (config: ApplicationConfig, ...injected: unknown[]) => {
-        const {
-          url,
-          logger = NEST_LOGGER,
-          pipeline = false,
-          ...more
-        } = await useFactory(...(injected as never[]))
-        if (typeof pipeline !== 'boolean')
-          throw invalidOption('FenbuModule', 'pipeline', pipeline, 'true or false')
-        if (!pipeline) return await connect(url, { ...more, logger })
-
-        const handlers = new Pipeline(config, more.drainTimeoutMs)
-        const interceptors = [...(more.provide?.interceptors ?? []), handlers.guardKeyedCalls]
-        const connected = await connect(url, { ...more, logger, provide: { ...more.provide, interceptors } })
-        pipelines.set(connected, handlers)
-        return connected
-      },
-    }
-    const lifecycle: FactoryProvider = {
-      provide: Lifecycle,
-      inject: [FENBU_APP, DiscoveryService, ApplicationConfig],
-      useFactory: (connected: App, discovery: DiscoveryService, config: ApplicationConfig) =>
-        new Lifecycle(connected, discovery, config, pipelines.get(connected)),
+      useFactory: async (config: ApplicationConfig, ...injected: unknown[]) =>
+        connectRoot(await useFactory(...(injected as never[])), config),
     }
     return {
       module: FenbuModule,
       global: true,
       imports: [DiscoveryModule, ...imports],
-      providers: [app, lifecycle, fromApp(FenbuHealthIndicator, (it) => new FenbuHealthIndicator(it))],
-      exports: [FENBU_APP, FenbuHealthIndicator, Lifecycle],
+      providers: [
+        app,
+        fromApp(FENBU_WORKFLOWS, workflowsOf),
+        lifecycleProvider(),
+        fromApp(FenbuHealthIndicator, (it) => new FenbuHealthIndicator(it)),
+      ],
+      exports: [FENBU_APP, FENBU_WORKFLOWS, FenbuHealthIndicator, Lifecycle],
     }
   }
 
@@ -175,6 +171,57 @@ export class FenbuModule {
     ]
     // A class of its own: Nest 10 identifies a dynamic module by a hash that leaves out the options above.
     return { module: class FenbuFeatureModule {}, imports, providers, exports: providers }
+  }
+}
+
+async function connectRoot(options: FenbuModuleOptions, config: ApplicationConfig): Promise<App> {
+  const { url, logger = NEST_LOGGER, pipeline: hasPipeline = false, workflows, ...more } = options
+  if (typeof hasPipeline !== 'boolean')
+    throw invalidOption('FenbuModule', 'pipeline', hasPipeline, 'true or false')
+
+  const pipeline = hasPipeline ? new Pipeline(config, more.drainTimeoutMs) : undefined
+  const provide = pipeline && {
+    ...more.provide,
+    interceptors: [...(more.provide?.interceptors ?? []), pipeline.guardKeyedCalls],
+  }
+
+  // Workflows need only their database.
+  const targets = url === undefined && workflows ? targetsOfEnvironment(process.env, NO_ENGINES) : url
+  const app = await connect(targets, { ...more, logger, ...(provide && { provide }) })
+  roots.set(app, { options, ...(pipeline && { pipeline }) })
+  return app as App
+}
+
+async function workflowsOf(app: App): Promise<object> {
+  const { workflows, createTables } = roots.get(app)?.options ?? {}
+  if (workflows === undefined) return NO_WORKFLOWS
+  try {
+    return await provideWorkflows(workflows, createTables)
+  } catch (error) {
+    // Nest runs no shutdown hook after a failed start.
+    await app.close()
+    throw error
+  }
+}
+
+function lifecycleProvider(): FactoryProvider {
+  return {
+    provide: Lifecycle,
+    inject: [FENBU_APP, FENBU_WORKFLOWS, DiscoveryService, ApplicationConfig, HttpAdapterHost],
+    useFactory(
+      app: App,
+      workflows: Workflows,
+      discovery: DiscoveryService,
+      config: ApplicationConfig,
+      http: HttpAdapterHost,
+    ) {
+      const { options, pipeline } = roots.get(app) ?? {}
+      const ofWorkflows =
+        workflows === NO_WORKFLOWS
+          ? undefined
+          : new WorkflowLifecycle(workflows, http, options?.drainTimeoutMs)
+      return new Lifecycle(app, discovery, config, pipeline, ofWorkflows)
+    },
   }
 }
 

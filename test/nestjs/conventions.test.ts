@@ -10,6 +10,7 @@ import * as fenbuRpc from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { conventions } from './conventions.js'
 import { pipeline } from './pipeline/index.js'
+import { workflows } from './workflows.js'
 
 describe('FenbuModule', () => {
   let server: TestServer
@@ -23,5 +24,9 @@ describe('FenbuModule', () => {
 
   describe('with pipeline: true', () => {
     for (const [title, test] of Object.entries(pipeline(given))) it(title, test)
+  })
+
+  describe('with workflows', () => {
+    for (const [title, test] of Object.entries(workflows(given))) it(title, test)
   })
 })

@@ -15,6 +15,6 @@ it('the NestJS programs of the guides compile and print the documented output', 
   const runnable = programs.filter(
     ({ code }) => !DEEP_RUN_PACKAGES.some((name) => code.includes(`from '${name}'`)),
   )
-  expect(programs.length - runnable.length, 'programs that only the deep test runs').toBe(2)
+  expect(programs.length - runnable.length, 'programs that only the deep test runs').toBe(3)
   expectDocumentedOutput(runnable, folder)
 })

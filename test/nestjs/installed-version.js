@@ -13,10 +13,12 @@ import * as rxjs from 'rxjs'
 import { applications } from './application.js'
 import { conventions } from './conventions.js'
 import { pipeline } from './pipeline/index.js'
+import { workflows } from './workflows.js'
 
 const server = await startServer()
 const given = { common, core, rxjs, fenbu, fenbuMq, fenbuNest, fenbuRpc, serverUrl: () => server.url }
-for (const test of Object.values({ ...conventions(given), ...pipeline(given) })) await test()
+for (const test of Object.values({ ...conventions(given), ...pipeline(given), ...workflows(given) }))
+  await test()
 await validatesAndSerializes()
 await server.close()
 console.log('passed')

@@ -1,0 +1,60 @@
+import type { InjectionToken } from '@nestjs/common'
+import { invalidOption, optionError } from '../../platform/base/index.ts'
+import type { Workflows, WorkflowsOptions } from '../../workflow/index.ts'
+import type { PausedWorkflows } from '../../workflow/internal.ts'
+
+/** The options of `openWorkflows`, and the client of the database. Experimental. */
+export interface FenbuWorkflowsOptions extends WorkflowsOptions {
+  /** The ORM's client. `forRoot` also takes its token from a global module, such as `PrismaService` or `DataSource`. */
+  readonly client: object | InjectionToken
+}
+
+/** The value of `FENBU_WORKFLOWS` without the option. Nest needs the provider before a factory has returned the options. */
+export const NO_WORKFLOWS: Pick<Workflows, 'define' | 'schedule'> = {
+  define() {
+    throw missingOption('workflows.define')
+  },
+  schedule() {
+    throw missingOption('workflows.schedule')
+  },
+}
+
+const opened = new WeakMap<Workflows, PausedWorkflows>()
+
+/** Opens the value of `FENBU_WORKFLOWS`, which executes nothing yet. `createTables` is the option of the root module. */
+export async function provideWorkflows(
+  options: FenbuWorkflowsOptions,
+  createTables: boolean = true,
+): Promise<Workflows> {
+  if (!options?.client)
+    throw invalidOption('FenbuModule', 'workflows', options, 'an object such as { client: DataSource }')
+  const { client, ...more } = options
+  if (isToken(client))
+    throw optionError(
+      'OPTION_INVALID',
+      'FenbuModule.forRootAsync: workflows.client is an injection token; list the token in inject, and return the client that the factory receives',
+    )
+
+  const { openPaused } = await import('../../workflow/internal.ts')
+  const paused = await openPaused('FenbuModule: workflows', client, { createTables, ...more })
+  opened.set(paused.workflows, paused)
+  return paused.workflows
+}
+
+/** Undefined if a test has overridden the provider. */
+export function controlsOf(workflows: Workflows): PausedWorkflows | undefined {
+  return opened.get(workflows)
+}
+
+/** The client of Knex is a function too, but only a class has a read-only `prototype`. */
+export function isToken(client: unknown): client is InjectionToken {
+  if (typeof client !== 'function') return typeof client === 'string' || typeof client === 'symbol'
+  return Object.getOwnPropertyDescriptor(client, 'prototype')?.writable === false
+}
+
+export function missingOption(user: string): Error {
+  return optionError(
+    'OPTION_INVALID',
+    `${user} needs the option workflows of FenbuModule, as in forRoot({ workflows: { client: DataSource } })`,
+  )
+}

@@ -1,0 +1,68 @@
+import type { Server, ServerResponse } from 'node:http'
+import type { HttpAdapterHost } from '@nestjs/core'
+import { type Timer, withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import type { Workflows } from '../../workflow/index.ts'
+import { controlsOf } from './provider.ts'
+
+/** Default drain time of HTTP requests, in ms. It equals that of RPC calls. */
+const REQUESTS_MS = 10_000
+
+/**
+ * Starts and stops the workflows of an application. `Lifecycle` calls the methods in their order here.
+ *
+ * Steps must end before Nest destroys the providers, but Nest closes its HTTP server only after that, and waits for every
+ * request. So the worker first serves the requests in flight, which may await a run that no other process would execute.
+ */
+export class WorkflowLifecycle {
+  readonly workflows: Workflows
+  readonly #http: HttpAdapterHost
+  readonly #drainTimeoutMs: number
+  /** Each resolves when the response to a request in flight has ended, or its connection has closed. */
+  readonly #responses = new Set<Promise<void>>()
+  #closeTimer: Timer | undefined
+
+  constructor(workflows: Workflows, http: HttpAdapterHost, drainTimeoutMs: number = REQUESTS_MS) {
+    this.workflows = workflows
+    this.#http = http
+    this.#drainTimeoutMs = drainTimeoutMs
+  }
+
+  start(): void {
+    // An application context has no adapter.
+    const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
+    server?.on('request', (_request, response) => this.#track(response))
+    controlsOf(this.workflows)?.resume()
+  }
+
+  /** Waits for the HTTP requests that are in flight now, within the drain time. */
+  async waitForRequests(): Promise<void> {
+    await withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs, Promise.all(this.#responses), () => {})
+  }
+
+  /** Stops the worker and the schedules. Later requests get their results from other processes. */
+  drain(): Promise<void> {
+    return controlsOf(this.workflows)?.drain() ?? this.close()
+  }
+
+  /** Without this limit, a request that awaits an unfinished run would keep Nest's HTTP server open for ever. */
+  closeWithinDrainTime(): void {
+    this.#closeTimer ??= nodeTimers.after(this.#drainTimeoutMs, () => void this.close())
+  }
+
+  async close(): Promise<void> {
+    this.#closeTimer?.cancel()
+    // A test's substitute may have only the methods that its application calls.
+    await this.workflows.close?.()
+  }
+
+  #track(response: ServerResponse): void {
+    const ended = new Promise<void>((resolve) => {
+      response.once('close', () => {
+        this.#responses.delete(ended)
+        resolve()
+      })
+    })
+    this.#responses.add(ended)
+  }
+}
