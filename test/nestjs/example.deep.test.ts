@@ -32,7 +32,7 @@ it('compiles with the fragments of the guide', () => {
 
 it('passes its Jest test', () => {
   const { status, stderr } = attempt('npm', ['test'], project)
-  expect(stderr).toMatch(/Tests: +4 passed/)
+  expect(stderr).toMatch(/Tests: +6 passed/)
   expect(stderr).not.toContain('did not exit')
   expect(status).toBe(0)
 })
@@ -48,11 +48,17 @@ it("starts with one command and no engine, answers the README's requests, and st
   onTestFinished(() => void (isRunning && process.kill(-npm.pid!, 'SIGKILL')))
   await expect.poll(() => output.match(/ is ready/g)?.length ?? output, { timeout: 180_000 }).toBe(3)
 
-  const { code } = codeBlocks('examples/nestjs/README.md').find((block) => block.code.startsWith('curl'))!
-  const place = () => JSON.parse(run('sh', ['-c', code.replaceAll(':3000', `:${port}`)], project))
+  const [placing, paying] = codeBlocks('examples/nestjs/README.md').filter(({ code }) =>
+    code.startsWith('curl'),
+  )
+  const send = (commands) => JSON.parse(run('sh', ['-c', commands.replaceAll(':3000', `:${port}`)], project))
+  const place = () => send(placing.code)
   const order = place()
   expect(order).toMatchObject({ customer: 'ada', item: 'keyboard', quantity: 2 })
   expect(place()).toEqual(order)
+  await expect
+    .poll(() => send(`ID=${order.id}\n${paying.code}`), { timeout: 60_000 })
+    .toMatchObject({ status: 'paid', trackingNumber: expect.any(String) })
 
   process.kill(-npm.pid!, 'SIGINT')
   await closed
@@ -71,7 +77,13 @@ it.each([10, 11, 12])(
       [...INSTALL, tarball, ...nest, 'class-validator', 'class-transformer', 'libsql', '@types/node@20'],
       other,
     )
-    for (const file of ['application.js', 'conventions.js', 'pipeline', 'installed-version.js'])
+    for (const file of [
+      'application.js',
+      'conventions.js',
+      'pipeline',
+      'workflows.js',
+      'installed-version.js',
+    ])
       cpSync(join('test/nestjs', file), join(other, file), { recursive: true })
     expect(run('node', ['installed-version.js'], other)).toBe('passed\n')
 

@@ -4,6 +4,7 @@ import { SpanKind } from '@opentelemetry/api'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import type { Day } from './day.ts'
 import { STOCK } from './visits.ts'
+import { paymentProblems, scheduleProblems } from './workflow-checks.ts'
 
 /** The trace and the span that the client of the traced order names as its parent. */
 export const TRACE = { traceId: '4bf92f3577b34da6a3ce929d0e0e4737', spanId: '00f067aa0ba902b8' }
@@ -13,9 +14,10 @@ const ORDER_SPANS = [
   { what: 'the HTTP request', kind: SpanKind.SERVER, name: 'POST' },
   { what: "the saga's call", kind: SpanKind.CLIENT, name: 'stock/take', below: 0 },
   { what: "the saga's step", kind: SpanKind.SERVER, name: 'stock/take', below: 1 },
-  { what: "the outbox's relay", kind: SpanKind.PRODUCER, name: 'order.placed', below: 0 },
-  { what: 'the consumer', kind: SpanKind.CONSUMER, name: 'order.placed', below: 0 },
-  { what: 'the job', kind: SpanKind.CONSUMER, name: 'bookings', below: 4 },
+  { what: "the workflow's transaction", kind: SpanKind.INTERNAL, name: 'transaction confirm', below: 0 },
+  { what: "the outbox's relay", kind: SpanKind.PRODUCER, name: 'order.paid', below: 3 },
+  { what: 'the consumer', kind: SpanKind.CONSUMER, name: 'order.paid', below: 0 },
+  { what: 'the job', kind: SpanKind.CONSUMER, name: 'bookings', below: 5 },
 ]
 
 /** The tables and views in which unfinished work waits, by database. */
@@ -23,15 +25,18 @@ const BACKLOGS = {
   log: ['fenbu_saga', 'fenbu_decision', 'pg_prepared_xacts'],
   orders: ['fenbu_outbox', 'fenbu_event'],
 }
-const QUEUES = ['order.placed:delivery', 'bookings']
+const QUEUES = ['order.paid:delivery', 'bookings']
 
 export async function allProblems(day: Day): Promise<string[]> {
   const orders = await day.engines.sql('orders', 'select * from orders')
+  const paid = orders.filter(({ status }) => status === 'paid')
   return [
     ...requestProblems(day),
     ...orderProblems(day, orders),
-    ...(await stockProblems(day, orders)),
-    ...(await deliveryProblems(day, orders)),
+    ...(await paymentProblems(day, orders)),
+    ...(await scheduleProblems(day)),
+    ...(await stockProblems(day, paid)),
+    ...(await deliveryProblems(day, paid)),
     ...(await backlogProblems(day)),
     ...(await queueProblems(day)),
     ...traceProblems(day),
@@ -66,12 +71,12 @@ function orderProblems({ journal }: Day, orders): string[] {
   return problems
 }
 
-/** Exactly the pieces and boxes of the orders have left the stock. */
+/** Exactly the pieces, boxes and labels of the paid orders have left the stock. */
 async function stockProblems({ engines }: Day, orders): Promise<string[]> {
   const expected = { ...STOCK }
   for (const { item, quantity, boxed } of orders) {
     expected[item] -= quantity
-    if (boxed) expected[`${item}-box`] -= 1
+    if (boxed) for (const part of ['box', 'label']) expected[`${item}-${part}`] -= 1
   }
   const items = await engines.sql('stock', 'select * from items')
   return items
@@ -79,7 +84,7 @@ async function stockProblems({ engines }: Day, orders): Promise<string[]> {
     .map(({ name, pieces }) => `the stock has ${pieces} of ${name} instead of ${expected[name]}`)
 }
 
-/** Each order has one delivery, which the job has booked, and there is no other. */
+/** Each paid order has one delivery, which the job has booked, and there is no other. */
 async function deliveryProblems({ engines }: Day, orders): Promise<string[]> {
   const problems: string[] = []
   const undelivered = new Set(orders.map(({ id }) => id))

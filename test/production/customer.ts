@@ -44,6 +44,17 @@ export class Customer {
     return answer
   }
 
+  async pay(orderId: string, statuses: readonly number[], paymentId: string = randomUUID()): Promise<void> {
+    const request = { method: 'POST', path: `/orders/${orderId}/payment`, body: { paymentId } }
+    const { status } = await this.send(request, statuses)
+    if (status === 202) this.#journal.payments.set(orderId, paymentId)
+    if (status === 410) this.#journal.paidLate.add(orderId)
+  }
+
+  async statusOf(orderId: string): Promise<string> {
+    return (await this.send({ method: 'GET', path: `/orders/${orderId}` }, [200])).body.status
+  }
+
   /** Sends an order, and closes the connection after `afterMs` without reading the answer. */
   async abandonOrder(line: unknown, key: string, afterMs: number): Promise<void> {
     this.#journal.abandoned.add(this.#name)

@@ -51,6 +51,13 @@ describe('after the workers have stopped, the checks report', () => {
       'delivery',
       'insert into deliveries ("orderId") select "orderId" from deliveries limit 1',
     ],
+    ['is not recorded', 'orders', `update orders set "paymentId" = 'another' where customer = 'traced'`],
+    ['is not released', 'orders', `update orders set status = 'unpaid' where status = 'released'`],
+    ['is version 2, stuck', 'orders', `update fenbu_workflow set state = 'stuck' where version = 2`],
+    ['has no order', 'orders', `update fenbu_workflow set id = 'x' || id where version = 2`],
+    ['has 2 reports', 'orders', 'insert into reports (at, "paidOrders") select at, 0 from reports'],
+    ['was not scheduled', 'orders', `insert into reports (at, "paidOrders") values ('2000-01-01', 0)`],
+    ['has no run', 'orders', `delete from fenbu_workflow where name = 'report'`],
     ['never acknowledged', 'orders', `insert into orders values (gen_random_uuid(), 'stranger', 'lamp', 1)`],
     ['has a second order', 'orders', `insert into orders values (gen_random_uuid(), 'traced', 'lamp', 1)`],
     ['is lost or changed', 'orders', `delete from orders where customer = 'traced'`],
@@ -72,7 +79,7 @@ describe('after the workers have stopped, the checks report', () => {
       const spans = readFileSync(day.spansFile, 'utf8')
       writeFileSync(
         day.spansFile,
-        spans.replace(/"traceId":"\w+"(?=.*"process [^"]*order\.placed)/g, '"traceId":"1"'),
+        spans.replace(/"traceId":"\w+"(?=.*"process [^"]*order\.paid)/g, '"traceId":"1"'),
       )
     }))
 

@@ -11,8 +11,9 @@ import { allProblems, requestProblems, TRACE, traceProblems } from './checks.ts'
 import { Clients } from './clients.ts'
 import { Deployment, REPLICAS } from './deployment.ts'
 import { type Engines, type Store, startEngines } from './engines.ts'
-import type { DayEvent } from './events.ts'
+import { type DayEvent, FAILOVER } from './events.ts'
 import { Journal } from './journal.ts'
+import { type OpenOrder, placeOpenOrder } from './open-orders.ts'
 import { NEXT_MIGRATION, type Releases } from './releases.ts'
 import { STOCK } from './visits.ts'
 import { WAIT_MS, waitFor } from './wait-for.ts'
@@ -28,6 +29,7 @@ export interface Day {
   readonly deployment: Deployment
   readonly clients: Clients
   readonly journal: Journal
+  readonly openOrders: OpenOrder[]
   readonly spansFile: string
 }
 
@@ -63,28 +65,53 @@ export async function startDay(
   const clients = own(new Clients(port, journal))
   const deployment = own(new Deployment(releases.current, env, join(output, 'workers.log')))
   await Promise.all(REPLICAS.map((replica) => deployment.start(replica)))
-  return { releases, engines, deployment, clients, journal, spansFile }
+  return { releases, engines, deployment, clients, journal, openOrders: [], spansFile }
 }
 
 /** Runs the events under load, lets the application finish its work, stops it, and expects that every check passes. */
 export async function operate(day: Day, seed: number, events: readonly DayEvent[]): Promise<void> {
   const { clients, deployment, journal } = day
   const random = seededRandom(seed)
+  journal.load.startMs = Date.now()
   clients.start(seed)
-  await Promise.all([recovery(day), placeTracedOrder(day), expectGuard(day)])
+  await Promise.all([recovery(day), placeTracedOrder(day), placeOpenOrder(day, 1), expectGuard(day)])
 
   const report = []
   for (const event of events) report.push(await goThrough(day, event, random))
   console.log(`Seed ${seed}, ${journal.acknowledged.size} orders:\n${report.join('\n')}`)
 
   deployment.log('== the end')
+  journal.load.endMs = Date.now()
   await clients.stop()
+  for (const { customer, id } of day.openOrders) await customer.pay(id, [202])
   expect(requestProblems(day)).toEqual([])
   await expect.poll(() => allProblems(day), { timeout: WAIT_MS, interval: 500 }).toEqual([])
 
   // The broker counts the messages that a consumer holds only after that consumer has gone.
   await deployment.signal('SIGTERM')
   expect(await allProblems(day)).toEqual([])
+  await expectEveryCase(day)
+}
+
+/** The checks prove nothing about a case that has not occurred. */
+async function expectEveryCase({ engines, journal }: Day): Promise<void> {
+  const cases = await engines.sql(
+    'orders',
+    `select name || ' ' || version || ' ' || case when id = any($1) then 'paid late' else outcome end as name, count(*)
+     from fenbu_workflow where state = 'done' group by 1`,
+    [[...journal.paidLate]],
+  )
+  console.log(
+    cases
+      .map(({ name, count }) => `${name}: ${count}`)
+      .toSorted()
+      .join(', '),
+  )
+
+  const payments = [1, 2].flatMap((version) =>
+    ['completed', 'failed', 'paid late'].map((end) => `payment ${version} ${end}`),
+  )
+  expect(cases.map(({ name }) => name).toSorted()).toEqual([...payments, 'report 1 completed'])
 }
 
 /** Runs an event, waits for the recovery, and returns a line with the times. */
@@ -92,6 +119,7 @@ async function goThrough(day: Day, event: DayEvent, random): Promise<string> {
   const { clients, deployment, journal } = day
   const start = performance.now()
   const secondsUntil = (time: number) => `${((time - start) / 1_000).toFixed(1)} s`
+  const startMs = Date.now()
   const earlierFailures = journal.failures.length
 
   deployment.log(`== ${event.name}`)
@@ -100,6 +128,7 @@ async function goThrough(day: Day, event: DayEvent, random): Promise<string> {
   await event.run(day, random)
   const end = performance.now()
   await recovery(day)
+  if (event === FAILOVER) journal.outage = { startMs, endMs: Date.now() }
   journal.period = { name: `the time after ${event.name}`, isFailure: false }
 
   const failures = journal.failures.length - earlierFailures
@@ -145,6 +174,10 @@ async function placeTracedOrder(day: Day): Promise<void> {
   const customer = day.clients.customer('traced')
   await customer.logIn()
   customer.headers['traceparent'] = `00-${TRACE.traceId}-${TRACE.spanId}-01`
-  await customer.order({ item: 'keyboard', quantity: 1 }, [201])
+  const { body } = await customer.order({ item: 'keyboard', quantity: 1 }, [201])
+
+  // The run continues the trace of its start, although the payment has none.
+  delete customer.headers['traceparent']
+  await customer.pay(body.id, [202])
   await expect.poll(() => traceProblems(day), { timeout: WAIT_MS }).toEqual([])
 }

@@ -2,11 +2,13 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { expect } from 'vitest'
 import { below, pick, type RandomSource } from '../../sim/simulator/index.ts'
 import type { Day } from './day.ts'
 import { REPLICAS } from './deployment.ts'
 import type { Store } from './engines.ts'
 import type { Period } from './journal.ts'
+import { placeOpenOrder, waitingVersions } from './open-orders.ts'
 import { waitFor } from './wait-for.ts'
 
 export interface DayEvent extends Period {
@@ -14,9 +16,13 @@ export interface DayEvent extends Period {
 }
 
 export const DEPLOY: DayEvent = {
-  name: 'a rolling deploy that adds a step',
+  name: 'a rolling deploy that adds a step and a version',
   isFailure: false,
-  run: (day, random) => rollOut(day, day.releases.next, random),
+  async run(day, random) {
+    expect(await waitingVersions(day)).toEqual([1])
+    await rollOut(day, day.releases.next, random)
+    await placeOpenOrder(day, 2)
+  },
 }
 
 const ROLLBACK: DayEvent = {
@@ -31,7 +37,11 @@ const ROLLBACK: DayEvent = {
       'the end of earlier sagas',
       async () => !(await sagas()).some((gid) => earlier.includes(gid)),
     )
-    await rollOut(day, day.releases.current, random)
+
+    // Runs may wait for days, so the rollback keeps their definition instead of waiting for them.
+    expect(await waitingVersions(day)).toEqual([1, 2])
+    await rollOut(day, day.releases.rollback, random)
+    await placeOpenOrder(day, 1)
   },
 }
 

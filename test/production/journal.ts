@@ -6,7 +6,13 @@ export interface Period {
   readonly isFailure: boolean
 }
 
-/** Everything that the clients have seen, for the checks. Times are those of `performance.now()`. */
+/** Times of `Date.now()`, for comparison with ticks. */
+interface Interval {
+  startMs: number
+  endMs: number
+}
+
+/** Everything that the clients have seen, for the checks. The times of requests are those of `performance.now()`. */
 export class Journal {
   period: Period = { name: 'the start', isFailure: false }
   /** Each order that was answered with 201, by its id, with the time at which its request was first sent. */
@@ -14,6 +20,14 @@ export class Journal {
     string,
     { customer: string; item: string; quantity: number; sentAt: number }
   >()
+  /** The id of each payment that was answered with 202, by the id of its order. */
+  readonly payments = new Map<string, string>()
+  /** The orders whose payment was refused as too late. */
+  readonly paidLate = new Set<string>()
+  /** The time in which the clients were active. */
+  readonly load: Interval = { startMs: 0, endMs: 0 }
+  /** The time from the failure of PostgreSQL until the application's recovery. */
+  outage: Interval | undefined
   /** The customers who have left before an answer, and so may have an order that they do not know of. */
   readonly abandoned = new Set<string>()
   /** The requests that are in flight, or wait for their retry. */

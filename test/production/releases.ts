@@ -1,4 +1,4 @@
-// Builds examples/nestjs against the packed package, as it is and as a next release whose saga has one more step.
+// Builds examples/nestjs against the packed package, with shorter times, and derives a next release and its rollback from it.
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect } from 'vitest'
@@ -8,22 +8,69 @@ import { installInEmptyProject, packCopy, run } from '../packaging/empty-project
 /** The directory of each release's compiled code. */
 export interface Releases {
   readonly current: string
+  /** Its saga has one more step, and it starts version 2 of the workflow. */
   readonly next: string
+  /** The current release with the definition of version 2, whose runs it finishes but does not start. */
+  readonly rollback: string
 }
+
+/** The time to pay for a ticket. Other items have an hour, which is longer than the test. */
+export const TICKET_PAYMENT_MS = 1_000
+/** The interval of the scheduled report. */
+export const TICK_MS = 10_000
+
+/** An edit replaces a text that occurs once in a service of `src/orders`. `$&` stands for that text. */
+type Edit = readonly [service: string, text: string, replacement: string]
+
+const TIMES: readonly Edit[] = [
+  [
+    'payments',
+    'timeoutMs: PAYMENT_MS',
+    `timeoutMs: order.item === 'ticket' ? ${TICKET_PAYMENT_MS} : 3_600_000`,
+  ],
+  // Without the option, the ticks after a kill would be skipped until the interrupted one is taken over.
+  ['reports', `'0 3 * * *'`, `'*/${TICK_MS / 1_000} * * * * *', { overlap: 'allow' }`],
+]
+
+/** Version 2 begins with two more steps, so neither version can replay the other's runs. One of them is behind the barrier. */
+const DEFINE_VERSION_2: Edit = [
+  'payments',
+  'this.payment =',
+  `const version2 = workflows.define('payment', async (flow, order: Order) => {
+    const box = { item: order.item + '-box', quantity: 1 }
+    await flow.step('hold box', () => {}, { compensate: () => stock.release(order.id, box) })
+    const label = { item: order.item + '-label', quantity: 1 }
+    await flow.step('take label', (call) => stock.with(call).take(label), {
+      ...RETRY_FOR_DAYS,
+      compensate: (_, call) => stock.with(call).putBack(label),
+    })
+    await this.run(flow, order)
+  }, { version: 2 })
+  $&`,
+]
+const START_VERSION_2: Edit = ['payments', 'this.payment =', '$& version2;']
 
 /** The next release needs this column. The current one ignores it. */
 export const NEXT_MIGRATION = 'alter table orders add column boxed boolean not null default false'
 
-/** The next release also takes the item's box from the stock. Each line is inserted before the text that is its key. */
-const NEXT_ORDERS_SERVICE = {
-  'private readonly takeStock': 'private readonly takeBox: Step<string, void>',
-  'this.takeStock =': `this.takeBox = fenbu.transactions.step('take box', {
-    action: (item: string, call) => stock.with(call).take({ item: item + '-box', quantity: 1 }),
-    cancel: (item, call) => stock.with(call).putBack({ item: item + '-box', quantity: 1 }),
-  })`,
-  'const order =': 'await tx.call(this.takeBox, item)',
-  'await tx.publish': `await orders.query('update orders set boxed = true where id = $1', [order.id])`,
-}
+/** The saga of the next release also takes the item's box from the stock. */
+const TAKE_BOX: readonly Edit[] = [
+  ['orders', 'private readonly takeStock', 'private readonly takeBox: Step<string, void>; $&'],
+  [
+    'orders',
+    'this.takeStock =',
+    `this.takeBox = fenbu.transactions.step('take box', {
+      action: (item: string, call) => stock.with(call).take({ item: item + '-box', quantity: 1 }),
+      cancel: (item, call) => stock.with(call).putBack({ item: item + '-box', quantity: 1 }),
+    }); $&`,
+  ],
+  ['orders', 'const order:', 'await tx.call(this.takeBox, item); $&'],
+  [
+    'orders',
+    'await this.payments.start',
+    `await orders.query('update orders set boxed = true where id = $1', [order.id]); $&`,
+  ],
+]
 
 export async function buildReleases(folder: string): Promise<Releases> {
   // The example's other dependencies are those of test/interop, which Node finds in the project's parent directory.
@@ -34,20 +81,22 @@ export async function buildReleases(folder: string): Promise<Releases> {
     cpSync(join('examples/nestjs', path), join(project, path), { recursive: true })
   cpSync(join(import.meta.dirname, 'telemetry.cjs'), join(project, 'telemetry.cjs'))
 
-  const compile = (name: string): string => {
+  // Each release also has the edits of the ones before it.
+  const compile = (name: string, edits: readonly Edit[]): string => {
+    for (const edit of edits) apply(project, edit)
     run(resolve('node_modules/.bin/tsc'), ['--outDir', name], project)
     return join(project, name)
   }
-  const current = compile('current')
-  addStep(join(project, 'src/orders/orders.service.ts'))
-  return { current, next: compile('next') }
+  return {
+    current: compile('current', TIMES),
+    rollback: compile('rollback', [DEFINE_VERSION_2]),
+    next: compile('next', [START_VERSION_2, ...TAKE_BOX]),
+  }
 }
 
-function addStep(file: string): void {
-  let source = readFileSync(file, 'utf8')
-  for (const [place, line] of Object.entries(NEXT_ORDERS_SERVICE)) {
-    expect(source.split(place), place).toHaveLength(2)
-    source = source.replace(place, () => `${line}\n${place}`)
-  }
-  writeFileSync(file, source)
+function apply(project: string, [service, text, replacement]: Edit): void {
+  const file = join(project, `src/orders/${service}.service.ts`)
+  const source = readFileSync(file, 'utf8')
+  expect(source.split(text), text).toHaveLength(2)
+  writeFileSync(file, source.replace(text, replacement))
 }

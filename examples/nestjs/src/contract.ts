@@ -8,14 +8,15 @@ export interface OrderLine {
 export interface Stock {
   take(line: OrderLine): Promise<void>
   putBack(line: OrderLine): Promise<void>
+  release(orderId: string, line: OrderLine): Promise<void>
 }
 
 export interface Deliveries {
   trackingNumberOf(orderId: string): Promise<string | null>
 }
 
-export const ORDER_PLACED = 'order.placed'
+export const ORDER_PAID = 'order.paid'
 
-export interface OrderPlaced {
+export interface OrderPaid {
   readonly orderId: string
 }

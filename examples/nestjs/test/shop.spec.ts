@@ -3,25 +3,36 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
 import type { App } from 'fenbu'
-import { FENBU_APP } from 'fenbu/nestjs'
+import { FENBU_APP, FENBU_WORKFLOWS } from 'fenbu/nestjs'
+import { type TestWorkflows, testWorkflows } from 'fenbu/testing'
 import request from 'supertest'
 import { DataSource } from 'typeorm'
 import type { Stock } from '../src/contract'
 import { DeliveryModule } from '../src/delivery/delivery.module'
 import { configure } from '../src/orders/configure'
 import { OrdersModule } from '../src/orders/orders.module'
+import { Report } from '../src/orders/report.entity'
 import { Item } from '../src/stock/item.entity'
 import { StockModule } from '../src/stock/stock.module'
+
+const MINUTE_MS = 60_000
+const DAY_MS = 24 * 60 * MINUTE_MS
 
 let stock: INestApplicationContext
 let delivery: INestApplicationContext
 let orders: INestApplication
+let workflows: TestWorkflows
 let ada: ReturnType<typeof request.agent>
 
 beforeAll(async () => {
   stock = await (await Test.createTestingModule({ imports: [StockModule] }).compile()).init()
   delivery = await (await Test.createTestingModule({ imports: [DeliveryModule] }).compile()).init()
-  orders = (await Test.createTestingModule({ imports: [OrdersModule] }).compile()).createNestApplication()
+  const module = await Test.createTestingModule({ imports: [OrdersModule] })
+    .overrideProvider(FENBU_WORKFLOWS)
+    .useFactory({ inject: [DataSource], factory: (source: DataSource) => testWorkflows(source) })
+    .compile()
+  workflows = module.get(FENBU_WORKFLOWS)
+  orders = module.createNestApplication()
   await configure(orders)
   await orders.listen(0, '127.0.0.1')
   ada = request.agent(await orders.getUrl())
@@ -34,14 +45,45 @@ afterAll(async () => {
 
 const order = (item: string, key = randomUUID()) =>
   ada.post('/orders').set('Idempotency-Key', key).send({ item, quantity: 2 })
+const pay = (id: string, paymentId: string) => ada.post(`/orders/${id}/payment`).send({ paymentId })
+const show = async (id: string) => (await ada.get(`/orders/${id}`).expect(200)).body
+const pieces = async () =>
+  (await stock.get(DataSource).manager.findOneByOrFail(Item, { name: 'keyboard' })).pieces
 
-test('a repeated order takes its stock once, and is delivered', async () => {
+test('a repeated order takes its stock once, and is delivered after its payment', async () => {
+  const before = await pieces()
   const key = randomUUID()
   const { body } = await order('keyboard', key).expect(201)
   await order('keyboard', key).expect(201, body)
-  expect(await stock.get(DataSource).manager.find(Item)).toEqual([{ name: 'keyboard', pieces: 98 }])
+  await workflows.advance(14 * MINUTE_MS)
+  expect(await show(body.id)).toMatchObject({ status: 'unpaid', trackingNumber: null })
 
-  while ((await ada.get(`/orders/${body.id}`).expect(200)).body.trackingNumber === null) await sleep(20)
+  await pay(body.id, 'card-1').expect(202)
+  await pay(body.id, 'card-1').expect(202)
+  await pay(body.id, 'card-2').expect(409)
+  await workflows.advance(2 * MINUTE_MS)
+  expect(await show(body.id)).toMatchObject({ status: 'paid', paymentId: 'card-1' })
+  expect(await pieces()).toBe(before - 2)
+
+  while ((await show(body.id)).trackingNumber === null) await sleep(20)
+})
+
+test('an unpaid order gives its stock back, and a late payment is refused', async () => {
+  const before = await pieces()
+  const { body } = await order('keyboard').expect(201)
+  expect(await pieces()).toBe(before - 2)
+
+  await workflows.advance(16 * MINUTE_MS)
+  await pay(body.id, 'card-3').expect(410)
+  expect(await show(body.id)).toMatchObject({ status: 'released', paymentId: null, trackingNumber: null })
+  expect(await pieces()).toBe(before)
+})
+
+test('one report is written each night', async () => {
+  const reports = orders.get(DataSource).getRepository(Report)
+  await reports.clear()
+  await workflows.advance(2 * DAY_MS)
+  expect((await reports.find()).map(({ at }) => at.getUTCHours())).toEqual([3, 3])
 })
 
 test("the stock service's NotFoundException reaches the client", () => order('unicorn').expect(404))

@@ -3,7 +3,7 @@ import type { MessageContext, Queue } from 'fenbu/mq'
 import { Consume, InjectInbox, InjectQueue, Provide, Subscribe } from 'fenbu/nestjs'
 import type { Inbox } from 'fenbu/transaction'
 import { DataSource } from 'typeorm'
-import { type Deliveries, ORDER_PLACED, type OrderPlaced } from '../contract'
+import { type Deliveries, ORDER_PAID, type OrderPaid } from '../contract'
 import { Courier } from './courier'
 import { Delivery } from './delivery.entity'
 
@@ -14,12 +14,12 @@ export class DeliveryService implements Deliveries {
     private readonly source: DataSource,
     private readonly courier: Courier,
     @InjectInbox() private readonly inbox: Inbox<DataSource>,
-    @InjectQueue('bookings') private readonly bookings: Queue<OrderPlaced>,
+    @InjectQueue('bookings') private readonly bookings: Queue<OrderPaid>,
   ) {}
 
   /** A message may arrive twice. Its id is stored in the same transaction, so the row is inserted once. */
-  @Subscribe(ORDER_PLACED, 'delivery')
-  async onOrderPlaced({ orderId }: OrderPlaced, { messageId }: MessageContext): Promise<void> {
+  @Subscribe(ORDER_PAID, 'delivery')
+  async onOrderPaid({ orderId }: OrderPaid, { messageId }: MessageContext): Promise<void> {
     await this.source.transaction((tx) =>
       this.inbox.once(tx, { consumer: 'delivery', messageId }, () => tx.insert(Delivery, { orderId })),
     )
@@ -29,7 +29,7 @@ export class DeliveryService implements Deliveries {
 
   /** A job that throws is retried after 1 s, 10 s and 60 s. Running this one twice does no harm. */
   @Consume('bookings')
-  async book({ orderId }: OrderPlaced, { attempt }: MessageContext): Promise<void> {
+  async book({ orderId }: OrderPaid, { attempt }: MessageContext): Promise<void> {
     const trackingNumber = await this.courier.book(orderId, attempt)
     await this.source.manager.update(Delivery, { orderId }, { trackingNumber })
   }

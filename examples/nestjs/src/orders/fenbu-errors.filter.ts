@@ -1,4 +1,11 @@
-import { type ArgumentsHost, Catch, HttpException, UnprocessableEntityException } from '@nestjs/common'
+import {
+  type ArgumentsHost,
+  Catch,
+  ConflictException,
+  GoneException,
+  HttpException,
+  UnprocessableEntityException,
+} from '@nestjs/common'
 import { BaseExceptionFilter } from '@nestjs/core'
 import { FenbuError } from 'fenbu'
 import { RemoteError } from 'fenbu/rpc'
@@ -14,6 +21,10 @@ export class FenbuErrorsFilter extends BaseExceptionFilter {
 function asHttpException(error: FenbuError): HttpException | undefined {
   if (error.code === 'TX_KEY_REUSED')
     return new UnprocessableEntityException('this key belongs to another order')
+  if (error.code === 'WORKFLOW_SIGNAL_REUSED') return new ConflictException('this order has another payment')
+  // A run is deleted a week after its end.
+  if (error.code === 'WORKFLOW_TOO_LATE' || error.code === 'WORKFLOW_NOT_FOUND')
+    return new GoneException('the payment is refused, because the time to pay for this order is over')
   if (error instanceof RemoteError && error.code === 'RPC_HTTP_EXCEPTION') {
     const { response, status } = error.details as { response: object; status: number }
     return new HttpException(response, status)

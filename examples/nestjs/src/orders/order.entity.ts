@@ -6,4 +6,6 @@ export class Order {
   @Index() @Column() customer!: string
   @Column() item!: string
   @Column() quantity!: number
+  @Column('text', { default: 'unpaid' }) status!: 'unpaid' | 'paid' | 'released'
+  @Column('text', { nullable: true }) paymentId!: string | null
 }

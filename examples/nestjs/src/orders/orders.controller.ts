@@ -4,6 +4,7 @@ import {
   Controller,
   Get,
   Headers,
+  HttpCode,
   NotFoundException,
   Param,
   ParseUUIDPipe,
@@ -17,16 +18,22 @@ import type { Deliveries, OrderLine } from '../contract'
 import { Customer } from './login.controller'
 import { Order } from './order.entity'
 import { OrdersService } from './orders.service'
+import { PaymentsService } from './payments.service'
 
 class OrderRequest implements OrderLine {
   @Matches(/^[\w-]{1,64}$/) item!: string
   @IsInt() @Min(1) quantity!: number
 }
 
+class PaymentRequest {
+  @Matches(/^[\w-]{1,64}$/) paymentId!: string
+}
+
 @Controller('orders')
 export class OrdersController {
   constructor(
     private readonly orders: OrdersService,
+    private readonly payments: PaymentsService,
     private readonly source: DataSource,
     @InjectService('delivery') private readonly deliveries: Client<Deliveries>,
   ) {}
@@ -42,13 +49,30 @@ export class OrdersController {
     return this.orders.place(customer, key, line)
   }
 
+  /** A real application verifies the payment with its provider first, and refunds one that is refused here. */
+  @Post(':id/payment')
+  @HttpCode(202)
+  async pay(
+    @Customer() customer: string,
+    @Param('id', ParseUUIDPipe) id: string,
+    @Body() { paymentId }: PaymentRequest,
+  ): Promise<void> {
+    const order = await this.find(customer, id)
+    await this.payments.accept(order.id, paymentId)
+  }
+
   @Get(':id')
   async show(
     @Customer() customer: string,
     @Param('id', ParseUUIDPipe) id: string,
   ): Promise<Order & { trackingNumber: string | null }> {
+    const order = await this.find(customer, id)
+    return { ...order, trackingNumber: await this.deliveries.trackingNumberOf(id) }
+  }
+
+  private async find(customer: string, id: string): Promise<Order> {
     const order = await this.source.manager.findOneBy(Order, { id, customer })
     if (!order) throw new NotFoundException(`you have no order ${id}`)
-    return { ...order, trackingNumber: await this.deliveries.trackingNumberOf(id) }
+    return order
   }
 }

@@ -3,12 +3,14 @@ import { TerminusModule } from '@nestjs/terminus'
 import { TypeOrmModule } from '@nestjs/typeorm'
 import { FenbuModule } from 'fenbu/nestjs'
 import { DataSource } from 'typeorm'
-import { ORDER_PLACED } from '../contract'
+import { ORDER_PAID } from '../contract'
 import { databases } from '../databases'
 import { HealthController } from './health.controller'
 import { LoginController } from './login.controller'
 import { OrdersController } from './orders.controller'
 import { OrdersService } from './orders.service'
+import { PaymentsService } from './payments.service'
+import { ReportsService } from './reports.service'
 
 @Module({
   imports: [
@@ -22,8 +24,8 @@ import { OrdersService } from './orders.service'
           log: process.env.DECISION_LOG_URL!,
           databases: { orders },
           keys: { database: orders },
-          topics: [ORDER_PLACED],
         },
+        workflows: { client: orders },
       }),
     }),
     FenbuModule.forFeature({
@@ -36,10 +38,11 @@ import { OrdersService } from './orders.service'
         },
         { service: 'delivery', timeoutMs: 10_000 },
       ],
-      topics: [ORDER_PLACED],
+      topics: [ORDER_PAID],
+      outbox: { client: DataSource },
     }),
   ],
   controllers: [HealthController, LoginController, OrdersController],
-  providers: [OrdersService],
+  providers: [OrdersService, PaymentsService, ReportsService],
 })
 export class OrdersModule {}

@@ -1,14 +1,15 @@
 import { randomUUID } from 'node:crypto'
 import { ConflictException, Injectable } from '@nestjs/common'
 import type { App } from 'fenbu'
-import type { Topic } from 'fenbu/mq'
-import { InjectFenbu, InjectService, InjectTopic } from 'fenbu/nestjs'
+import { InjectFenbu, InjectService } from 'fenbu/nestjs'
 import type { Client } from 'fenbu/rpc'
 import type { Step } from 'fenbu/transaction'
 import { DataSource } from 'typeorm'
-import { ORDER_PLACED, type OrderLine, type OrderPlaced, type Stock } from '../contract'
+import type { OrderLine, Stock } from '../contract'
 import { Order } from './order.entity'
+import { PaymentsService } from './payments.service'
 
+/** Released orders count too, so that a customer cannot block the stock by ordering again and again. */
 const PIECES_PER_CUSTOMER = 10
 
 @Injectable()
@@ -17,8 +18,8 @@ export class OrdersService {
 
   constructor(
     private readonly source: DataSource,
+    private readonly payments: PaymentsService,
     @InjectFenbu() private readonly fenbu: App,
-    @InjectTopic(ORDER_PLACED) private readonly placed: Topic<OrderPlaced>,
     @InjectService('stock') stock: Client<Stock>,
   ) {
     // Every process defines the step at its start, so that it can finish the sagas of one that has died.
@@ -39,7 +40,7 @@ export class OrdersService {
     }
   }
 
-  /** The stock is taken, the order stored and its event published, or none of these. A repeat returns the first order. */
+  /** The stock is taken, the order stored and its workflow started, or none of these. A repeat returns the first order. */
   private runSaga(customer: string, key: string, { item, quantity }: OrderLine): Promise<Order> {
     return this.fenbu.transaction({ key: `${customer}/${key}`, request: { item, quantity } }, async (tx) => {
       const orders = await tx.use(this.source)
@@ -48,9 +49,9 @@ export class OrdersService {
         throw new ConflictException(`a customer may buy ${PIECES_PER_CUSTOMER} pieces of an item`)
 
       await tx.call(this.takeStock, { item, quantity })
-      const order = { id: randomUUID(), customer, item, quantity }
+      const order: Order = { id: randomUUID(), customer, item, quantity, status: 'unpaid', paymentId: null }
       await orders.insert(Order, order)
-      await tx.publish(this.placed, { orderId: order.id })
+      await this.payments.start(order, orders)
       return order
     })
   }
