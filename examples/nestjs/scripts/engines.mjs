@@ -13,6 +13,8 @@ export async function startEngines() {
   process.env.DECISION_LOG_URL = `${server.url}/shop`
   process.env.SESSION_SECRET = randomUUID()
   process.env.STOCK_TOKEN = randomUUID()
+  // PGlite has one session, in which the statements of several connections would get mixed up.
+  process.env.DATABASE_POOL_SIZE = '1'
 
   const stops = [() => server.close()]
   for (const service of ['ORDERS', 'STOCK', 'DELIVERY']) {
