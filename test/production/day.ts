@@ -1,5 +1,6 @@
 // A day in production: examples/nestjs under load, through planned events and failures. See docs/internals/verification.md.
 import { execFile } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -11,11 +12,11 @@ import { allProblems, requestProblems, TRACE, traceProblems } from './checks.ts'
 import { Clients } from './clients.ts'
 import { Deployment, REPLICAS } from './deployment.ts'
 import { type Engines, type Store, startEngines } from './engines.ts'
-import { type DayEvent, FAILOVER } from './events.ts'
+import { type DayEvent, DEPLOY, FAILOVER } from './events.ts'
 import { Journal } from './journal.ts'
 import { type OpenOrder, placeOpenOrder } from './open-orders.ts'
 import { NEXT_MIGRATION, type Releases } from './releases.ts'
-import { STOCK } from './visits.ts'
+import { neverPays, paysLate, STOCK } from './visits.ts'
 import { WAIT_MS, waitFor } from './wait-for.ts'
 
 const ORDERS_AFTER_EVENT = 100
@@ -74,7 +75,13 @@ export async function operate(day: Day, seed: number, events: readonly DayEvent[
   const random = seededRandom(seed)
   journal.load.startMs = Date.now()
   clients.start(seed)
-  await Promise.all([recovery(day), placeTracedOrder(day), placeOpenOrder(day, 1), expectGuard(day)])
+  await Promise.all([
+    recovery(day),
+    placeTracedOrder(day),
+    placeOpenOrder(day, 1),
+    leaveUnpaid(day, random),
+    expectGuard(day),
+  ])
 
   const report = []
   for (const event of events) report.push(await goThrough(day, event, random))
@@ -91,6 +98,15 @@ export async function operate(day: Day, seed: number, events: readonly DayEvent[
   await deployment.signal('SIGTERM')
   expect(await allProblems(day)).toEqual([])
   await expectEveryCase(day)
+}
+
+/** Makes the two rarest cases occur in the running release, whichever visits the clients choose. */
+async function leaveUnpaid({ clients }: Day, random): Promise<void> {
+  for (const visit of [neverPays, paysLate]) {
+    const customer = clients.customer(`unpaid-${randomUUID()}`)
+    await customer.logIn()
+    await visit(customer, random)
+  }
 }
 
 /** The checks prove nothing about a case that has not occurred. */
@@ -127,7 +143,7 @@ async function goThrough(day: Day, event: DayEvent, random): Promise<string> {
   clients.peak = 0
   await event.run(day, random)
   const end = performance.now()
-  await recovery(day)
+  await Promise.all([recovery(day), event === DEPLOY && leaveUnpaid(day, random)])
   if (event === FAILOVER) journal.outage = { startMs, endMs: Date.now() }
   journal.period = { name: `the time after ${event.name}`, isFailure: false }
 

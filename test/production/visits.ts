@@ -39,7 +39,11 @@ async function paysNearTheTimeout(customer: Customer, random: RandomSource) {
   await customer.pay(body.id, [202, 410])
 }
 
-async function paysLate(customer: Customer, random: RandomSource) {
+export function neverPays(customer: Customer, random: RandomSource) {
+  return customer.order(tickets(random), [201])
+}
+
+export async function paysLate(customer: Customer, random: RandomSource) {
   const { body } = await customer.order(tickets(random), [201])
   await waitFor('the release of an unpaid order', async () => {
     await sleep(TICKET_PAYMENT_MS / 4)
