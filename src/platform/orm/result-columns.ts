@@ -36,11 +36,14 @@ function outerTokensOf(text: string): readonly string[] {
 
 /** A string or a quoted name is one token. Comments are left out, also those that MySQL runs. */
 function tokensOf(text: string): readonly string[] {
-  return sqlSpans(text, 'common').flatMap(({ kind, start, end }) => {
-    if (kind === 'comment') return []
+  // `flatMap` takes several times as long, and this runs for every write of a workflow.
+  const tokens: string[] = []
+  for (const { kind, start, end } of sqlSpans(text, 'common')) {
     const span = text.slice(start, end)
-    return kind === 'code' ? (span.match(TOKEN) ?? []) : [span]
-  })
+    if (kind === 'code') for (const token of span.match(TOKEN) ?? []) tokens.push(token)
+    else if (kind !== 'comment') tokens.push(span)
+  }
+  return tokens
 }
 
 function nameOf(item: readonly string[]): string | undefined {

@@ -114,5 +114,6 @@ function recordOf(row: RunRow): RunRecord {
 /** An error message with any character can then be stored, whatever the encoding of the database. */
 function asciiJsonOf(record: RunRecord): string {
   const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
-  return JSON.stringify(record).replace(/[\u0080-\uffff]/g, escaped)
+  const json = JSON.stringify(record)
+  return Buffer.byteLength(json) === json.length ? json : json.replace(/[\u0080-\uffff]/g, escaped)
 }
