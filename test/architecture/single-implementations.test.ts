@@ -79,7 +79,8 @@ const TASK_FACTORIES = ['src/registry/registry-task.ts']
 
 const SQL_ERRORS = 'platform/engines/sql-errors.ts'
 /** The modules that reach an SQL database. */
-const SQL_MODULES = /^(app|dal|id|lock|nestjs|session|transaction|workflow|tools\/cli|platform\/(engines|orm))\//
+const SQL_MODULES =
+  /^(app|dal|id|lock|nestjs|session|transaction|workflow|tools\/cli|platform\/(engines|orm))\//
 /** Numbers in those modules that only look like error numbers. */
 const OTHER_NUMBERS = {
   // Type OIDs.

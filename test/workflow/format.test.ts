@@ -1,0 +1,38 @@
+import { readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { orderWith } from './fixtures/order.mjs'
+import { codeOf, memoryDatabase, open, recordWarnings } from './setup.ts'
+
+it('runs of format 1 continue with their results, their step keys and their closed signals', async () => {
+  recordWarnings()
+  const db = memoryDatabase()
+  db.exec(readFileSync(new URL('fixtures/runs-1.sql', import.meta.url), 'utf8'))
+  const workflows = await open(db)
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+
+  const keys = {}
+  const call = (id, key) => {
+    keys[id] = key
+    return 'new'
+  }
+  const order = workflows.define('order', orderWith(call))
+  expect(await codeOf(order.signal('waiting', 'coupon', true))).toBe('WORKFLOW_TOO_LATE')
+  for (const [id, reserved] of Object.entries({
+    completed: 'old',
+    waiting: 'old',
+    retrying: 'new',
+    running: 'new',
+  })) {
+    await order.signal(id, 'paid', true)
+    expect(await order.result(id)).toEqual([new Date(5), reserved, new Map([['pieces', 2n]]), true])
+  }
+  expect(await codeOf(order.result('stuck'))).toBe('WORKFLOW_CANCELLED')
+
+  const stepOf = (id) =>
+    `1 ${JSON.parse(db.prepare('select record from fenbu_workflow where id = ?').get(id).record).uid}/%E9%A2%84%E7%95%99`
+  expect(keys).toEqual({
+    retrying: `action ${stepOf('retrying')}`,
+    running: `action ${stepOf('running')}`,
+    stuck: `cancel ${stepOf('stuck')}`,
+  })
+})
