@@ -30,7 +30,7 @@ export function workflowOf<Input, Result, Client>(
 
   /** Both functions return the run that has the id already, if there is one. */
   function insertAlone(run: Run): Promise<Run | undefined> {
-    checkNotInTransaction(where)
+    checkNotInTransaction(where, store)
     return request(where, async (signal) => {
       // The sweep may delete the other run between the two statements.
       while (!(await worker.start(run, signal))) {
@@ -73,7 +73,7 @@ export function workflowOf<Input, Result, Client>(
 
 export function runsOf<Result>({ store, worker, results }: Runtime, name: string): WorkflowRuns<Result> {
   function checkedKey(where: string, id: RunId): RunKey {
-    checkNotInTransaction(where)
+    checkNotInTransaction(where, store)
     return { name, id: idOf(where, id) }
   }
 

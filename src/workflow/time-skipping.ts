@@ -18,10 +18,23 @@ export async function openSkippingTime<Client extends object>(
 
   // A test that skips a month still wants to look at its runs.
   const runtime = await Runtime.open(where, client, { retentionMs: DURATION_MS_MAX, ...options }, isTesting)
+  if (isTesting) await skipStoredTicks(runtime)
   return Object.assign(workflowsOf<Client>(runtime), {
     advance: async (ms: number) =>
       advance(runtime, wholeNumberOption('advance', 'ms', ms, 0, 0, DURATION_MS_MAX)),
   })
+}
+
+/** An earlier test on the same database may have run ticks of the future, which would not start again. */
+async function skipStoredTicks({ store: { database, clock } }: Runtime): Promise<void> {
+  const text = `select max(id) as id from ${database.table} where record like '%"overlap"%"journal"%' and id like '____-__-__T%Z'`
+  const [latest] = await request('testWorkflows', (signal) =>
+    database.query<{ id: string | null }>(text, [], signal),
+  )
+  if (!latest?.id) return
+
+  clock.pauseAt(Math.max(clock.nowMs(), Date.parse(latest.id) + 1))
+  clock.resume()
 }
 
 async function advance(runtime: Runtime, ms: number): Promise<void> {

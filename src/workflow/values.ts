@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { FenbuError, isFenbuError, isHttpAnswer, shownError } from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
+import { driverErrorOf } from '../platform/orm/internal.ts'
 import { codecNamed } from '../rpc/internal.ts'
 import { bytesOf, type Encoded, type StoredError, workflowError } from './core/index.ts'
 
@@ -14,7 +15,7 @@ export function encode(what: string, value: unknown): Encoded {
   try {
     codecNamed('messagepack').encode(writer, value)
   } catch (cause) {
-    const text = `${what} cannot be stored; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions or cycles (${shownError(cause).split(';')[0]})`
+    const text = `${what} cannot be stored; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions or cycles: return or pass only the fields that you need`
     throw workflowError('WORKFLOW_VALUE_INVALID', text, { cause })
   }
   const bytes = writer.view()
@@ -34,7 +35,12 @@ export function isEqual(a: Encoded, b: Encoded): boolean {
 
 /** Keeps the name, the message, the code and the data of any thrown value. */
 export function storedErrorOf(thrown: unknown): StoredError {
-  const { name, message, code } = Object(thrown) as Readonly<Record<string, unknown>>
+  // The errors of Drizzle and Sequelize leave the code and the reason in that of the driver.
+  const { name, code: ownCode } = Object(thrown) as Readonly<Record<string, unknown>>
+  const source = ownCode === undefined ? driverErrorOf(thrown) : thrown
+  const { message, code = isHttpAnswer(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined } = Object(
+    source,
+  ) as Readonly<Record<string, unknown>>
   const error = {
     name: typeof name === 'string' ? shortened(name) : 'Error',
     message: shortened(typeof message === 'string' && message !== '' ? message : shownError(thrown)),

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { openInbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { closing, openShop } from '../platform/orm/databases.ts'
 import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordWarnings } from './setup.ts'
@@ -114,6 +115,30 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     expect([await place.result(1), await ids()]).toEqual([Array(4).fill('WORKFLOW_IN_TRANSACTION'), [3]])
   })
 
+  it("stores the result of the client's insert, and the code of its error", async () => {
+    const { workflows, insert } = await openWithShop()
+    const place = workflows.define('place', (flow) =>
+      flow.transaction('insert', (tx) => insert(tx, 1), { retry: { attempts: 1 } }),
+    )
+    for (const id of [1, 2]) {
+      await place.start(id)
+      await workflows.advance(0)
+    }
+    expect(await place.status(1)).toMatchObject({ state: 'completed' })
+    expect((await place.status(2)).error.code).toMatch(/23505|ER_DUP_ENTRY|SQLITE_CONSTRAINT|P2002/)
+  })
+
+  it('lets a handler of an inbox start a run in its transaction, and refuses a signal there', async () => {
+    const { workflows, client } = await openWithShop()
+    const inbox = await closing(openInbox(client))
+    const order = workflows.define('order', (_, input) => input)
+    await workflows.advance(0)
+
+    const handle = async (id, tx) => order.start(id, await codeOf(order.signal(id, 'paid', true)), { tx })
+    await inbox.idempotent('orders', handle)(1, { messageId: 'a' })
+    expect(await order.result(1)).toBe('WORKFLOW_IN_TRANSACTION')
+  })
+
   it('executes each of many concurrently started and signalled runs once', async () => {
     const { client, another, insert, ids } = await openShop(name, dialect)
     // Two SQLite connections in one process would block each other's event loop.
@@ -155,7 +180,9 @@ export function itRunsWorkflows(name: string, dialect: string): void {
 
     const left = (await query('select id from fenbu_workflow')).map(({ id }) => String(id))
     expect([left.includes('1'), left.includes(String(ticks[0].id))]).toEqual([true, false])
-    expect(workflows.problems).toEqual([expect.stringMatching(/"2" of "broken" is stuck.*TypeError/)])
+    expect(workflows.problems).toEqual([
+      expect.stringMatching(/"2" of "broken" is stuck.*TypeError.*contract.ts/),
+    ])
   })
 
   if (dialect === 'sqlite') return

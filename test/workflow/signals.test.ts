@@ -63,6 +63,16 @@ it('a signal that the run never read is reported', async () => {
   expect(workflows.problems).toEqual([expect.stringContaining('without reading the signal "payed"')])
 })
 
+it('a signal is reported if the transaction after its wait fails, because no compensation covers it', async () => {
+  const { workflows, order } = await started(async (flow) => {
+    await flow.waitFor('paid')
+    await flow.transaction('confirm', () => Promise.reject(new Error('down')))
+  })
+  await order.signal(1, 'paid', 5)
+  await workflows.advance(HOUR_MS)
+  expect(workflows.problems).toEqual([expect.stringContaining('the signal "paid"')])
+})
+
 it('a loop cannot receive one signal twice', async () => {
   let handled = 0
   const { workflows, order } = await started(async (flow) => {

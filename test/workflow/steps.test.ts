@@ -48,7 +48,7 @@ describe('a failing step', () => {
   it.each([
     [Declined('no', { left: 1n }), 1, { code: 'SHOP_DECLINED', data: { left: 1n } }],
     [Declined('no', { retry() {} }), 1, { message: 'no (its data cannot be stored)' }],
-    [new ConflictException('sold out'), 1, { name: 'ConflictException', data: { status: 409 } }],
+    [new ConflictException('sold out'), 1, { code: 'RPC_HTTP_EXCEPTION', data: { status: 409 } }],
     [new HttpException('slow down', 429), 5, { data: { status: 429 } }],
     ['a text', 5, { message: 'a text' }],
     [undefined, 5, { message: 'undefined' }],
@@ -130,6 +130,28 @@ describe('a guarded step', () => {
     expect(moves()).toEqual([-1, 1, -1])
   })
 
+  it.each(['remote', 'local'])(
+    'with two %s guarded calls makes the run stuck, instead of dropping one of them',
+    async (kind) => {
+      const { move, moves } = await openStock()
+      await using app = await connect('embedded:')
+      await app.provide('stock', { move })
+      const stock = app.service('stock', { timeoutMs: 60_000 })
+
+      const takeBoth = async (call) => {
+        for (const pieces of [-1, -2])
+          await (kind === 'local'
+            ? move(pieces)
+            : stock
+                .with(call)
+                .move(pieces)
+                .catch(() => {}))
+      }
+      const status = await runOnce((flow) => flow.step('take', takeBoth))
+      expect([status.problem.message, moves()]).toEqual([expect.stringContaining('its own step'), [-1]])
+    },
+  )
+
   it('without a compensation makes the run stuck if its result is lost', async () => {
     const { move, moves } = await openStock()
     const status = await runOnce((flow) =>
@@ -193,6 +215,23 @@ describe('a compensation', () => {
       'succeeded',
       ['a'],
     ])
+  })
+
+  it('sees the variables of the function after a cancellation, as it does after a failure', async () => {
+    const workflows = await open()
+    const undone = []
+    const order = workflows.define('order', async (flow) => {
+      const hold = await flow.step('reserve', () => 'hold', { compensate: () => undone.push(hold, payment) })
+      const payment = await flow.waitFor('paid')
+      await flow.sleep('cooling-off', DAY_MS)
+    })
+
+    await order.start(1)
+    await order.signal(1, 'paid', 5)
+    await workflows.advance(0)
+    await order.cancel(1)
+    await workflows.advance(0)
+    expect(undone).toEqual(['hold', 5])
   })
 
   it('that returns an Observable does not count as done', async () => {

@@ -45,10 +45,13 @@ it('testWorkflows compensates and repeats a guarded step, at no cost of an attem
   expect([await order.result(1), moves]).toEqual([3, [-1, 1, -1]])
 })
 
-it('testWorkflows runs each tick of the skipped time, and none from before', async () => {
-  await using workflows = await testWorkflows(memoryDatabase())
+it('testWorkflows runs each tick of the skipped time and none from before, also in a second test on the database', async () => {
+  const db = memoryDatabase()
   let ticks = 0
-  workflows.schedule('report', '*/10 * * * *', () => ticks++)
-  await workflows.advance(DAY_MS)
-  expect(ticks).toBe(144)
+  for (const expected of [2, 4]) {
+    await using workflows = await testWorkflows(db)
+    workflows.schedule('report', '0 * * * *', () => ticks++)
+    await workflows.advance(2 * HOUR_MS)
+    expect(ticks).toBe(expected)
+  }
 })

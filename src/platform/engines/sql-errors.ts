@@ -138,7 +138,9 @@ export function sqlLoginFaultOf(error: unknown): LoginFault | undefined {
 export function sqlErrorFromCode(code: string, message: string | undefined, cause: unknown): Error {
   // An SQLSTATE has five characters; error numbers of MySQL have four digits.
   const fields = /^\d{4}$/.test(code) ? { errno: Number(code), sqlState: 'HY000' } : {}
-  return Object.assign(new Error(message, { cause }), { code }, fields)
+  // Prisma's adapter for libsql gives the number of SQLite's result code.
+  const ofSqlite = /^\d{1,3}$/.test(code) && { errcode: Number(code) }
+  return Object.assign(new Error(message, { cause }), { code }, fields, ofSqlite)
 }
 
 interface DriverError {

@@ -40,6 +40,7 @@ import {
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
+import { stepCallCheckOf } from '../step-calls.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { codecIds, codecNamed } from '../transport/codecs.ts'
 import { READ_AHEAD_BYTES } from '../transport/multiplexer.ts'
@@ -353,6 +354,7 @@ class CallingClient implements RpcClient {
     // Encoding can throw, so it comes before the start of the span, which would otherwise never be ended.
     const encoded = encodedAhead?.() ?? this.#encode(target, method, callbacks?.wireArgs ?? values)
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
+    stepCallCheckOf(own.metadata)?.(`${target.service}.${method}`, encoded)
     const span = this.#startSpan(target, method, own.metadata)
 
     // fenbu adds metadata of its own. Providers of other protocols get only the trace: they have no use for the rest, and the

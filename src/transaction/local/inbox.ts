@@ -102,7 +102,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     this.#pool = pool
     this.#database = database
     this.#barrier = barrier
-    this.#bypass = new HandlerBypassWarning(database.orm, pool, BYPASS_WARNING)
+    this.#bypass = new HandlerBypassWarning(database.client, database.orm, pool, BYPASS_WARNING)
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(

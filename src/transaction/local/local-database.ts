@@ -64,13 +64,22 @@ export class LocalDatabase implements TableDatabase {
   readonly dialect: TableDatabase['dialect']
   readonly createsTables: boolean
   readonly schema: string | undefined
+  /** The application's client, and its adapter. */
+  readonly client: unknown
   readonly orm: Orm
   /** The adapter for statements outside of the application's transactions. */
   readonly #own: Orm
   #isClosed = false
   #hasWarned = false
 
-  private constructor(orm: Orm, own: Orm, createsTables: boolean, schema: string | undefined) {
+  private constructor(
+    client: unknown,
+    orm: Orm,
+    own: Orm,
+    createsTables: boolean,
+    schema: string | undefined,
+  ) {
+    this.client = client
     this.schema = schema
     this.orm = orm
     this.#own = own
@@ -102,7 +111,7 @@ export class LocalDatabase implements TableDatabase {
     )
       throw invalidOption(where, 'schema', schema, 'up to 63 letters, digits, _ and -, on PostgreSQL only')
     const own = (await reaching(where, () => driverBeneath(orm))) ?? orm
-    const database = new LocalDatabase(orm, own, createTables, schema)
+    const database = new LocalDatabase(client, orm, own, createTables, schema)
     await reaching(where, async () => {
       if (schema !== undefined && createTables) await (await database.open()).query(createSchemaSql(schema))
       await locateTables(database)

@@ -11,7 +11,7 @@ interface Observed {
 
 interface HandlerContext extends Context {
   /** The handler of an inbox that has called this code. Its `isWorking` ends with it, unlike the async context. */
-  readonly handler?: { readonly owner: object; readonly isWorking: boolean }
+  readonly handler?: { readonly owner: HandlerBypassWarning; readonly isWorking: boolean }
 }
 
 /** By the object whose method is wrapped. Several managers may share a pool. */
@@ -44,19 +44,20 @@ export function warnOfBypass(
  * have not begun the transaction themselves, and have no public way to adopt another one.
  */
 export class HandlerBypassWarning {
+  readonly client: unknown
   readonly #warning: string
   readonly #stop: (() => void) | undefined
   #hasWarned = false
 
   /** `warning` follows the name of the client. */
-  constructor({ name, checkout }: Orm, pool: ApplicationPool | undefined, warning: string) {
+  constructor(client: unknown, { name, checkout }: Orm, pool: ApplicationPool | undefined, warning: string) {
+    this.client = client
     this.#warning = warning
     this.#stop = checkout && observe(checkout, pool, () => this.#onCheckout(name))
   }
 
   /** Runs a function of the application, all of whose queries belong in the handler's transaction. */
   async watch<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (this.#stop === undefined || this.#hasWarned) return work()
     const handler = { owner: this, isWorking: true }
     const context: HandlerContext = { ...currentContext(), handler }
     try {
@@ -76,6 +77,12 @@ export class HandlerBypassWarning {
     this.#hasWarned = true
     warn(`${client} ${this.#warning}`, { type: 'FenbuBypassedTransaction' })
   }
+}
+
+/** True if the running code is a handler that holds a transaction of this client. */
+export function isInHandlerOf(client: unknown): boolean {
+  const { handler }: HandlerContext = currentContext()
+  return handler?.isWorking === true && handler.owner.client === client
 }
 
 /**

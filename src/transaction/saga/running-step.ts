@@ -1,8 +1,8 @@
-import { runningCall } from '../../rpc/internal.ts'
+import { runningCall, STEP_KEY } from '../../rpc/internal.ts'
 import type { StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { currentContext, inContext } from '../run/context.ts'
-import { type RunningStep, STEP_KEY, type StepCall } from './step.ts'
+import type { RunningStep, StepCall } from './step.ts'
 
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/
 

@@ -50,16 +50,13 @@ export function watchedFunctions<Input, Result>(
   }
 }
 
-/** Metadata key that propagates a step. */
-export const STEP_KEY = 'fenbu-step'
-
 /**
  * The second argument of a step's functions. Pass it as the options of a `fenbu/rpc` call to propagate the step:
  * `stock.with(call).take(sku)`.
  */
 export interface StepCall {
   /** Identifies the operation. Its value also serves as an idempotency key for third-party services. */
-  readonly metadata: Readonly<Record<typeof STEP_KEY, string>>
+  readonly metadata: Readonly<Record<'fenbu-step', string>>
 }
 
 /** The operation of a step that is being executed, as the barrier records it. */

@@ -48,8 +48,13 @@ export type Settlement = { readonly value: Encoded | undefined } | { readonly er
 export type Request =
   | { readonly type: 'operation'; readonly operation: Operation }
   | { readonly type: 'returned'; readonly value: Encoded }
-  /** `isBug`: the function itself has thrown a `TypeError` or a `ReferenceError`. */
-  | { readonly type: 'threw'; readonly error: StoredError; readonly isBug: boolean }
+  /** `isBug`: the function itself has thrown a `TypeError` or a `ReferenceError`. `location` is the first frame of the stack. */
+  | {
+      readonly type: 'threw'
+      readonly error: StoredError
+      readonly isBug: boolean
+      readonly location?: string | undefined
+    }
   | { readonly type: 'defect'; readonly defect: Defect }
 
 export type Operation = EffectOperation | WaitOperation

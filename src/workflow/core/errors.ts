@@ -71,8 +71,10 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   },
   WORKFLOW_IN_TRANSACTION: {
     outcome: 'not-executed',
-    meaning: 'A workflow was called inside flow.transaction, where it would wait for a second connection.',
-    remedy: 'Pass the transaction to start as the option tx. Make other calls in a step.',
+    meaning:
+      'A workflow was called inside flow.transaction or a transaction of an inbox, where it would wait for a second connection.',
+    remedy:
+      'Pass the transaction to start as the option tx. Make other calls outside of the transaction; they are idempotent.',
   },
   WORKFLOW_NOT_STUCK: {
     outcome: 'not-executed',
@@ -117,7 +119,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_FUNCTION_INVALID: {
     outcome: 'unknown',
     meaning:
-      'A run is stuck, because its function has thrown a TypeError or ReferenceError, has overlapped two operations, or has requested an invalid one.',
+      'A run is stuck, because its function has thrown a TypeError or ReferenceError, has overlapped two operations, has requested an invalid one, or has made two guarded calls in one step.',
     remedy: 'Deploy the corrected function, and the run continues.',
   },
   WORKFLOW_RESULT_LOST: {

@@ -62,16 +62,20 @@ function* runFunction(run: OwnedRun): Procedure<readonly Effect[]> {
   }
 }
 
-/** Lets the function run to its next request. Undefined if the run is being undone, and replay has passed all of its effects. */
+/**
+ * Lets the function run to its next request. A run that is being undone gets all of its stored results too, because a compensation
+ * may read the variables to which they are assigned. Undefined if such a run has no further compensation to wait for.
+ */
 function* resume(run: OwnedRun, index: number, settlement?: Settlement): Procedure<Request | undefined> {
-  const isNeeded = (): boolean => !run.record.outcome || run.record.journal.slice(index).some(mayHaveEffect)
+  const isNeededFrom = (first: number): boolean =>
+    !run.record.outcome || run.record.journal.slice(first).some(mayHaveEffect)
+  if (!isNeededFrom(0)) return undefined
 
-  if (isNeeded()) yield { type: 'resume', settlement }
-  while (isNeeded()) {
+  yield { type: 'resume', settlement }
+  for (;;) {
     const request = yield* run.awaitOrRenew<Request>()
-    if (request) return request
+    if (request || !isNeededFrom(index)) return request
   }
-  return undefined
 }
 
 /** Finds the faults that a deploy can repair. They must not start compensation, which nothing could take back. */
@@ -81,7 +85,8 @@ function defectOf(request: Request, record: RunRecord, index: number): Defect | 
   // A plain job does its work in the function, where `fetch`, for example, reports a network failure as a `TypeError`.
   const isPlainJob = record.overlap !== undefined && record.journal.length === 0
   if (request.type === 'threw' && request.isBug && !isPlainJob) {
-    const message = `the function has thrown ${request.error.name}: ${request.error.message}`
+    const { error, location } = request
+    const message = `the function has thrown ${error.name}: ${error.message}${location ? `, ${location}` : ''}`
     return { code: 'WORKFLOW_FUNCTION_INVALID', message }
   }
 

@@ -140,12 +140,15 @@ export function mutexOf({ name, record }: Run): string | undefined {
   return record.overlap === 'skip' && record.endedMs === undefined ? name : undefined
 }
 
-/** Whether a wait has returned the signal. It does not count if the run was cancelled before it could act on the signal. */
+/** Whether a wait has returned the signal. It does not count if the run was undone before its next operation could act on it. */
 export function wasRead({ journal, outcome }: RunRecord, signal: string): boolean {
   const index = journal.findIndex((entry) => isWaitFor(entry, signal) && entry.state === 'completed')
   if (index < 0) return false
-  if (outcome?.type !== 'cancelled') return true
-  return journal.slice(index + 1).some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
+
+  // A function that throws right after its wait has acted on the signal, as on a refusal.
+  const later = journal.slice(index + 1)
+  const isUndone = outcome?.type === 'cancelled' || (outcome?.type === 'failed' && later.length > 0)
+  return !isUndone || later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
 }
 
 export function isWaitFor({ kind, name }: Entry, signal: string): boolean {

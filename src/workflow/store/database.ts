@@ -162,7 +162,7 @@ export function withDeadline<Result>(
   signal?: AbortSignal,
 ): Promise<Result> {
   const timedOut = (): Error => {
-    const text = `${where}: no answer within ${timeoutMs} ms: check that the database answers, that the pool has a free connection, and that no open transaction locks the run`
+    const text = `${where}: no answer within ${timeoutMs} ms: check that the database answers, that the pool has a free connection, that the call is not made inside a transaction, and that none locks the run`
     return workflowError('WORKFLOW_UNAVAILABLE', text)
   }
   return runWithTimeout(peerTimers, { timeoutMs, timedOut, signal }, work)

@@ -1,6 +1,7 @@
 import { abortable, isFenbuError } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { isObservable, log } from '../../platform/telemetry/index.ts'
+import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
 import {
   type Attempt,
   type Call,
@@ -13,6 +14,7 @@ import {
   type Write,
   workflowError,
 } from '../core/index.ts'
+import type { FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
 import { decode, storedErrorOf } from '../values.ts'
@@ -62,7 +64,12 @@ export class Attempts {
     if (call.step.operation === 'cancel') await steps.endOfActions(call.step)
 
     return this.#attempt(call, async (signal) => {
-      const result = await steps.run(call.step, (argument) => this.#invoke(call, argument), signal, graceMs)
+      const result = await steps.run(
+        call.step,
+        (argument) => this.#invokeStep(call, argument),
+        signal,
+        graceMs,
+      )
       return this.#encoded(call, result)
     })
   }
@@ -121,6 +128,34 @@ export class Attempts {
     } finally {
       timer.cancel()
       this.#current = undefined
+    }
+  }
+
+  /** A barrier would let one of several calls of a method take effect, and perhaps the compensation of another one. */
+  async #invokeStep(call: Call, argument: FlowCall): Promise<unknown> {
+    const { operation } = this.#function.effectAt(call.index)
+    if (!operation.isGuarded) return this.#invoke(call, argument)
+
+    const attempt = this.#current
+    const refuse = (what: string): never => {
+      const message = `${labelOf(operation)} ${what}, and a barrier admits only one call for each step: give each call its own step, or declare guarded: false if there is no barrier`
+      const error = new DefectError({ code: 'WORKFLOW_FUNCTION_INVALID', message })
+      attempt?.abort(error)
+      throw error
+    }
+
+    const sent = new Map<string, Buffer>()
+    const stopChecking = checkCallsOfStep(argument.metadata[STEP_KEY], (method, args) => {
+      if (sent.get(method)?.equals(args) === false) refuse(`calls ${method} twice with different arguments`)
+      sent.set(method, Buffer.from(args))
+    })
+    try {
+      return await this.#invoke(call, argument)
+    } catch (error) {
+      if (isFenbuError(error, 'TX_STEP_TWICE')) refuse('calls two guarded functions')
+      throw error
+    } finally {
+      stopChecking()
     }
   }
 

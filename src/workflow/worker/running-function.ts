@@ -91,7 +91,13 @@ export class RunningFunction {
     } catch (thrown) {
       const error = storedErrorOf(thrown)
       this.thrown = thrown
-      end = { type: 'threw', error, isBug: BUGS.includes(error.name) && !this.#operationErrors.has(thrown) }
+      const location = /^\s+(at .{1,500})/m.exec(String(Object(thrown).stack))?.[1]
+      end = {
+        type: 'threw',
+        error,
+        location,
+        isBug: BUGS.includes(error.name) && !this.#operationErrors.has(thrown),
+      }
     }
 
     if (this.#pending)
@@ -157,7 +163,7 @@ export class RunningFunction {
       }
       if (this.#pending)
         return this.#refuse(
-          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, and put Promise.all inside one step`,
+          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, as in a for loop`,
         )
 
       this.#operations++
@@ -179,8 +185,15 @@ export class RunningFunction {
 
 export function encodeResult(what: string, result: unknown): string | Defect {
   try {
-    return encode(what, result)
+    return encode(what, Array.isArray(result) ? result.map(withoutParsers) : withoutParsers(result))
   } catch (error) {
     return { code: 'WORKFLOW_VALUE_INVALID', message: (error as Error).message }
   }
+}
+
+/** `(tx) => tx.query(…)` returns a result of `pg`, also through Drizzle and Knex. Its other members hold functions. */
+function withoutParsers(result: unknown): unknown {
+  const { command, rowCount, oid, rows, fields } = Object(result) as Readonly<Record<string, unknown>>
+  const isOfPg = Array.isArray(rows) && Array.isArray(fields) && command !== undefined && oid !== undefined
+  return isOfPg ? { command, rowCount, oid, rows, fields } : result
 }

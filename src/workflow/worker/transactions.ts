@@ -6,6 +6,7 @@ import {
   currentContext,
   HandlerBypassWarning,
   inContext,
+  isInHandlerOf,
   txError,
 } from '../../transaction/internal.ts'
 import { type Write, workflowError } from '../core/index.ts'
@@ -32,7 +33,7 @@ export class Transactions {
     this.#store = store
     this.#leaseMs = leaseMs
     this.#pool = ApplicationPool.ofOrm(client, orm)
-    this.#bypass = new HandlerBypassWarning(orm, this.#pool, BYPASS_WARNING)
+    this.#bypass = new HandlerBypassWarning(client, orm, this.#pool, BYPASS_WARNING)
   }
 
   /** Fails with `TX_CONFLICT` if the run's row has changed. Once `signal` has aborted, `writeOf` is not called. */
@@ -90,10 +91,10 @@ export function isInAttempt(): boolean {
 }
 
 /** Refuses a call that needs a connection of its own while the caller holds one. */
-export function checkNotInTransaction(where: string): void {
+export function checkNotInTransaction(where: string, { database }: RunStore): void {
   const { flowTransaction }: FlowContext = currentContext()
-  if (!flowTransaction?.isWorking) return
+  if (!flowTransaction?.isWorking && !isInHandlerOf(database.local.client)) return
 
-  const text = `${where} was called inside flow.transaction, where it would wait for a second connection and would not roll back: pass { tx } to start, and make other calls in a step`
+  const text = `${where} was called inside flow.transaction or a transaction of an inbox, where it would wait for a second connection and would not roll back: pass { tx } to start, and make other calls before or after the transaction`
   throw workflowError('WORKFLOW_IN_TRANSACTION', text)
 }

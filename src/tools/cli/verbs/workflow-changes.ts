@@ -65,7 +65,7 @@ export function resolve(id: string, flags: ResolveFlags): Promise<void> {
     const confirmation = { ...connection, result: flags.result, repair: repair.key, yes: true }
     print(
       `This would record for ${runLabel(key)} that ${describe(repair)}.`,
-      'When you have done that work, confirm it:',
+      'When you have done that work, confirm it, with your login added to the URL if it needs one:',
       `  ${commandOf(key, { type: 'resolve' }, confirmation)}`,
     )
     throw cliError('CLI_ARGUMENT_INVALID', `nothing was recorded; confirm with --repair ${repair.key} --yes`)
