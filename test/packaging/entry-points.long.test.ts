@@ -14,8 +14,9 @@ const RELEASING =
   /^(?:close|stop|cancel|release|unlock|unsubscribe|unregister|deregister|withdraw|resign|leave|end|destroy|dispose|shutdown|\[(?:asyncD|d)ispose\])$/
 
 const NO_HANDLES = [
-  // The method ends something other than the object: a call, a stored session, a saga step.
+  // The method ends something other than the object: a call, a stored session, a saga step, a run of a workflow.
   ...['Broadcast', 'Bulkhead', 'Session', 'SessionStore', 'StepFunctions', 'Provider'],
+  ...['Workflow', 'WorkflowRuns'],
   // Parts that their owner releases, and the application's own client.
   ...[
     'BudgetShare',

@@ -269,7 +269,7 @@ describe('unusable files are refused as', () => {
 
   it('the --tls-ca of every command that has it', async () => {
     const rules = file('{ "format": 1, "rules": [] }')
-    const ARGUMENTS = { address: at, member: at, file: rules, rules, version: '1', path: '/a' }
+    const ARGUMENTS = { address: at, member: at, file: rules, rules, version: '1', path: '/a', json: '1' }
     const [fenbuUrl, databaseUrl] = [`fenbu://${at}`, `postgres://${at}/shop`]
     const commands = []
     const visit = (command, path) => {
@@ -293,7 +293,7 @@ describe('unusable files are refused as', () => {
           path[0] === 'backup' ? data : (ARGUMENTS[argument.name()] ?? argument.name()),
         ),
         ...(MORE[path.join(' ')] ?? MORE[path[0]] ?? []),
-        ...['--url', /^(?:outbox|schema)$/.test(path[0]) ? databaseUrl : fenbuUrl],
+        ...['--url', /^(?:outbox|schema|workflow)$/.test(path[0]) ? databaseUrl : fenbuUrl],
       ]
       const { exitCode, stderr } = await fenbu(...words, '--tls-ca', file(''))
       expect
