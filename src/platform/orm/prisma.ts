@@ -94,8 +94,15 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     // The client of libsql closes a transaction that SQLite has rolled back.
     noticesRollback: dialect === 'sqlite',
     timeoutMs,
-    transaction(work, { isolation, guard: guardOf } = {}) {
-      const options = isolation && { isolationLevel: LEVELS[isolation] }
+    transaction(work, { isolation, signal, guard: guardOf } = {}) {
+      // Prisma gives up on a busy pool after `maxWait`, two seconds by default, while its plain queries wait. That suits neither
+      // fenbu's own statements, such as the renewal of a lease, nor a handler whose caller has a deadline.
+      const waitsForPool = guardOf === undefined || signal !== undefined
+      const options = {
+        ...(isolation && { isolationLevel: LEVELS[isolation] }),
+        ...(waitsForPool && { maxWait: TIMER_MS_MAX }),
+      }
+
       // At its timeout Prisma would roll back between the statements of a nested write, or behind a running statement.
       const isLifted = timeoutMs !== undefined && (guardOf !== undefined || dialect === 'postgres')
       const config = isLifted ? { ...options, timeout: TIMER_MS_MAX } : options
@@ -126,7 +133,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
 function holdingAfterFailure<Result>(
   prisma: PrismaClient,
   work: (client: Queryable) => Promise<Result>,
-  options: object | undefined,
+  options: object,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     const begun = (client: Queryable): Promise<Result> =>

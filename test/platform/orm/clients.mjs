@@ -21,6 +21,7 @@ const CLIENTS = {
   prisma,
   prismaBinary,
   prismaShortTimeout,
+  prismaShortWait,
   drizzle,
   drizzlePostgresJs,
   typeorm,
@@ -71,7 +72,7 @@ ${model}\n`,
   return join(target, 'client')
 }
 
-function prisma(dialect, url, useTextProtocol = true, timeout = 60_000) {
+function prisma(dialect, url, useTextProtocol = true, timeout = 60_000, maxWait = 60_000) {
   const adapter = {
     postgres: () => new (load('@prisma/adapter-pg').PrismaPg)({ connectionString: url }),
     mysql() {
@@ -83,7 +84,7 @@ function prisma(dialect, url, useTextProtocol = true, timeout = 60_000) {
     sqlite: () => new (load('@prisma/adapter-libsql').PrismaLibSql)({ url: `file:${url}` }),
   }[dialect]()
   const { PrismaClient } = load(generatePrisma(dialect))
-  const transactionOptions = { maxWait: 60_000, timeout }
+  const transactionOptions = { maxWait, timeout }
   const client = new PrismaClient({ adapter, transactionOptions }).$extends({
     model: {
       item: {
@@ -108,6 +109,10 @@ function prisma(dialect, url, useTextProtocol = true, timeout = 60_000) {
 
 function prismaShortTimeout(dialect, url) {
   return prisma(dialect, url, true, 1_000)
+}
+
+function prismaShortWait(dialect, url) {
+  return prisma(dialect, url, true, 60_000, 1)
 }
 
 function prismaBinary(dialect, url) {
