@@ -41,6 +41,28 @@ it('a process executes at most concurrency runs at once, and none with 0', async
   expect(await Promise.all(ids.map((id) => starter.result(id)))).toEqual(Array(6).fill('worker'))
 })
 
+it('the backlog of one workflow does not hold up another one', async () => {
+  const workflows = await open(undefined, { concurrency: 2 })
+  const begun = []
+  const ends = new Map([1, 2, 3, 4, 5].map((id) => [`mail ${id}`, latch()]))
+  const work = (flow) =>
+    flow.step('work', () => {
+      begun.push(flow.id)
+      return ends.get(flow.id)
+    })
+  const mail = workflows.define('mail', work)
+  const order = workflows.define('order', work)
+  for (const id of ends.keys()) await mail.start(id)
+  await order.start('order')
+
+  ends.get('mail 1').resolve()
+  await order.result('order')
+  expect(begun.slice(0, 3)).toEqual(['mail 1', 'mail 2', 'order'])
+
+  for (const end of ends.values()) end.resolve()
+  await Promise.all([...ends.keys()].map((id) => mail.result(id)))
+})
+
 it('the statements of an idle process do not depend on the waiting runs, and all results share one poll', async () => {
   useVirtualTimers()
   const db = memoryDatabase()

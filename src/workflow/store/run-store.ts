@@ -6,22 +6,18 @@ import { backOff, type Query, type WorkflowDatabase } from './database.ts'
 import { RUN_SQL, type RunSql } from './dialects.ts'
 import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow, runOf } from './table.ts'
 
-/** The runs that a worker may claim. */
+/** The runs of a queue that a worker may claim. */
 export interface Claimable {
-  /** Never empty. */
-  readonly definitions: readonly Pick<Run, 'name' | 'version'>[]
   readonly dueByMs: number
   readonly except: readonly RunKey[]
 }
 
-/** The earliest due time among the runs in one state. */
+/** The earliest due time among the runs of a queue, which `queueOf` names. */
 export interface Due {
-  readonly state: (typeof UNFINISHED)[number]
+  readonly queue: string
   readonly dueMs: number
 }
 
-/** Each state has its own range of the index, which is ordered by the due time. */
-const UNFINISHED = ['live', 'stuck'] as const
 const FINISHED = ['done', 'unread'] as const
 
 /** Reads and writes the rows of runs. */
@@ -107,36 +103,37 @@ export class RunStore {
     }
   }
 
-  /** The states that have claimable runs, the earliest first. It takes one statement, which reads no run that is due later. */
-  async findDue(claimable: Claimable, signal: AbortSignal): Promise<readonly Due[]> {
+  /** Those of the queues that have claimable runs, the earliest first. It takes one statement, which reads one run of each. */
+  async findDue(
+    queues: readonly string[],
+    claimable: Claimable,
+    signal: AbortSignal,
+  ): Promise<readonly Due[]> {
     const parameters = new Parameters()
     const isClaimable = isClaimableSql(parameters, claimable)
-    const columns = UNFINISHED.map(
-      (state) =>
-        `(select due_ms from ${this.#table} where state = '${state}' and ${isClaimable} order by due_ms limit 1) as ${state}`,
+    const columns = queues.map(
+      (queue, index) =>
+        `(select due_ms from ${this.#table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1) as due${index}`,
     )
 
     const text = `select ${this.database.timeColumn}, ${columns}`
-    const row = await this.database.queryWithTime<Record<Due['state'], unknown>>(
-      text,
-      parameters.values,
-      signal,
-    )
-    return UNFINISHED.filter((state) => row?.[state] !== null)
-      .map((state) => ({ state, dueMs: Number(row?.[state]) }))
+    const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
+    return queues
+      .map((queue, index) => ({ queue, dueMs: Number(row?.[`due${index}`] ?? Number.POSITIVE_INFINITY) }))
+      .filter(({ dueMs }) => Number.isFinite(dueMs))
       .sort((a, b) => a.dueMs - b.dueMs)
   }
 
   /** Takes a lease on up to `limit` runs. A run that still has an owner has an expired lease, and counts a takeover. */
   claim(
+    queue: string,
     claimable: Claimable,
-    state: Due['state'],
     limit: number,
     leaseMs: number,
     signal: AbortSignal,
   ): Promise<readonly RunRow[]> {
     const parameters = new Parameters()
-    const isDue = `state = '${state}' and ${isClaimableSql(parameters, claimable)}`
+    const isDue = `queue = ${parameters.of(queue)} and ${isClaimableSql(parameters, claimable)}`
 
     // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
     const token = parameters.of(randomUUID())
@@ -201,13 +198,7 @@ export function notFound(key: RunKey): Error {
   return workflowError('WORKFLOW_NOT_FOUND', text)
 }
 
-function isClaimableSql(parameters: Parameters, { definitions, dueByMs, except }: Claimable): string {
-  const known = definitions.map(
-    ({ name, version }) => `name = ${parameters.of(name)} and version = ${version}`,
-  )
-
-  // `case` keeps the planner from the primary key, by which it would read every run of a workflow.
-  const isKnown = `case when format = ${RECORD_FORMAT} and (${known.join(' or ')}) then 1 else 0 end <> 0`
-  const isDue = `due_ms <= ${dueByMs} and ${isKnown}`
+function isClaimableSql(parameters: Parameters, { dueByMs, except }: Claimable): string {
+  const isDue = `due_ms <= ${dueByMs}`
   return except.length === 0 ? isDue : `${isDue} and not ${parameters.isAnyOf(except)}`
 }

@@ -20,11 +20,12 @@ export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => [
   { ...indexed(dialect, TABLE, columnsOf(dialect), INDEXED_COLUMNS), isOptional: true },
 ])
 
+/** The unique constraint is the index in which workers find due runs. The id only makes it unique. */
 export function columnsOf(dialect: SqlDialect): string {
   const { key, text } = TABLE_SQL[dialect].types
   return `name ${key} not null, id ${key} not null, version integer not null, format integer not null,
-  state ${key} not null, outcome ${key}, due_ms bigint not null, owner ${key}, stamp ${key} not null,
-  takeovers integer not null, mutex ${key} unique, record ${text} not null, primary key (name, id)`
+  state ${key} not null, outcome ${key}, queue ${key}, due_ms bigint not null, owner ${key}, stamp ${key} not null,
+  takeovers integer not null, mutex ${key} unique, record ${text} not null, primary key (name, id), unique (queue, due_ms, id)`
 }
 
 /** The columns of a `RunRow`. */
@@ -57,11 +58,12 @@ export function runOf(row: RunRow): Run {
 
 export type ColumnValues = Readonly<Record<string, string | number | undefined>>
 
-/** The columns that a write replaces. `state`, `outcome` and `mutex` repeat parts of the record for the sake of queries. */
+/** The columns that a write replaces. `state`, `outcome`, `queue` and `mutex` repeat parts of the record for the sake of queries. */
 export function changingColumnsOf(run: Run): ColumnValues {
   return {
     state: stateOf(run.record),
     outcome: run.record.outcome?.type,
+    queue: run.record.endedMs === undefined ? queueOf(run) : undefined,
     due_ms: run.dueMs,
     owner: run.owner,
     stamp: run.stamp,
@@ -69,6 +71,14 @@ export function changingColumnsOf(run: Run): ColumnValues {
     mutex: mutexOf(run),
     record: asciiJsonOf(run.record),
   }
+}
+
+/**
+ * The column `queue` of an unfinished run. It holds all that a worker must know to execute the run, so a worker reads only its own
+ * ranges of the index, however many other runs are due.
+ */
+export function queueOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
+  return `${RECORD_FORMAT} ${version} ${name}`
 }
 
 /** A text that identifies a run within this process. */

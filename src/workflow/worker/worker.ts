@@ -14,7 +14,7 @@ import { type Run, type RunKey, runLabel, type WorkerWorld } from '../core/index
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'
 import type { Claimable, Due, RunStore } from '../store/run-store.ts'
-import { runOf } from '../store/table.ts'
+import { queueOf, runOf } from '../store/table.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
 import { Driver } from './driver.ts'
@@ -46,7 +46,8 @@ export class Worker {
   readonly #options: WorkerOptions
   readonly #tools: AttemptTools
   readonly #world: WorkerWorld & { isStopping: boolean }
-  readonly #definitions: Definition[] = []
+  /** By their queue. */
+  readonly #definitions = new Map<string, Definition>()
   readonly #drivers = new Set<Driver>()
   readonly #poll: BackgroundTask
   readonly #delay: PollDelay
@@ -97,9 +98,9 @@ export class Worker {
   }
 
   define(where: string, definition: Definition): void {
-    if (this.#definitionOf(definition))
+    if (this.#definitions.has(queueOf(definition)))
       throw invalidOption(where, 'version', definition.version, 'one that is not defined yet for this name')
-    this.#definitions.push(definition)
+    this.#definitions.set(queueOf(definition), definition)
     this.#pollWithin(0)
   }
 
@@ -145,23 +146,22 @@ export class Worker {
   /** Claims due runs for the free slots. Resolves with the delay before the next poll. */
   async poll(signal: AbortSignal): Promise<number> {
     this.#delay.polled()
-    let nextMs = this.#world.nowMs() + this.#delay.ms
+    const pollAtMs = this.#world.nowMs() + this.#delay.ms
     const found = await this.findDue(this.#world.nowMs() + this.#options.pollMs, signal)
 
-    let hasBacklog = false
-    for (const { state, dueMs } of found) {
-      if (dueMs > this.#world.nowMs()) nextMs = Math.min(nextMs, dueMs)
-      else if (this.#freeSlots === 0) hasBacklog = true
-      // The next poll finds the time of the following run. If the rows were locked instead, it must not come at once.
-      else if (await this.#claim(state, signal)) return 0
-    }
+    const nowMs = this.#world.nowMs()
+    const dueQueues = found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue)
 
-    this.#hasBacklog = hasBacklog
+    // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
+    if (await this.#claimShares(dueQueues, signal)) return 0
+
+    const nextMs = Math.min(pollAtMs, found.find(({ dueMs }) => dueMs > nowMs)?.dueMs ?? pollAtMs)
     return Math.min(this.#delay.ms, Math.max(0, nextMs - this.#world.nowMs()))
   }
 
   async findDue(dueByMs: number, signal: AbortSignal): Promise<readonly Due[]> {
-    return this.#canClaim ? this.#store.findDue(this.#claimable(dueByMs), signal) : []
+    if (!this.#canClaim) return []
+    return this.#store.findDue([...this.#definitions.keys()], this.#claimable(dueByMs), signal)
   }
 
   /** Resolves when no run is being claimed or executed. */
@@ -191,32 +191,49 @@ export class Worker {
 
   get #canClaim(): boolean {
     if (this.#isPaused || this.#world.isStopping) return false
-    return this.#options.concurrency > 0 && this.#definitions.length > 0
+    return this.#options.concurrency > 0 && this.#definitions.size > 0
   }
 
   #pollWithin(delayMs: number): void {
     if (this.#canClaim) this.#poll.schedule(delayMs)
   }
 
-  #definitionOf({ name, version }: Pick<Run, 'name' | 'version'>): Definition | undefined {
-    return this.#definitions.find((each) => each.name === name && each.version === version)
-  }
-
   #claimable(dueByMs: number): Claimable {
     // After a blocked event loop or a busy pool, this process must not take over what it is still executing.
     const expiring = [...this.#drivers].filter(({ leaseEndMs }) => leaseEndMs <= dueByMs)
-    return { definitions: this.#definitions, dueByMs, except: expiring.map(({ claimed }) => claimed) }
+    return { dueByMs, except: expiring.map(({ claimed }) => claimed) }
   }
 
-  /** True if it has claimed a run. */
-  async #claim(state: Due['state'], signal: AbortSignal): Promise<boolean> {
-    if (!this.#canClaim) return false
+  /**
+   * Divides the free slots among the queues, and begins with those that have the fewest runs executing. So the backlog of one
+   * workflow does not hold up the runs and ticks of the others. True if it has claimed a run.
+   */
+  async #claimShares(queues: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const executing = this.executing.map(queueOf)
+    const loadOf = (queue: string): number => executing.filter((each) => each === queue).length
 
-    const limit = Math.min(this.#freeSlots, CLAIMED_MAX)
+    let hasClaimed = false
+    let hasBacklog = false
+    for (const [index, queue] of queues.toSorted((a, b) => loadOf(a) - loadOf(b)).entries()) {
+      const share = Math.min(Math.ceil(this.#freeSlots / (queues.length - index)), CLAIMED_MAX)
+      const claimed = await this.#claim(queue, share, signal)
+      hasClaimed ||= claimed > 0
+      hasBacklog ||= claimed === share
+    }
+
+    // An execution that has ended meanwhile has not seen the backlog.
+    this.#hasBacklog = hasBacklog
+    this.#onSlotFreed()
+    return hasClaimed
+  }
+
+  /** Resolves with the number of runs that it has claimed. */
+  async #claim(queue: string, limit: number, signal: AbortSignal): Promise<number> {
+    if (limit === 0 || !this.#canClaim) return 0
+
     return this.#withSlots(limit, async () => {
       const claimable = this.#claimable(this.#world.nowMs())
-      const rows = await this.#store.claim(claimable, state, limit, this.#options.leaseMs, signal)
-      this.#hasBacklog = rows.length === limit
+      const rows = await this.#store.claim(queue, claimable, limit, this.#options.leaseMs, signal)
       for (const row of rows) {
         try {
           this.#execute(runOf(row))
@@ -224,7 +241,7 @@ export class Worker {
           warnOfFailure(row, error)
         }
       }
-      return rows.length > 0
+      return rows.length
     })
   }
 
@@ -240,7 +257,7 @@ export class Worker {
 
   #execute(claimed: Run): void {
     if (this.#isClosed) return
-    const definition = this.#definitionOf(claimed)
+    const definition = this.#definitions.get(queueOf(claimed))
     assert(definition !== undefined, 'a worker claims only the versions that it defines')
 
     const driver = new Driver(claimed, definition.run, this.#world, this.#tools)
