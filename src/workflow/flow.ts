@@ -11,7 +11,7 @@ export interface Flow<Client = unknown> {
   readonly id: string
   /**
    * Runs `action` at least once, and stores its result, which must be plain data. A step that finally fails is compensated before
-   * this rejects. The error keeps its `name`, `message`, `code` and `data`, but not its class.
+   * this rejects. The error keeps only its `name`, `message`, `code` and `data`, and its `cause` as text.
    */
   step<Result>(
     name: string,

@@ -69,6 +69,8 @@ export interface RunError {
   readonly name: string
   readonly message: string
   readonly code?: string | number
+  /** The error that has caused this one, as text. */
+  readonly cause?: string
   readonly data?: unknown
 }
 
@@ -120,11 +122,12 @@ function operationOf(entry: Entry): OperationStatus {
   }
 }
 
-function runErrorOf({ name, message, code, data }: StoredError): RunError {
+function runErrorOf({ name, message, code, cause, data }: StoredError): RunError {
   return {
     name,
     message,
     ...(code !== undefined && { code }),
+    ...(cause !== undefined && { cause }),
     ...(data !== undefined && { data: decode(data) }),
   }
 }

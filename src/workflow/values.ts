@@ -5,6 +5,7 @@ import { ByteWriter } from '../platform/bytes/index.ts'
 import { driverErrorOf } from '../platform/orm/internal.ts'
 import { codecNamed } from '../rpc/internal.ts'
 import { bytesOf, type Encoded, type StoredError, workflowError } from './core/index.ts'
+import { restoredOf } from './driver-results.ts'
 
 const MESSAGE_LENGTH_MAX = 1_000
 const ERROR_DATA_BYTES_MAX = 16 * 1024
@@ -25,7 +26,7 @@ export function encode(what: string, value: unknown): Encoded {
 export function decode(value: Encoded | undefined): unknown {
   if (value === undefined) return undefined
   const bytes = Buffer.from(value, 'base64')
-  return codecNamed('messagepack').decode(bytes, 0, bytes.length)
+  return restoredOf(codecNamed('messagepack').decode(bytes, 0, bytes.length))
 }
 
 /** The order of an object's keys does not matter. */
@@ -33,19 +34,23 @@ export function isEqual(a: Encoded, b: Encoded): boolean {
   return a === b || isDeepStrictEqual(decode(a), decode(b))
 }
 
-/** Keeps the name, the message, the code and the data of any thrown value. */
+/** Keeps the name, the message, the code and the data of any thrown value, and its cause as text. */
 export function storedErrorOf(thrown: unknown): StoredError {
   // The errors of Drizzle and Sequelize leave the code and the reason in that of the driver.
   const { name, code: ownCode } = Object(thrown) as Readonly<Record<string, unknown>>
   const source = ownCode === undefined ? driverErrorOf(thrown) : thrown
-  const { message, code = isHttpAnswer(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined } = Object(
-    source,
-  ) as Readonly<Record<string, unknown>>
+  const {
+    message,
+    cause,
+    code = isHttpAnswer(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined,
+  } = Object(source) as Readonly<Record<string, unknown>>
   const error = {
     name: typeof name === 'string' ? shortened(name) : 'Error',
     message: shortened(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
     ...(typeof code === 'string' && { code: shortened(code) }),
     ...(Number.isFinite(code) && { code: Number(code) }),
+    // The message of `fetch`, for example, says only "fetch failed".
+    ...(cause !== undefined && source === thrown && { cause: shortened(shownError(cause)) }),
   }
 
   // The failure itself must always be stored, so only its data is given up.
@@ -64,12 +69,13 @@ export function storedErrorOf(thrown: unknown): StoredError {
 }
 
 /** Rebuilds an error without its class. `isFenbuError` still recognises one of fenbu or of `defineError`. */
-export function errorOf({ name, message, code, data }: StoredError): Error {
+export function errorOf({ name, message, code, cause, data }: StoredError): Error {
   const error = name === 'FenbuError' ? new FenbuError(String(code), 'unknown', message) : new Error(message)
   return Object.assign(
     error,
     { name },
     code !== undefined && { code },
+    cause !== undefined && { cause },
     data !== undefined && { data: decode(data) },
   )
 }

@@ -21,6 +21,18 @@ import {
 } from './setup.ts'
 
 describe('a failing step', () => {
+  it('keeps the cause of its error, also when the function passes the error on', async () => {
+    const refused = new TypeError('fetch failed', { cause: new Error('connect ECONNREFUSED 127.0.0.1:1') })
+    const { error, operations } = await runOnce((flow) => flow.step('ship', () => Promise.reject(refused)))
+
+    const stored = {
+      name: 'TypeError',
+      message: 'fetch failed',
+      cause: 'Error: connect ECONNREFUSED 127.0.0.1:1',
+    }
+    expect([error, operations[0].error]).toEqual([stored, stored])
+  })
+
   it('is retried with one key, and compensated before the function sees its error', async () => {
     const events = []
     const action = ({ metadata }) => {

@@ -82,7 +82,8 @@ export class Effect {
       }
       if (attempt?.type === 'defect') yield* run.markStuck(attempt.defect)
       if (attempt?.type === 'failed') {
-        const { code, name, message: reason } = attempt.error
+        const { code, name, message: text, cause } = attempt.error
+        const reason = cause === undefined ? text : `${text}, caused by ${cause}`
         const message = `the compensation of ${label} has failed, and is retried (${code ?? name}: ${reason})`
         yield* run.markStuck({ code: 'WORKFLOW_COMPENSATION_FAILED', message })
       }

@@ -27,7 +27,8 @@ export function bytesOf(value: Encoded | undefined): number {
 function valueBytesOf({ input, journal, signals, outcome }: RunRecord): number {
   let bytes = bytesOf(input)
   for (const { value, error } of journal)
-    bytes += bytesOf(value) + bytesOf(error?.data) + (error?.message.length ?? 0)
+    bytes +=
+      bytesOf(value) + bytesOf(error?.data) + (error?.message.length ?? 0) + (error?.cause?.length ?? 0)
   for (const { value } of signals) bytes += bytesOf(value)
   return outcome?.type === 'completed' ? bytes + bytesOf(outcome.value) : bytes
 }

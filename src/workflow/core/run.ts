@@ -94,6 +94,7 @@ export interface StoredError {
   readonly name: string
   readonly message: string
   readonly code?: string | number | undefined
+  readonly cause?: string | undefined
   readonly data?: Encoded | undefined
 }
 

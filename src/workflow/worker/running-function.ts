@@ -10,6 +10,7 @@ import {
   type Settlement,
   workflowError,
 } from '../core/index.ts'
+import { storableOf } from '../driver-results.ts'
 import type { Flow, WaitOptions } from '../flow.ts'
 import { decode, encode, errorOf, storedErrorOf } from '../values.ts'
 import { type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
@@ -185,15 +186,8 @@ export class RunningFunction {
 
 export function encodeResult(what: string, result: unknown): string | Defect {
   try {
-    return encode(what, Array.isArray(result) ? result.map(withoutParsers) : withoutParsers(result))
+    return encode(what, storableOf(result))
   } catch (error) {
     return { code: 'WORKFLOW_VALUE_INVALID', message: (error as Error).message }
   }
-}
-
-/** `(tx) => tx.query(…)` returns a result of `pg`, also through Drizzle and Knex. Its other members hold functions. */
-function withoutParsers(result: unknown): unknown {
-  const { command, rowCount, oid, rows, fields } = Object(result) as Readonly<Record<string, unknown>>
-  const isOfPg = Array.isArray(rows) && Array.isArray(fields) && command !== undefined && oid !== undefined
-  return isOfPg ? { command, rowCount, oid, rows, fields } : result
 }

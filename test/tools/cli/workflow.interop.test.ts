@@ -170,9 +170,9 @@ it.each([
     const tables = (verb) => fenbu('schema', verb, database.url, '--for', 'workflow', ...flags)
     const open = async (url) => closing(openWorkflows(await openDriver(url), { createTables: false, schema }))
 
-    expect(await commandsOn(database.url, ...flags).run('list')).toMatchObject(
-      failure('ENGINE_TABLE_MISSING'),
-    )
+    const missing = await commandsOn(database.url, ...flags).run('list')
+    expect(missing).toMatchObject(failure('ENGINE_TABLE_MISSING'))
+    expect(missing.stderr.includes('as --schema')).toBe(dialect === 'postgres')
     await expect(open(database.url)).rejects.toMatchObject({
       code: 'ENGINE_TABLE_MISSING',
       message: expect.stringContaining(['--for workflow', ...flags].join(' ')),

@@ -34,11 +34,22 @@ export async function openWorkflowTable(
       )
     },
     async operator() {
-      operator ??= await WorkflowOperator.open(handle, schema).catch(fail)
+      operator ??= await WorkflowOperator.open(handle, schema).catch((error: unknown) =>
+        fail(isFenbuError(error, 'ENGINE_TABLE_MISSING') ? missingTable(name, dialect) : error),
+      )
       return operator
     },
     close,
   }
+}
+
+/** An application is advised to create the table. An operator has more likely looked in the wrong place. */
+function missingTable(database: string, dialect: SqlDialect): Error {
+  const schema = dialect === 'postgres' ? ", and give the application's option schema as --schema" : ''
+  return engineError(
+    'ENGINE_TABLE_MISSING',
+    `${database} has no table ${WORKFLOW_TABLE}: check the URL${schema}`,
+  )
 }
 
 /** The advice of `TX_UNAVAILABLE` is for an application that creates tables. An operator needs the error of the driver. */

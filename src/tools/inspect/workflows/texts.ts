@@ -11,8 +11,8 @@ export function jsonOf(value: unknown, indent: number = 0): string {
   return stringifyExactJson(value, { replacer, indent })?.text ?? 'undefined'
 }
 
-export function errorText({ name, code, message, data }: Partial<RunError>): string {
-  const text = `${code ?? name}: ${message}`
+export function errorText({ name, code, message, cause, data }: Partial<RunError>): string {
+  const text = `${code ?? name}: ${message}${cause === undefined ? '' : ` (caused by ${cause})`}`
   return data === undefined ? text : `${text} ${jsonOf(data)}`
 }
 
