@@ -3,6 +3,8 @@ import type { Procedure, WorkerWorld, Write } from './commands.ts'
 import { type Defect, type Entry, finished, NEVER_MS, type Run, type RunRecord, withEntry } from './run.ts'
 
 const RENEWALS_PER_LEASE = 3
+/** A write extends a lease only by more than this share of `leaseMs`. */
+const LEASE_SLACK = 0.02
 const WRITE_BACKOFF_MS = 50
 const WRITE_BACKOFF_MS_MAX = 2_000
 const STUCK_BACKOFF_MS = 1_000
@@ -139,7 +141,11 @@ export class OwnedRun {
 
     // A run that kills its process takes others with it. Longer, jittered leases give them different times for the next takeover.
     const delayMs = run.takeovers > 0 ? this.backoffMs(leaseMs / 8, BACKOFF_MS_MAX, run.takeovers - 1) : 0
-    return { ...run, dueMs: this.world.nowMs() + coveredMs + delayMs }
+    const dueMs = this.world.nowMs() + coveredMs + delayMs
+
+    // A write that keeps the due time changes no index.
+    const isFresh = run.dueMs <= dueMs && dueMs - run.dueMs < leaseMs * LEASE_SLACK
+    return isFresh ? run : { ...run, dueMs }
   }
 
   #stamped(run: Run): Write {
