@@ -134,9 +134,12 @@ export class Driver {
     }
   }
 
-  /** The first time limit leaves room to renew the lease on another connection. It then doubles, in case the pool is only busy. */
+  /**
+   * A renewal that is given up loses its place in the queue of a busy pool, so the first time limit is long. It still leaves a sixth
+   * of the lease to renew it on another connection, in case the first one is silent. The limit then doubles.
+   */
   #statement<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
-    const firstMs = Math.max(STATEMENT_MS_MIN, Math.ceil(this.#tools.leaseMs / 6))
+    const firstMs = Math.max(STATEMENT_MS_MIN, Math.ceil(this.#tools.leaseMs / 2))
     const timeoutMs = backoffMs(firstMs, STATEMENT_MS_MAX, this.#failures)
     return withDeadline('storing a run', send, timeoutMs, this.#abandoned.signal)
   }
