@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { DatabaseClock } from '../../src/workflow/store/clock.ts'
+import { RunStore } from '../../src/workflow/store/run-store.ts'
 import {
   codeOf,
   DAY_MS,
@@ -41,26 +42,53 @@ it('a process executes at most concurrency runs at once, and none with 0', async
   expect(await Promise.all(ids.map((id) => starter.result(id)))).toEqual(Array(6).fill('worker'))
 })
 
-it('the backlog of one workflow does not hold up another one', async () => {
-  const workflows = await open(undefined, { concurrency: 2 })
-  const begun = []
-  const ends = new Map([1, 2, 3, 4, 5].map((id) => [`mail ${id}`, latch()]))
-  const work = (flow) =>
-    flow.step('work', () => {
-      begun.push(flow.id)
-      return ends.get(flow.id)
-    })
-  const mail = workflows.define('mail', work)
-  const order = workflows.define('order', work)
-  for (const id of ends.keys()) await mail.start(id)
-  await order.start('order')
+it.each([1, 2])(
+  'with %i slots, the backlog of one workflow does not hold up another one',
+  async (concurrency) => {
+    const db = memoryDatabase()
+    const starter = await open(db, { concurrency: 0 })
+    const mails = [1, 2, 3, 4, 5]
+    const mail = starter.define('mail', () => {})
+    for (const id of mails) await mail.start(id)
 
-  ends.get('mail 1').resolve()
-  await order.result('order')
-  expect(begun.slice(0, 3)).toEqual(['mail 1', 'mail 2', 'order'])
+    const workflows = await open(db, { concurrency })
+    const begun = []
+    const ends = new Map(mails.map((id) => [String(id), latch()]))
+    const work = (flow) =>
+      flow.step('work', () => {
+        begun.push(flow.id)
+        return ends.get(flow.id)
+      })
+    workflows.define('mail', work)
+    const order = workflows.define('order', work)
+    await expect.poll(() => begun.length).toBe(concurrency)
+    await order.start('order')
 
-  for (const end of ends.values()) end.resolve()
-  await Promise.all([...ends.keys()].map((id) => mail.result(id)))
+    ends.get(begun[0]).resolve()
+    await expect.poll(() => begun[concurrency]).toBe('order')
+
+    for (const end of ends.values()) end.resolve()
+    await Promise.all(mails.map((id) => mail.result(id)))
+  },
+)
+
+it('a write keeps its place in a busy pool for almost half of the lease', async () => {
+  useVirtualTimers()
+  const { replace } = RunStore.prototype
+  const signals = []
+  const queued = vi.spyOn(RunStore.prototype, 'replace').mockImplementation(async function (write, signal) {
+    signals.push(signal)
+    await new Promise((resolve) => setTimeout(resolve, 14_000))
+    return replace.call(this, write, signal)
+  })
+  onTestFinished(() => queued.mockRestore())
+
+  await using workflows = await openWorkflows(memoryDatabase())
+  const order = workflows.define('order', (flow) => flow.step('work', () => 'done'))
+  await order.start(1)
+  await vi.advanceTimersByTimeAsync(MINUTE_MS)
+  expect((await order.status(1)).result).toBe('done')
+  expect(signals.filter(({ aborted }) => aborted)).toEqual([])
 })
 
 it('the statements of an idle process do not depend on the waiting runs, and all results share one poll', async () => {

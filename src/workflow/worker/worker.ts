@@ -46,7 +46,7 @@ export class Worker {
   readonly #options: WorkerOptions
   readonly #tools: AttemptTools
   readonly #world: WorkerWorld & { isStopping: boolean }
-  /** By their queue. */
+  /** By their queue, in the order of their last claims. */
   readonly #definitions = new Map<string, Definition>()
   readonly #drivers = new Set<Driver>()
   readonly #poll: BackgroundTask
@@ -150,7 +150,7 @@ export class Worker {
     const found = await this.findDue(this.#world.nowMs() + this.#options.pollMs, signal)
 
     const nowMs = this.#world.nowMs()
-    const dueQueues = found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue)
+    const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
     if (await this.#claimShares(dueQueues, signal)) return 0
@@ -205,18 +205,25 @@ export class Worker {
   }
 
   /**
-   * Divides the free slots among the queues, and begins with those that have the fewest runs executing. So the backlog of one
-   * workflow does not hold up the runs and ticks of the others. True if it has claimed a run.
+   * Divides the free slots among the queues. It begins with those that have the fewest runs executing, and equal ones take turns, so
+   * the backlog of one workflow does not hold up the runs and ticks of the others. True if it has claimed a run.
    */
-  async #claimShares(queues: readonly string[], signal: AbortSignal): Promise<boolean> {
+  async #claimShares(queues: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
     const executing = this.executing.map(queueOf)
     const loadOf = (queue: string): number => executing.filter((each) => each === queue).length
+    const ordered = [...this.#definitions]
+      .filter(([queue]) => queues.has(queue))
+      .sort(([a], [b]) => loadOf(a) - loadOf(b))
 
     let hasClaimed = false
     let hasBacklog = false
-    for (const [index, queue] of queues.toSorted((a, b) => loadOf(a) - loadOf(b)).entries()) {
-      const share = Math.min(Math.ceil(this.#freeSlots / (queues.length - index)), CLAIMED_MAX)
+    for (const [index, [queue, definition]] of ordered.entries()) {
+      const share = Math.min(Math.ceil(this.#freeSlots / (ordered.length - index)), CLAIMED_MAX)
       const claimed = await this.#claim(queue, share, signal)
+      if (claimed > 0) {
+        this.#definitions.delete(queue)
+        this.#definitions.set(queue, definition)
+      }
       hasClaimed ||= claimed > 0
       hasBacklog ||= claimed === share
     }
