@@ -9,8 +9,8 @@ type Members = Readonly<Record<string, unknown>>
 export function storableOf(result: unknown): unknown {
   if (!Array.isArray(result)) return withoutParsers(result)
 
-  // postgres-js returns the rows as an array with further properties, which MessagePack would leave out.
-  if (Object.hasOwn(result, 'count') && Object.hasOwn(result, 'command')) {
+  // postgres-js returns the rows as an array with further properties or getters, which MessagePack would leave out.
+  if ('count' in result && 'command' in result) {
     const { count, command } = result as unknown as Members
     return new Map([[POSTGRES_JS, [[...result], { count, command }]]])
   }

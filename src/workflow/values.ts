@@ -15,12 +15,16 @@ export function encode(what: string, value: unknown): Encoded {
   const writer = new ByteWriter()
   try {
     codecNamed('messagepack').encode(writer, value)
+    const bytes = writer.view()
+    const encoded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
+
+    // The decoder refuses some values that the encoder accepts. A run that holds one could never continue.
+    decode(encoded)
+    return encoded
   } catch (cause) {
-    const text = `${what} cannot be stored; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions or cycles: return or pass only the fields that you need`
+    const text = `${what} cannot be stored; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions, cycles or a key __proto__: return or pass only the fields that you need`
     throw workflowError('WORKFLOW_VALUE_INVALID', text, { cause })
   }
-  const bytes = writer.view()
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 }
 
 export function decode(value: Encoded | undefined): unknown {

@@ -1,16 +1,23 @@
 import { expect, it } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
-import { codeOf, memoryDatabase, open, recordWarnings } from './setup.ts'
+import { codeOf, memoryDatabase, open, recordWarnings, runOnce } from './setup.ts'
 
 const cycle = {}
 cycle.self = cycle
 const LARGE = 'x'.repeat(256 * 1024)
+const UNDECODABLE = JSON.parse('{ "metadata": { "__proto__": 1 } }')
 const job = () => {}
 
 it.each([
   ['WORKFLOW_ID_REUSED', 'the same id with another input', (order) => order.start('1', 'other')],
   ['WORKFLOW_VALUE_INVALID', 'an input with a function', (order) => order.start(2, { job })],
   ['WORKFLOW_VALUE_INVALID', 'a signal with a cycle', (order) => order.signal(1, 'paid', cycle)],
+  ['WORKFLOW_VALUE_INVALID', 'an input with a key __proto__', (order) => order.start(2, UNDECODABLE)],
+  [
+    'WORKFLOW_VALUE_INVALID',
+    'a signal with a key __proto__',
+    (order) => order.signal(1, 'paid', UNDECODABLE),
+  ],
   ['WORKFLOW_VALUE_INVALID', 'a signal without a value', (order) => order.signal(1, 'paid')],
   ['WORKFLOW_TOO_LARGE', 'a large input', (order) => order.start(2, LARGE)],
   ['WORKFLOW_TOO_LARGE', 'a large signal', (order) => order.signal(1, 'paid', LARGE)],
@@ -68,6 +75,14 @@ it.each([
   ['ENGINE_TABLE_MISSING', { createTables: false }],
 ])('openWorkflows fails with %s for %o', async (code, options) => {
   expect(await codeOf(openWorkflows(memoryDatabase(), options))).toBe(code)
+})
+
+it.each([
+  ['a step', (flow) => flow.step('read', () => UNDECODABLE)],
+  ['a transaction', (flow) => flow.transaction('read', () => UNDECODABLE)],
+  ['the function', () => UNDECODABLE],
+])('a result of %s with a key __proto__ makes the run stuck, and leaves it readable', async (_, run) => {
+  expect(await runOnce(run)).toMatchObject({ state: 'stuck', problem: { code: 'WORKFLOW_VALUE_INVALID' } })
 })
 
 it('a damaged row and a row of a later format affect no other run', async () => {

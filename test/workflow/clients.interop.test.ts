@@ -13,5 +13,9 @@ describe.each([
   ...on('kysely', 'mysql', ...repeatsInDeepRun('postgres', 'sqlite')),
   ...on('knex', 'sqlite', ...repeatsInDeepRun('postgres', 'mysql')),
   ...on('sequelize', 'mysql', ...repeatsInDeepRun('postgres', 'sqlite')),
-  ...repeatsInDeepRun(['prismaBinary', 'mysql'], ['drizzlePostgresJs', 'postgres']),
+  ...repeatsInDeepRun(
+    ['prismaBinary', 'mysql'],
+    ['drizzlePostgresJs', 'postgres'],
+    ['drizzlePostgresJs4', 'postgres'],
+  ),
 ])('workflows: %s on %s', itRunsWorkflows)

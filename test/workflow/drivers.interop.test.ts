@@ -5,23 +5,26 @@ import { openShop } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
 import { latch, open } from './setup.ts'
 
-it('a result of postgres-js keeps its rows and its count, also in a replay and a compensation', async () => {
-  const { client, raw } = await openShop('drizzlePostgresJs', 'postgres')
-  const seen = []
-  const note = (result) => void seen.push([result.count, result.command, [...result]])
-  const order = (await open(client)).define('order', async (flow) => {
-    const insert = (tx) => raw(tx, 'insert into item values (7) returning item_id')
-    note(await flow.transaction('insert', insert, { compensate: note }))
-    await flow.sleep('replay', 1)
-    note(await flow.transaction('delete', (tx) => raw(tx, 'delete from item where item_id = 8')))
-    throw new Error('sold out')
-  })
+it.each(['drizzlePostgresJs', 'drizzlePostgresJs4'])(
+  'a result of %s keeps its rows and its count, also in a replay',
+  async (name) => {
+    const { client, raw } = await openShop(name, 'postgres')
+    const seen = []
+    const note = (result) => void seen.push([result.count, result.command, [...result]])
+    const order = (await open(client)).define('order', async (flow) => {
+      const insert = (tx) => raw(tx, 'insert into item values (7) returning item_id')
+      note(await flow.transaction('insert', insert, { compensate: note }))
+      await flow.sleep('replay', 1)
+      note(await flow.transaction('delete', (tx) => raw(tx, 'delete from item where item_id = 8')))
+      throw new Error('sold out')
+    })
 
-  await order.start(1)
-  await expect(order.result(1)).rejects.toThrow('sold out')
-  const inserted = [1, 'INSERT', [{ itemId: 7 }]]
-  expect(seen.slice(-3)).toEqual([inserted, [0, 'DELETE', []], inserted])
-})
+    await order.start(1)
+    await expect(order.result(1)).rejects.toThrow('sold out')
+    const inserted = [1, 'INSERT', [{ itemId: 7 }]]
+    expect(seen.slice(-3)).toEqual([inserted, [0, 'DELETE', []], inserted])
+  },
+)
 
 it('a result of mysql2 is stored without the packets of its columns', async () => {
   const { client } = await openShop('driver', 'mysql')

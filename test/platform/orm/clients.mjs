@@ -24,6 +24,7 @@ const CLIENTS = {
   prismaShortWait,
   drizzle,
   drizzlePostgresJs,
+  drizzlePostgresJs4,
   typeorm,
   kysely,
   knex,
@@ -119,14 +120,12 @@ function prismaBinary(dialect, url) {
   return prisma(dialect, url, false)
 }
 
-function drizzle(dialect, url, postgresDriver = 'node-postgres') {
+function drizzle(dialect, url, postgresDriver = 'node-postgres', postgresJs = load('postgres')) {
   const [driver, core, client] = {
     postgres: () => [
       postgresDriver,
       'pg',
-      postgresDriver === 'postgres-js'
-        ? load('postgres')(url, { transform: load('postgres').camel })
-        : pgPool(url),
+      postgresDriver === 'postgres-js' ? postgresJs(url, { transform: postgresJs.camel }) : pgPool(url),
     ],
     mysql: () => ['mysql2', 'mysql', mysqlPool(url)],
     sqlite: () => ['libsql', 'sqlite', load('@libsql/client').createClient({ url: `file:${url}` })],
@@ -149,6 +148,10 @@ function drizzle(dialect, url, postgresDriver = 'node-postgres') {
         : (client.promise?.() ?? client).end()
     },
   }
+}
+
+function drizzlePostgresJs4(dialect, url) {
+  return drizzle(dialect, url, 'postgres-js', load('postgres-4').default)
 }
 
 function drizzlePostgresJs(dialect, url) {
