@@ -7,7 +7,7 @@ type Members = Readonly<Record<string, unknown>>
 
 /** Replaces the result of a driver by the data that an application reads from it. Any other value stays as it is. */
 export function storableOf(result: unknown): unknown {
-  if (!Array.isArray(result)) return withoutParsers(result)
+  if (!Array.isArray(result)) return withoutParsers(withColumnNames(result))
 
   // postgres-js returns the rows as an array with further properties or getters, which MessagePack would leave out.
   if ('count' in result && 'command' in result) {
@@ -32,6 +32,13 @@ function withoutParsers(result: unknown): unknown {
   const { command, rowCount, oid, rows, fields } = Object(result) as Members
   const isOfPg = Array.isArray(rows) && Array.isArray(fields) && command !== undefined && oid !== undefined
   return isOfPg ? { command, rowCount, oid, rows, fields } : result
+}
+
+/** The `toJSON` of a result of `@libsql/client` turns its rows into arrays, and its row id into a text. */
+function withColumnNames(result: unknown): unknown {
+  const { columns, columnTypes, rows, rowsAffected, lastInsertRowid } = Object(result) as Members
+  const isOfLibsql = Array.isArray(rows) && Array.isArray(columnTypes) && rowsAffected !== undefined
+  return isOfLibsql ? { columns, columnTypes, rows, rowsAffected, lastInsertRowid } : result
 }
 
 /** Each column of mysql2 holds all the bytes that the socket has read together with it. */

@@ -26,6 +26,20 @@ it.each(['drizzlePostgresJs', 'drizzlePostgresJs4'])(
   },
 )
 
+it('a result of @libsql/client keeps the names of its columns', async () => {
+  const { client } = await openShop('drizzle', 'sqlite')
+  const order = (await open(client)).define('order', async (flow) => [
+    await flow.transaction('insert', (tx) => tx.run('insert into item values (7)')),
+    await flow.transaction('read', (tx) => tx.run('select item_id from item')),
+  ])
+
+  await order.start(1)
+  expect(await order.result(1)).toMatchObject([
+    { rowsAffected: 1, lastInsertRowid: 1n },
+    { rows: [{ item_id: 7 }] },
+  ])
+})
+
 it('a result of mysql2 is stored without the packets of its columns', async () => {
   const { client } = await openShop('driver', 'mysql')
   const order = (await open(client)).define('order', (flow) =>
