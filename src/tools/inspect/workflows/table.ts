@@ -35,7 +35,7 @@ export async function openWorkflowTable(
     },
     async operator() {
       operator ??= await WorkflowOperator.open(handle, schema).catch((error: unknown) =>
-        fail(isFenbuError(error, 'ENGINE_TABLE_MISSING') ? missingTable(name, dialect) : error),
+        fail(isFenbuError(error, 'ENGINE_TABLE_MISSING') ? missingTable(dialect) : error),
       )
       return operator
     },
@@ -44,11 +44,11 @@ export async function openWorkflowTable(
 }
 
 /** An application is advised to create the table. An operator has more likely looked in the wrong place. */
-function missingTable(database: string, dialect: SqlDialect): Error {
+function missingTable(dialect: SqlDialect): Error {
   const schema = dialect === 'postgres' ? ", and give the application's option schema as --schema" : ''
   return engineError(
     'ENGINE_TABLE_MISSING',
-    `${database} has no table ${WORKFLOW_TABLE}: check the URL${schema}`,
+    `the database has no table ${WORKFLOW_TABLE}: check the URL${schema}`,
   )
 }
 
