@@ -10,9 +10,8 @@ const AREAS = [...new Set(allParts.map(({ area }) => area))]
 const HELP = `npm run test:deep -- [AREA...] [--only KIND] [--again] [--seed N] [--status]
 
 Runs the parts that have not passed, and records each result in ${RECORD_DIRECTORY}/AREA.json.
-Without areas it continues the whole run, which takes hours; a pass at any commit counts.
-With areas, only a pass on the present code counts; any other pass is listed as outdated.
-To start a new whole run, delete ${RECORD_DIRECTORY}.
+A pass is outdated, and its part runs again, once a file on which that part depends has changed.
+Without areas it selects every part, which can take hours.
 
 The kinds of parts:
   tests        the area's test files, with a fresh seed and four times the effort of the gate
@@ -25,8 +24,8 @@ The kinds of parts:
 --seed N     the same, with this seed
 --status     prints the record of the selected parts and runs nothing
 
-A part that failed or was interrupted keeps its seed. In the same clone and on the same code, it skips
-the files and mutants that have passed. The run stops if the working tree changes.
+A part that failed or was interrupted keeps its seed. In the same clone and on the same inputs, it skips
+the files and mutants that have passed. The run stops if the inputs of a part change meanwhile.
 Nothing is recorded with FENBU_SEEDS below 1, or with a variable such as FENBU_SEED that changes the tests.
 The exit code is 0 only if every selected part has passed.
 

@@ -1,6 +1,22 @@
-// Assigns each test file to a level by its suffix, and runs a list of files. CONTRIBUTING.md describes the levels.
+// Assigns each test file to a level by its suffix and to an area by its path, and runs a list of files.
+// CONTRIBUTING.md describes the levels.
 import { spawnSync } from 'node:child_process'
 import { globSync } from './glob.js'
+
+/** The directory that groups a module with others. The rest of `server` is an area of its own. */
+const GROUP =
+  /^(?:platform|protocols|tools)\/|^server\/(?=(?:admin|broker|cluster|coordination|data-sets|storage)\/)/
+/** A server and its protocol are tested together with their client. */
+const AREA_OF_CLIENT = { amqp: 'mq', broker: 'mq', zookeeper: 'coordination', 'data-sets': 'kv' }
+
+/** The module of a path below `src` or `test`; for any other path, its top-level directory. */
+export function areaOf(path) {
+  const [name] = path
+    .replace(/^(src|test)\//, '')
+    .replace(GROUP, '')
+    .split(/[/.]/)
+  return AREA_OF_CLIENT[name] ?? name
+}
 
 /** The test files of a level: `unit`, `integration` or `deep`. */
 export function testFiles(level) {

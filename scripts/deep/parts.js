@@ -1,8 +1,13 @@
 // Divides the deep run into parts. A part has an `area`, a `name`, a `kind`, a list of `items` (test files, mutants or one
 // protocol), and `run(items, seed)`, which resolves to the items that `passed` and the names of what `failed`.
+//
+// A result holds while the part's inputs are unchanged: its `roots` with all that they refer to, its `tools`, whose references
+// are not followed because they lead to every area, and its `settings`.
 import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import { rolldown } from 'rolldown'
-import { testFiles } from '../test-levels.js'
+import { globSync } from '../glob.js'
+import { areaOf } from '../test-levels.js'
 import { runMutants, runScript, runTestFiles } from './runners.js'
 
 const LONG = ['--events', '50000000']
@@ -35,59 +40,121 @@ const EXPLORATIONS = {
   },
 }
 
-/** The directory that groups a module with others. The rest of `server` is an area of its own. */
-const GROUP =
-  /^(?:platform|protocols|tools)\/|^server\/(?=(?:admin|broker|cluster|coordination|data-sets|storage)\/)/
-/** A server and its protocol are tested together with their client. */
-const AREA_OF_CLIENT = { amqp: 'mq', broker: 'mq', zookeeper: 'coordination', 'data-sets': 'kv' }
+/** The directories of `sim/models` that an area's simulations and explorations run. */
+const MODELS = {
+  'atomic-commit': ['atomic-commit', 'shared-log'],
+  consensus: ['raft', 'zab', 'multi-paxos', 'paxos'],
+  coordination: ['tree'],
+  kv: ['data-sets'],
+  mq: ['mq'],
+  sim: ['register'],
+  transaction: ['saga', 'barrier', 'files'],
+  workflow: ['workflow'],
+}
+/** The inputs that an area's tests enumerate, pack or reach by a computed path. */
+const FURTHER_ROOTS = {
+  architecture: ['.'],
+  bench: ['bench', 'src'],
+  console: ['web/console'],
+  docs: ['.'],
+  isolation: ['test'],
+  lab: ['web/lab', 'sim'],
+  nestjs: ['examples/nestjs', 'src'],
+  packaging: ['.'],
+  pages: ['web', 'examples/shop'],
+  production: ['examples/nestjs', 'src'],
+  release: ['src'],
+  scripts: ['.'],
+  shop: ['examples/shop'],
+  sim: ['sim'],
+}
+const TEST_TOOLS = [
+  'package-lock.json',
+  'test/bundle.ts',
+  'test/interop/conda-packages.js',
+  'test/interop/package-lock.json',
+  'test/setup.ts',
+  'tsconfig.base.json',
+  'vitest.config.ts',
+]
 
 export const KINDS = ['tests', 'engines', 'simulations', 'mutants']
 
 /** All parts, ordered by area. */
 export async function listParts() {
-  const files = ['unit', 'integration', 'deep'].flatMap(testFiles).sort()
+  const files = ['src', 'test'].flatMap((directory) => globSync(directory, (path) => !path.endsWith('.md')))
   const mutants = await loadMutants()
   const areas = new Set([
-    ...[...files, ...mutants.map(({ file }) => file)].map(areaOf),
-    ...Object.keys({ ...SIMULATIONS, ...EXPLORATIONS }),
+    ...[...files.filter(isTestFile), ...mutants.map(({ file }) => file)].map(areaOf),
+    ...Object.keys(MODELS),
   ])
-  return [...areas].sort().flatMap((area) =>
-    partsOf(
-      area,
-      files.filter((file) => areaOf(file) === area),
-      mutants.filter(({ file }) => areaOf(file) === area).map(({ id }) => id),
-    ),
-  )
+  return [...areas].sort().flatMap((area) => {
+    const parts = [
+      ...testParts(
+        area,
+        files.filter((file) => areaOf(file) === area),
+      ),
+      ...simulationParts(area),
+      mutantPart(mutants.filter(({ file }) => areaOf(file) === area)),
+    ]
+    return parts.filter(({ items }) => items.length > 0).map((part) => ({ area, ...part }))
+  })
 }
 
-function partsOf(area, files, mutantIds) {
-  const part = (kind, name, items, run) => ({ area, kind, name, items, run })
+function testParts(area, files) {
+  const tests = files.filter(isTestFile)
+  const inputs = { roots: [...files, ...(FURTHER_ROOTS[area] ?? [])], tools: TEST_TOOLS }
   return [
-    part('tests', 'tests', files, runTestFiles),
-    part('engines', 'engines', files.filter(usesEngineWithSecondBuild), (batch, seed) =>
-      runTestFiles(batch, seed, { FENBU_ENGINES: 'conda' }),
-    ),
+    { kind: 'tests', name: 'tests', items: tests, run: runTestFiles, ...inputs },
+    {
+      kind: 'engines',
+      name: 'engines',
+      items: tests.filter(usesEngineWithSecondBuild),
+      run: (batch, seed) => runTestFiles(batch, seed, { FENBU_ENGINES: 'conda' }),
+      ...inputs,
+    },
+  ]
+}
+
+function simulationParts(area) {
+  const part = (verb, script, protocol, argumentsFor) => ({
+    kind: 'simulations',
+    name: `${verb} ${protocol}`,
+    items: [protocol],
+    run: (_, seed) => runScript(script, protocol, argumentsFor(seed)),
+    roots: MODELS[area].map((name) => `sim/models/${name}`),
+    tools: [`scripts/${script}.js`, 'sim/models/index.ts', 'tsconfig.base.json'],
+    settings: argumentsFor(0),
+  })
+  return [
     ...Object.entries(SIMULATIONS[area] ?? {}).map(([protocol, size]) =>
-      part('simulations', `simulate ${protocol}`, [protocol], (_, seed) =>
-        runScript('sim', protocol, [...size, '--seed', String(seed), '--covered']),
-      ),
+      part('simulate', 'sim', protocol, (seed) => [...size, '--seed', String(seed), '--covered']),
     ),
     ...Object.entries(EXPLORATIONS[area] ?? {}).map(([protocol, bounds]) =>
-      part('simulations', `explore ${protocol}`, [protocol], () =>
-        runScript('explore', protocol, [...bounds, '--states', '100000']),
-      ),
+      part('explore', 'explore', protocol, () => [...bounds, '--states', '100000']),
     ),
-    part('mutants', 'mutants', mutantIds, runMutants),
-  ].filter(({ items }) => items.length > 0)
+  ]
 }
 
-/** The module of a path below `src` or `test`; for any other path, its top-level directory. */
-function areaOf(path) {
-  const [name] = path
-    .replace(/^(src|test)\//, '')
-    .replace(GROUP, '')
-    .split(/[/.]/)
-  return AREA_OF_CLIENT[name] ?? name
+function mutantPart(mutants) {
+  const tests = mutants.flatMap((mutant) => mutant.tests)
+  // A test lists its scenarios and fixtures instead of naming them.
+  const fixtures = [...new Set(tests.map((test) => posix.dirname(test)))].flatMap((directory) =>
+    globSync(directory, (path) => !/\.(ts|m?js|md)$/.test(path)),
+  )
+  return {
+    kind: 'mutants',
+    name: 'mutants',
+    items: mutants.map(({ id }) => id),
+    run: runMutants,
+    roots: [...mutants.map(({ file }) => file), ...tests, ...fixtures],
+    tools: [...TEST_TOOLS, 'scripts/mutants.js'],
+    settings: mutants,
+  }
+}
+
+function isTestFile(path) {
+  return path.endsWith('.test.ts')
 }
 
 /** Bundles the list first, because Node 20 cannot import TypeScript. */

@@ -1,8 +1,8 @@
 // Decides which parts run, runs them in batches, and records their results.
 import { randomInt } from 'node:crypto'
-import { codeVersion } from './code-version.js'
 import { readProgress, readResult, removeProgress, writeProgress, writeResult } from './record.js'
 import { printStatus, stateOf, titleOf } from './status.js'
+import { readWorkingTree } from './working-tree.js'
 
 /** Items in one child process. A kill loses at most one batch; each batch starts Vitest and its engines again. */
 const BATCH_ITEMS_MAX = 10
@@ -10,7 +10,7 @@ const BATCH_ITEMS_MAX = 10
 const ALLOWED_VARIABLES = ['FENBU_SEEDS', 'FENBU_CHROMIUM']
 
 /**
- * Runs the selected parts that have not passed, prints the status, and resolves to true if all of them have passed.
+ * Runs the selected parts that have not passed on their present inputs, prints the status, and resolves to true if all have passed.
  * `scripts/test-deep.js --help` describes the options.
  */
 export async function runDeep({ root, allParts, env, log, areas = [], kinds, seed, again, status }) {
@@ -18,9 +18,8 @@ export async function runDeep({ root, allParts, env, log, areas = [], kinds, see
     ({ area, kind }) => (areas.length === 0 || areas.includes(area)) && (!kinds || kinds.includes(kind)),
   )
   if (parts.length === 0) throw new Error('No part matches these areas and --only. --status lists all parts.')
-  const version = codeVersion(root)
-  const requiredHash = areas.length > 0 ? version.codeHash : undefined
-  const report = () => printStatus({ root, parts, codeHash: version.codeHash, requiredHash, log })
+  const tree = readWorkingTree(root)
+  const report = () => printStatus({ root, parts, tree: readWorkingTree(root), log })
   if (status) return report()
 
   const override = overrideIn(env)
@@ -28,9 +27,9 @@ export async function runDeep({ root, allParts, env, log, areas = [], kinds, see
   if (override) log(notice)
   const restart = again || seed !== undefined || override !== undefined
   const pending = parts.filter(
-    (part) => stateOf(readResult(root, part), requiredHash) !== 'passed' || restart,
+    (part) => stateOf(readResult(root, part), tree.hashOf(part)) !== 'passed' || restart,
   )
-  const run = { root, version, log, seed, restart, isRecorded: override === undefined }
+  const run = { root, tree, log, seed, restart, isRecorded: override === undefined }
   const failedTitles = []
   for (const [index, part] of pending.entries())
     if (!(await runPart(part, `part ${index + 1} of ${pending.length}`, run)))
@@ -46,9 +45,11 @@ export async function runDeep({ root, allParts, env, log, areas = [], kinds, see
 }
 
 async function runPart(part, position, run) {
-  const { root, version, log, isRecorded } = run
+  const { root, tree, log, isRecorded } = run
+  const { commit, uncommittedChanges } = tree
+  const codeHash = tree.hashOf(part)
   const startedMs = Date.now()
-  const progress = initialProgress(part, run)
+  const progress = initialProgress(part, codeHash, run)
   const items = part.items.filter((item) => !progress.passed.includes(item))
   const failed = []
   if (isRecorded) writeProgress(root, part, progress)
@@ -57,9 +58,9 @@ async function runPart(part, position, run) {
     const done = part.items.length - items.length + start
     log(`== ${titleOf(part)} (${position}, ${done} of ${part.items.length} done, seed ${progress.seed})`)
     const outcome = await part.run(batch, progress.seed)
-    if (codeVersion(root).codeHash !== version.codeHash)
+    if (readWorkingTree(root).hashOf(part) !== codeHash)
       throw new Error(
-        `The working tree changed during "${titleOf(part)}", so its result was not recorded. Check git status, and run the command again.`,
+        `The inputs of "${titleOf(part)}" changed during the run, so its result was not recorded. Check git status, and run the command again.`,
       )
     progress.passed.push(...outcome.passed)
     failed.push(...outcome.failed)
@@ -70,7 +71,16 @@ async function runPart(part, position, run) {
   const seconds = Math.round((Date.now() - startedMs) / 1000)
   if (isRecorded) {
     const date = new Date().toISOString().replace(/\.\d+Z$/, 'Z')
-    writeResult(root, part, { result, ...version, date, seconds, seed: progress.seed, failed })
+    writeResult(root, part, {
+      result,
+      commit,
+      uncommittedChanges,
+      codeHash,
+      date,
+      seconds,
+      seed: progress.seed,
+      failed,
+    })
     if (result === 'passed') removeProgress(root, part)
   }
   log(`== ${titleOf(part)}: ${result} in ${seconds} s`)
@@ -78,7 +88,7 @@ async function runPart(part, position, run) {
 }
 
 /** Continues an attempt on the same code. A part that has not passed keeps its seed: a fresh one could hide a failure. */
-function initialProgress(part, { root, version: { codeHash }, seed, restart }) {
+function initialProgress(part, codeHash, { root, seed, restart }) {
   const earlier = readProgress(root, part)
   const last = readResult(root, part)
   const failedSeed = last?.result === 'failed' ? last.seed : undefined

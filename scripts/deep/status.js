@@ -3,23 +3,23 @@ import { readResult } from './record.js'
 
 const STATES = ['passed', 'outdated', 'never run', 'failed']
 
-/** One of `STATES`. With a `requiredHash`, a pass on any other code is `outdated`. */
-export function stateOf(result, requiredHash) {
+/** One of `STATES`. A pass on other inputs than the present ones is `outdated`. */
+export function stateOf(result, presentHash) {
   if (!result) return 'never run'
   if (result.result === 'failed') return 'failed'
-  return requiredHash === undefined || result.codeHash === requiredHash ? 'passed' : 'outdated'
+  return result.codeHash === presentHash ? 'passed' : 'outdated'
 }
 
 /** Prints a line for each part, failures last, and the totals. Returns true if every part has passed. */
-export function printStatus({ root, parts, codeHash, requiredHash, log }) {
+export function printStatus({ root, parts, tree, log }) {
   const rows = parts.map((part) => {
     const result = readResult(root, part)
-    return { part, result, state: stateOf(result, requiredHash) }
+    return { part, result, state: stateOf(result, tree.hashOf(part)) }
   })
   const totals = STATES.map((state) => {
     const matching = rows.filter((row) => row.state === state)
     for (const { part, result } of matching) {
-      const details = result ? describe(result, codeHash) : ''
+      const details = result ? describe(result) : ''
       log(`${state.padEnd(10)} ${titleOf(part).padEnd(36)} ${details}`.trimEnd())
       for (const name of result?.failed ?? []) log(`             ${name}`)
     }
@@ -33,7 +33,7 @@ export function titleOf({ area, name }) {
   return `${area}: ${name}`
 }
 
-function describe({ commit, uncommittedChanges, codeHash, date, seconds, seed }, presentHash) {
+function describe({ commit, uncommittedChanges, date, seconds, seed }) {
   const version = uncommittedChanges ? `${commit} with uncommitted changes` : commit
-  return `${version}, ${date}, ${seconds} s, seed ${seed}${codeHash === presentHash ? '' : ' (the code has changed since)'}`
+  return `${version}, ${date}, ${seconds} s, seed ${seed}`
 }

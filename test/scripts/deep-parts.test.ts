@@ -1,7 +1,9 @@
 import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { listParts } from '../../scripts/deep/parts.js'
 import { execute, mutantResults, testResults } from '../../scripts/deep/runners.js'
+import { readWorkingTree } from '../../scripts/deep/working-tree.js'
 import { globSync } from '../../scripts/glob.js'
 import { MUTANTS } from '../mutants/index.ts'
 
@@ -10,6 +12,25 @@ it('puts every test file and every mutant into exactly one part', async () => {
   const itemsOf = (kind) => parts.flatMap((part) => (part.kind === kind ? part.items : [])).sort()
   expect(itemsOf('tests')).toEqual(globSync('test', (path) => path.endsWith('.test.ts')))
   expect(itemsOf('mutants')).toEqual(MUTANTS.map(({ id }) => id).sort())
+})
+
+it('finds the inputs of the parts of this repository', async () => {
+  const parts = await listParts()
+  const tree = readWorkingTree('.')
+  const inputsOf = (area, name) =>
+    tree.inputsOf(parts.find((part) => part.area === area && part.name === name))
+  const declared = parts.flatMap(({ roots, tools }) => [...roots, ...tools])
+  expect([...new Set(declared)].filter((path) => !existsSync(path))).toEqual([])
+
+  for (const name of ['tests', 'simulate raft']) {
+    expect(inputsOf('consensus', name)).toContain('src/protocols/consensus/raft/raft.ts')
+    expect(inputsOf('consensus', name)).not.toContain('src/nestjs/module.ts')
+    expect(inputsOf('consensus', name)).not.toContain('README.md')
+  }
+  // These are reached through a thread, through the compiled executable, and by enumeration.
+  expect(inputsOf('storage', 'tests')).toContain('src/platform/host/disk/disk-thread-main.ts')
+  expect(inputsOf('cluster', 'tests')).toContain('src/cli/main.ts')
+  expect(inputsOf('docs', 'tests')).toContain('README.md')
 })
 
 const BATCH_FAILURE = { passed: [], failed: [expect.stringContaining('in the batch: a, b')] }

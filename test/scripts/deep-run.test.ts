@@ -7,9 +7,16 @@ import { runDeep } from '../../scripts/deep/run.js'
 
 const FILES = Array.from({ length: 12 }, (_, index) => `file-${index}`)
 const PARTS = [
-  { area: 'bytes', kind: 'tests', name: 'tests', items: ['codec'] },
-  { area: 'rpc', kind: 'tests', name: 'tests', items: FILES },
-  { area: 'rpc', kind: 'mutants', name: 'mutants', items: ['mutant'] },
+  { area: 'bytes', kind: 'tests', name: 'tests', items: ['codec'], roots: ['bytes'] },
+  { area: 'rpc', kind: 'tests', name: 'tests', items: FILES, roots: ['rpc'] },
+  {
+    area: 'rpc',
+    kind: 'mutants',
+    name: 'mutants',
+    items: ['mutant'],
+    roots: ['mutants'],
+    tools: ['runner.js'],
+  },
 ]
 const ALL = PARTS.flatMap(({ items }) => items)
 
@@ -58,7 +65,7 @@ it('runs the other parts after a failure, and then repeats only the failed file,
 })
 
 it.each([
-  ['the code has changed', (repository) => repository.write('source.js', 'repaired')],
+  ['the code has changed', (repository) => repository.write('rpc/source.js', 'repaired')],
   ['only the record is left', ({ root }) => rmSync(join(root, '.fenbu'), { recursive: true })],
 ])('repeats a failed part in full, with the same seed, when %s', async (_, change) => {
   const repository = createRepository()
@@ -68,31 +75,33 @@ it.each([
 })
 
 it.each([
-  ['a commit', 'source.js', false],
-  ['an uncommitted edit', 'source.js', true],
-  ['an untracked file', 'new.js', true],
-])(
-  'after %s, a pass counts for the whole run but not for a named area',
-  async (_, file, uncommittedChanges) => {
-    const repository = createRepository()
-    await repository.run()
-    const oldCommit = repository.head()
-    repository.write(file, 'changed')
-    if (!uncommittedChanges) repository.commit()
+  ['a commit', 'rpc/source.js', false],
+  ['an uncommitted edit', 'rpc/source.js', true],
+  ['an untracked file', 'rpc/new.js', true],
+])('after %s, only the pass of that area is outdated', async (_, file, uncommittedChanges) => {
+  const repository = createRepository()
+  await repository.run()
+  repository.write(file, 'changed')
+  if (!uncommittedChanges) repository.commit()
 
-    const whole = await repository.run()
-    expect(whole).toMatchObject({ passed: true, ran: [] })
-    expect(whole.lines[1]).toMatch(
-      new RegExp(`^passed +bytes: tests +${oldCommit}, .*code has changed since`),
-    )
-    const status = await repository.run({ areas: ['bytes'], status: true })
-    expect(status.passed).toBe(false)
-    expect(status.lines[0]).toMatch(/^outdated +bytes: tests/)
+  const status = await repository.run({ status: true })
+  expect(status.passed).toBe(false)
+  expect(status.lines.at(-2)).toMatch(/^outdated +rpc: tests/)
 
-    expect(await repository.run({ areas: ['bytes'] })).toMatchObject({ passed: true, ran: ['codec'] })
-    expect(repository.record('bytes').tests).toMatchObject({ commit: repository.head(), uncommittedChanges })
-  },
-)
+  expect(await repository.run()).toMatchObject({ passed: true, ran: FILES })
+  expect(repository.record('rpc').tests).toMatchObject({ commit: repository.head(), uncommittedChanges })
+})
+
+it.each([
+  ['README.md', []],
+  ['bytes/source.js', ['codec', ...FILES]],
+  ['runner.js', ['mutant']],
+])('after a change of %s, runs the parts that depend on it', async (file, ran) => {
+  const repository = createRepository()
+  await repository.run()
+  repository.write(file, 'changed')
+  expect(await repository.run({ areas: ['bytes', 'rpc'] })).toMatchObject({ passed: true, ran })
+})
 
 it('keeps a pass for a named area when the record is committed and the commit is rewritten', async () => {
   const repository = createRepository()
@@ -125,10 +134,10 @@ it.each([{ FENBU_SEEDS: '0.5' }, { FENBU_SEEDS: 'many' }, { FENBU_SEED: '3' }])(
   },
 )
 
-it('stops without a result if the working tree changes during a part', async () => {
+it('stops without a result if the inputs of a part change while it runs', async () => {
   const repository = createRepository()
-  const during = () => repository.write('source.js', 'changed')
-  await expect(repository.run({ during })).rejects.toThrow('The working tree changed during "bytes: tests"')
+  const during = () => repository.write('bytes/source.js', 'changed')
+  await expect(repository.run({ during })).rejects.toThrow('The inputs of "bytes: tests" changed')
   expect(existsSync(join(repository.root, 'test/deep-record'))).toBe(false)
 })
 
@@ -210,7 +219,9 @@ function createRepository() {
   }
   git('init')
   repository.write('.gitignore', '.fenbu/\n')
-  repository.write('source.js', 'original')
+  repository.write('bytes/source.js', 'original')
+  repository.write('rpc/source.js', "import '../bytes/source.js'")
+  repository.write('runner.js', "import './rpc/source.js'")
   repository.commit()
   return repository
 }

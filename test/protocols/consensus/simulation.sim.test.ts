@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { multiPaxosModel, zabDatagramsModel, zabModel } from '../../../sim/models/index.ts'
+import { multiPaxosModel } from '../../../sim/models/multi-paxos/multi-paxos-model.ts'
+import { zabDatagramsModel, zabModel } from '../../../sim/models/zab/zab-model.ts'
 import {
   ClusterSystem,
   describePath,

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { multiPaxosModel, raftModel, zabModel } from '../../../sim/models/index.ts'
+import { multiPaxosModel } from '../../../sim/models/multi-paxos/multi-paxos-model.ts'
+import { raftModel } from '../../../sim/models/raft/raft-model.ts'
+import { zabModel } from '../../../sim/models/zab/zab-model.ts'
 import { randomPlan, Simulation } from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 

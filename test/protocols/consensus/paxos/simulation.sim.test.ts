@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { paxosModel } from '../../../../sim/models/index.ts'
+import { paxosModel } from '../../../../sim/models/paxos/paxos-model.ts'
 import {
   ClusterSystem,
   describePath,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { raftModel } from '../../../../sim/models/index.ts'
+import { raftModel } from '../../../../sim/models/raft/raft-model.ts'
 import {
   ClusterSystem,
   describePath,
