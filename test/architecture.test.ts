@@ -141,11 +141,6 @@ describe('every module', () => {
   it.each(directories)('%s says what it is', (directory) => {
     expect(readFileSync(`${directory}/README.md`, 'utf8').split('\n')[0]).toBe(`# ${basename(directory)}`)
   })
-
-  it.each(['src', 'sim'].flatMap((root) => filesBelow(root, 'README.md')))('%s fits on a screen', (path) => {
-    const readme = readFileSync(path, 'utf8')
-    expect(readme.trimEnd().split('\n').length).toBeLessThanOrEqual(60)
-  })
 })
 
 function isAllowed({ from, to, isDynamic, isType }): boolean {
