@@ -24,15 +24,15 @@ const FAKE_TIMERS = globSync(
 
 /** Tests of RPC that run a second time with in-process calls, which must behave like calls over a socket. */
 const IN_PROCESS = [
-  'ambient',
+  'ambient.long',
   'authorization',
   'cancellation',
-  'deadline',
+  'deadline.long',
   'defined-error',
-  'drain',
+  'drain.long',
   'interceptors',
   'stream-ownership',
-  'streams',
+  'streams.long',
 ]
 
 /** Run after all others: they create network interfaces, which makes Chromium abort its page loads. */

@@ -4,7 +4,8 @@ import { type EventEmitter, once } from 'node:events'
 import { createServer } from 'node:net'
 
 /** Below the kernel's range of ephemeral ports. */
-const [PORT_MIN, PORT_END] = [16_000, 32_000]
+export const PORT_MIN = 16_000
+const PORT_END = 32_000
 
 /**
  * Returns a loopback port that no other test gets, even while its server is starting or down. The UDP port with the

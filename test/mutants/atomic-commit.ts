@@ -6,7 +6,7 @@ const played = (scenario: string): Pick<Mutant, 'tests' | 'title'> => ({
   title: `${scenario}.txt`,
 })
 const CRASHES = {
-  tests: ['test/protocols/atomic-commit/crash-windows.sim.test.ts'],
+  tests: ['test/protocols/atomic-commit/crash-windows.sim.long.test.ts'],
   title: 'keeps every invariant among two participants',
 }
 const DECISIONS = { tests: ['test/protocols/atomic-commit/decision-log.test.ts'] }

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
-const STORIES = ['test/server/cluster/stories.sim.test.ts']
-const SLOW_LINKS = ['test/server/cluster/slow-links.sim.test.ts']
+const STORIES = ['test/server/cluster/stories.sim.long.test.ts']
+const SLOW_LINKS = ['test/server/cluster/slow-links.sim.long.test.ts']
 const PEERS = ['test/server/cluster/peers.test.ts']
 const ADMISSION = ['test/server/cluster/admission.sim.test.ts']
 
@@ -356,7 +356,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'from !== this.#owner.leader()',
     replace: 'from === this.self',
     why: 'A server that was removed could go on writing.',
-    tests: ['test/server/cluster/stories.sim.test.ts'],
+    tests: ['test/server/cluster/stories.sim.long.test.ts'],
     title: 'is no member',
   },
   {
@@ -365,7 +365,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: "if (type !== 'wanted') await",
     replace: "if (type === 'level') await",
     why: 'A member would never catch up, and no error would show why.',
-    tests: ['test/server/cluster/stories.sim.test.ts'],
+    tests: ['test/server/cluster/stories.sim.long.test.ts'],
     title: 'has decayed',
   },
   {

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
-const SIMULATION = ['test/rpc/connection.sim.test.ts']
-const SLOW_PROGRESS = ['test/rpc/slow-progress.test.ts']
+const SIMULATION = ['test/rpc/connection.sim.long.test.ts']
+const SLOW_PROGRESS = ['test/rpc/slow-progress.long.test.ts']
 const BROKEN_WAY = ['test/rpc/broken-way.test.ts']
 
 /** Mutants of calls on split, stalled and broken connections. Those with the simulation are caught by unguided seeds. */
@@ -157,7 +157,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     find: '    this.#stream.close()\n    this.#closeSource()\n',
     replace: '    this.#stream.close()\n    this.#owner.finished()\n',
     why: 'Whatever a generator holds open would stay open after its reader left.',
-    tests: ['test/rpc/streams.test.ts', 'test/rpc/stream-ownership.test.ts'],
+    tests: ['test/rpc/streams.long.test.ts', 'test/rpc/stream-ownership.test.ts'],
   },
   {
     id: 'call in flight at a server for ever',

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const TREE_STORIES = ['test/server/coordination/cluster-stories.sim.test.ts']
+const TREE_STORIES = ['test/server/coordination/cluster-stories.sim.long.test.ts']
 
 export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
@@ -126,7 +126,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'const call = this.#calls.nextSent',
     replace: 'const call = this.#calls.nextSent\n    this.#calls.shiftSent()',
     why: 'A call would end neither with an answer nor with an error nor with its time.',
-    tests: ['test/coordination/client.hostile.test.ts'],
+    tests: ['test/coordination/client.hostile.long.test.ts'],
     title: 'answers what was never asked',
     hangs: true,
   },
@@ -322,7 +322,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'if (call.readOnly && call.attempts < READ_ATTEMPTS_MAX)',
     replace: 'if (call.attempts < READ_ATTEMPTS_MAX)',
     why: 'A write whose reply was lost would be done twice.',
-    tests: ['test/coordination/interrupted-calls.test.ts'],
+    tests: ['test/coordination/interrupted-calls.long.test.ts'],
     title: 'does not repeat a write',
   },
   {
@@ -355,7 +355,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'for (const watches of [this.#oneShot, this.#persistent])',
     replace: 'for (const watches of [this.#oneShot])',
     why: 'After a reconnect, persistent watches would never fire again.',
-    tests: ['test/coordination/interrupted-calls.test.ts'],
+    tests: ['test/coordination/interrupted-calls.long.test.ts'],
     title: 'goes on where nothing was missed',
   },
   {
@@ -364,7 +364,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'if (zxid !== seen) this.#persistent.missed(batch)',
     replace: '',
     why: 'What changed while the connection was away would never be read by those who wait for changes.',
-    tests: ['test/coordination/interrupted-calls.test.ts'],
+    tests: ['test/coordination/interrupted-calls.long.test.ts'],
     title: 'goes on where nothing was missed',
   },
   {
@@ -381,7 +381,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'if (this.watches.covers(watch) !== wasCovered) this.#setWatches(watch.path)',
     replace: '',
     why: 'A watch that no server was asked for would never fire once the other one is closed.',
-    tests: ['test/coordination/interrupted-calls.test.ts'],
+    tests: ['test/coordination/interrupted-calls.long.test.ts'],
     title: 'set on the same node while',
   },
   {
@@ -398,7 +398,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'for (const entry of this.#entries) this.#send(entry, link)',
     replace: 'for (const entry of this.#entries) if (entry.answered) this.#send(entry, link)',
     why: 'After a reconnect the application would lose access to its own nodes.',
-    tests: ['test/coordination/interrupted-calls.test.ts'],
+    tests: ['test/coordination/interrupted-calls.long.test.ts'],
     title: 'authenticates again before',
   },
   {
@@ -439,7 +439,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'this.#reaper.start()',
     replace: '',
     why: 'Containers and nodes with a time to live would fill the memory.',
-    tests: ['test/server/coordination/cluster-stories.sim.test.ts'],
+    tests: ['test/server/coordination/cluster-stories.sim.long.test.ts'],
     title: 'deletes emptied containers and expired TTL nodes, also after a restart, and no others',
   },
   {

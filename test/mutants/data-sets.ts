@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const STORIES = ['test/server/data-sets/anti-entropy.test.ts']
-const SIMULATION = ['test/server/data-sets/data-sets.sim.test.ts']
+const SIMULATION = ['test/server/data-sets/data-sets.sim.long.test.ts']
 const MACHINE = ['test/server/data-sets/cp-machine.test.ts']
 
 export const DATA_SET_MUTANTS: readonly Mutant[] = [

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const TREE = ['test/transaction/decisions.test.ts']
+const TREE = ['test/transaction/decisions.long.test.ts']
 const AGENT = ['test/transaction/last-agent.interop.test.ts']
 const FAILOVER = ['test/transaction/failover.interop.test.ts']
 const ROLES = ['test/transaction/roles.interop.test.ts']
@@ -139,7 +139,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     find: ' || !isFree(summaryOf(node, nowMs), names, nowMs)',
     replace: '',
     why: 'All processes would settle its steps at once.',
-    tests: ['test/transaction/decisions.test.ts'],
+    tests: ['test/transaction/decisions.long.test.ts'],
     title: 'reads neither',
   },
   {

@@ -7,7 +7,7 @@ export const DUBBO_MUTANTS: readonly Mutant[] = [
     find: ' || !timingSafeEqual(digest(sent), digest(expected))',
     replace: '',
     why: 'A caller that bypasses the registry would be served.',
-    tests: ['test/dubbo/settings.test.ts'],
+    tests: ['test/dubbo/settings.long.test.ts'],
     title: 'checked before the body',
   },
   {
@@ -16,7 +16,7 @@ export const DUBBO_MUTANTS: readonly Mutant[] = [
     find: 'text.replaceAll(token, HIDDEN)',
     replace: 'text',
     why: "Java quotes the token, which would reach the caller's logs.",
-    tests: ['test/dubbo/settings.test.ts'],
+    tests: ['test/dubbo/settings.long.test.ts'],
     title: 'appears neither in errors',
   },
   {
@@ -25,7 +25,7 @@ export const DUBBO_MUTANTS: readonly Mutant[] = [
     find: "?.toLowerCase() === 'true'",
     replace: " === ''",
     why: 'A call that must stay in its lane would reach the main one.',
-    tests: ['test/dubbo/settings.test.ts'],
+    tests: ['test/dubbo/settings.long.test.ts'],
     title: 'that is forced',
   },
   {

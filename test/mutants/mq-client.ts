@@ -2,8 +2,8 @@ import type { Mutant } from './mutant.ts'
 
 const CLIENT = ['test/mq/client.test.ts']
 const BEHAVIOUR = ['test/mq/client-behaviour.long.test.ts']
-const FEATURES = ['test/mq/client-features.sim.test.ts']
-const ORDER = ['test/mq/client-order.sim.test.ts']
+const FEATURES = ['test/mq/client-features.sim.long.test.ts']
+const ORDER = ['test/mq/client-order.sim.long.test.ts']
 const ATTEMPTS = ['test/mq/attempts.sim.test.ts']
 const HOSTILE = ['test/mq/client.hostile.test.ts']
 
@@ -432,7 +432,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     find: 'earlier.seq < candidate.seq',
     replace: 'false',
     why: 'The events behind a refused one fill every batch, so those of other keys wait for ever.',
-    tests: ['test/transaction/messages.test.ts'],
+    tests: ['test/transaction/messages.long.test.ts'],
     title: 'holds back the later ones',
     hangs: true,
   },

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SCENARIOS = ['test/protocols/consensus/multi-paxos/scenarios.golden.test.ts']
-const SIMULATION = ['test/protocols/consensus/simulation.sim.test.ts']
+const SIMULATION = ['test/protocols/consensus/simulation.sim.long.test.ts']
 const FOLDER = 'src/protocols/consensus/multi-paxos'
 
 /** Bugs that a Multi-Paxos could have. Those with the simulation are caught by unguided seeds. */

@@ -16,7 +16,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '[method, key, metadata]',
     replace: '[method]',
     why: 'A gateway would show one user the result of another whenever a provider fails.',
-    tests: ['test/rpc/governance.test.ts'],
+    tests: ['test/rpc/governance.long.test.ts'],
     title: 'is never the result of another user of the same gateway',
   },
   {
@@ -25,7 +25,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'this.#endedMayHaveRun ||= attempt.mayHaveRun',
     replace: "this.#endedMayHaveRun ||= attempt.mayHaveRun && outcome !== 'withdrawn'",
     why: 'A caller would repeat what another instance has done.',
-    tests: ['test/rpc/governance.test.ts'],
+    tests: ['test/rpc/governance.long.test.ts'],
     title: 'forking never says not-executed',
   },
   {
@@ -60,7 +60,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'return resource.runInAsyncScope(resource === EMPTY ? resourceOutsideNamespaces : currentResource)',
     replace: 'return currentResource()',
     why: 'A handler would run with the user or transaction of the first caller.',
-    tests: ['test/rpc/in-process.test.ts'],
+    tests: ['test/rpc/in-process.long.test.ts'],
     title: 'leaves the context of its caller behind, as',
   },
   {
@@ -69,7 +69,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'const EMPTY = emptyResource()',
     replace: 'const EMPTY = currentResource()',
     why: 'A handler would run with the user of the request that loaded the module.',
-    tests: ['test/platform/async-context/user-code.test.ts'],
+    tests: ['test/platform/async-context/user-code.long.test.ts'],
     title: 'RPC handler, socket',
   },
   {
@@ -78,7 +78,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '.run(() => fallback.answer(',
     replace: '.constructor.current().run(() => fallback.answer(',
     why: 'A fallback that reads the user would return the data of another, or none.',
-    tests: ['test/platform/async-context/user-code.test.ts'],
+    tests: ['test/platform/async-context/user-code.long.test.ts'],
     title: 'fallback after a timeout',
   },
   {
@@ -87,7 +87,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '++this.pieces <= PIECES_PER_SLICE && Date.now() < this.endsMs',
     replace: 'true',
     why: 'A loop of calls to oneself would stop every timer and socket of the process.',
-    tests: ['test/rpc/in-process.test.ts'],
+    tests: ['test/rpc/in-process.long.test.ts'],
     title: 'does not starve timers and sockets',
   },
   {
@@ -96,7 +96,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'this.#needsSocket || !this.#isSelf',
     replace: '!this.#isSelf',
     why: 'A server that knows its callers by certificate would let some in without one.',
-    tests: ['test/rpc/in-process.test.ts'],
+    tests: ['test/rpc/in-process.long.test.ts'],
     title: 'crosses a socket to a server that asks',
   },
   {
@@ -105,7 +105,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '(this.#notBefore.get(member) ?? 0) > nowMs',
     replace: 'false',
     why: 'An overloaded instance would get every rejected call again at once.',
-    tests: ['test/rpc/governance.test.ts'],
+    tests: ['test/rpc/governance.long.test.ts'],
     title: 'is not retried before its retry-after period',
   },
   {
@@ -134,7 +134,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: "typeof own === 'string' ? own : inheritedTag",
     replace: "typeof own === 'string' ? own : undefined",
     why: 'A canary would be left at the second service, and its test would be one of the old versions.',
-    tests: ['test/rpc/ambient.test.ts'],
+    tests: ['test/rpc/ambient.long.test.ts'],
   },
   {
     id: 'server that drains cuts its connections',
@@ -142,7 +142,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'this.#listener.close({ drainTimeoutMs: leftMs })',
     replace: 'this.#listener.close({ drainTimeoutMs: 0 })',
     why: 'Every restart of a provider would fail its calls in flight.',
-    tests: ['test/rpc/drain.test.ts'],
+    tests: ['test/rpc/drain.long.test.ts'],
   },
   {
     id: 'built-in name provided by an application',
@@ -193,7 +193,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'Math.min(nowMs + timeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY)',
     replace: 'nowMs + timeoutMs',
     why: 'Servers would work for callers that gave up long ago, in chains that grow under load.',
-    tests: ['test/rpc/deadline.test.ts'],
+    tests: ['test/rpc/deadline.long.test.ts'],
   },
   {
     id: 'deadline begins anew at each attempt',
@@ -201,7 +201,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'Math.max(1, Math.ceil(this.#call.request.deadlineMs - nowMs))',
     replace: 'Math.max(1, Math.ceil(this.#call.request.deadlineMs))',
     why: 'A server would take every call for one that its caller waits for very long.',
-    tests: ['test/rpc/deadline.test.ts'],
+    tests: ['test/rpc/deadline.long.test.ts'],
   },
   {
     id: 'remote name looked up as a property',
@@ -424,7 +424,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '    if (call.stream !== undefined) {\n      call.stream.stop()',
     replace: '    if (call.stream === null) {\n      call.stream.stop()',
     why: 'A handler whose reader left would wait for credit until its stream is an hour old.',
-    tests: ['test/rpc/streams.test.ts'],
+    tests: ['test/rpc/streams.long.test.ts'],
     title: 'ends when',
     hangs: true,
   },
@@ -484,7 +484,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '(action) => runInCall(call, action)',
     replace: '(action) => action()',
     why: 'A generator would not know its call: no signal, no deadline, no trace.',
-    tests: ['test/rpc/streams.test.ts'],
+    tests: ['test/rpc/streams.long.test.ts'],
     title: 'runs as its call',
   },
   {
@@ -539,7 +539,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (this.#clock.monotonicMs() >= call.deadline) call.owner.expire(call)',
     replace: '',
     why: 'A provider whose database hangs would look healthy: no breaker would open and no fallback apply.',
-    tests: ['test/rpc/deadline.test.ts'],
+    tests: ['test/rpc/deadline.long.test.ts'],
     title: 'a handler whose deadline has passed is not sent',
   },
   {
@@ -548,7 +548,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '    if (this.#packing.size > 0) this.#packed(callId)\n',
     replace: '',
     why: 'A server would receive the arguments of a cancelled call.',
-    tests: ['test/rpc/compression.test.ts'],
+    tests: ['test/rpc/compression.long.test.ts'],
     title: 'gives up meanwhile',
   },
   {
@@ -586,7 +586,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'const waiter = this.#unpacking === undefined ? this.#waiters.shift() : undefined',
     replace: 'const waiter = this.#waiters.shift()',
     why: 'A short message would be read before the long one that was sent first.',
-    tests: ['test/rpc/compression.test.ts'],
+    tests: ['test/rpc/compression.long.test.ts'],
     title: 'asks for many messages at once',
   },
   {

@@ -7,7 +7,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'results.includes(true) ? name : undefined',
     replace: 'results.length > 0 ? name : undefined',
     why: 'A name from the users file would be enough to use coordination.',
-    tests: ['test/tools/cli/users.test.ts'],
+    tests: ['test/tools/cli/users.long.test.ts'],
     title: 'admits only its users',
   },
   {
@@ -34,7 +34,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'NEW_FILE_MODE = 0o600',
     replace: 'NEW_FILE_MODE = 0o666',
     why: 'In an existing directory with a wide mode, other users could read the log.',
-    tests: ['test/server/guards.test.ts'],
+    tests: ['test/server/guards.long.test.ts'],
     title: 'creates a file for its owner only',
   },
   {
@@ -61,7 +61,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: '=> restoredEpoch(lastEpoch, wallMs),',
     replace: '=> lastEpoch,',
     why: 'Fencing tokens that were given after the backup would be given again.',
-    tests: ['test/server/coordination/cluster-stories.sim.test.ts'],
+    tests: ['test/server/coordination/cluster-stories.sim.long.test.ts'],
     title: 'gives no fencing token again',
   },
   {

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const ON_SQLITE = ['test/session/sqlite.test.ts']
-const RACES = ['test/session/races.test.ts']
+const RACES = ['test/session/races.long.test.ts']
 
 export const SESSION_MUTANTS: readonly Mutant[] = [
   {

@@ -3,12 +3,12 @@ import type { Mutant } from './mutant.ts'
 const TESTS = ['test/transaction/transactions.test.ts']
 const FILE_TESTS = ['test/transaction/sqlite.test.ts']
 const DISK_TESTS = ['test/transaction/sqlite-prepared.test.ts']
-const REDO_TESTS = ['test/transaction/sqlite-redo.test.ts']
-const PIVOT_TESTS = ['test/transaction/pivot.test.ts']
+const REDO_TESTS = ['test/transaction/sqlite-redo.long.test.ts']
+const PIVOT_TESTS = ['test/transaction/pivot.long.test.ts']
 const STEPS = { tests: ['test/transaction/steps.test.ts'] }
 const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
 const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
-const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'distinguishes ' }
+const FORGETTING = { tests: ['test/transaction/sqlite-losses.long.test.ts'], title: 'distinguishes ' }
 const PREPARED_TESTS = ['test/transaction/prepared-statements.interop.test.ts']
 const CORE = 'src/transaction/core'
 const GUARD = {
@@ -102,7 +102,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'if (first) return decoded(this.#resultOf(first, key))',
     replace: '',
     why: 'A repeated request would buy twice.',
-    tests: ['test/transaction/keys.test.ts'],
+    tests: ['test/transaction/keys.long.test.ts'],
   },
   {
     id: 'transaction takes another request for a retry',
@@ -110,7 +110,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'if (first.request === digest) return first',
     replace: 'return first',
     why: 'It would get the result of the first one, and never be done.',
-    tests: ['test/transaction/keys.test.ts'],
+    tests: ['test/transaction/keys.long.test.ts'],
   },
   {
     id: 'transaction is called undone while another has its key',
@@ -118,7 +118,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'throw new TxOutcomeUnknown(error.gid, text, error)',
     replace: 'throw error',
     why: 'The caller would ask again under a new key.',
-    tests: ['test/transaction/keys.test.ts'],
+    tests: ['test/transaction/keys.long.test.ts'],
   },
   {
     id: 'transaction commits half of a nested run',
@@ -151,7 +151,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'then id else $3 end',
     replace: 'then id else id end',
     why: 'Two coordinators with one identity would roll back what the other commits.',
-    tests: ['test/transaction/coordinators.test.ts'],
+    tests: ['test/transaction/coordinators.long.test.ts'],
   },
   {
     id: 'transaction waits for a clock that was set back',
@@ -159,7 +159,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'connection.query(CAP_LEASES)',
     replace: '',
     why: 'Files with a prepared branch would take no write for an hour.',
-    tests: ['test/transaction/coordinators.test.ts'],
+    tests: ['test/transaction/coordinators.long.test.ts'],
     title: 'does not delay the recovery of what a',
     hangs: true,
   },
@@ -350,7 +350,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'if (!connection.inTransaction) throw this.#whyEnded()',
     replace: '',
     why: 'Each further statement would commit by itself.',
-    tests: ['test/transaction/sqlite-losses.test.ts'],
+    tests: ['test/transaction/sqlite-losses.long.test.ts'],
     title: 'a transaction that SQLite has rolled back by',
   },
   {
@@ -507,7 +507,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'if (marksAtOnce && added.length === inserted.length) throw',
     replace: 'if (false) throw',
     why: 'Half of its work would be missing without any error.',
-    tests: ['test/transaction/messages.test.ts'],
+    tests: ['test/transaction/messages.long.test.ts'],
     title: 'sent a commit',
   },
   {

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 const CORE = 'src/workflow/core'
 const STORE = 'src/workflow/store'
 const FAULTS = 'test/workflow/faults'
-const SIMULATED = { tests: [`${FAULTS}/core.sim.test.ts`], title: 'each effect remains once' }
+const SIMULATED = { tests: [`${FAULTS}/core.sim.long.test.ts`], title: 'each effect remains once' }
 const REPEATS = [`${FAULTS}/repeated-steps.test.ts`]
 const RACES = [`${FAULTS}/races.interop.test.ts`]
 const STANDBY = {

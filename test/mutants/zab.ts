@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SCENARIOS = ['test/protocols/consensus/zab/scenarios.golden.test.ts']
-const SIMULATION = ['test/protocols/consensus/simulation.sim.test.ts']
+const SIMULATION = ['test/protocols/consensus/simulation.sim.long.test.ts']
 const FOLDER = 'src/protocols/consensus/zab'
 
 /** Bugs that ZooKeeper has had in recovery, or that a ZAB could have. Those with the simulation are caught by unguided seeds. */

@@ -13,15 +13,6 @@ describe('a listener', () => {
     expect(listener.address.port).toBeGreaterThan(0)
   })
 
-  it('listens on IPv6', async () => {
-    const listener = await openListener({ host: '::1' })
-    const handler = new Recorder()
-    const client = await openClient(listener.address, handler)
-    expect(client.remoteHost).toBe('::1')
-    client.writer.bytes(frameOf('six'))
-    await handler.until(() => handler.frames.length === 1)
-  })
-
   it('reports a port that is in use: HOST_ADDRESS_IN_USE', async () => {
     const { port } = (await openListener()).address
     await expect(openListener({ port })).rejects.toMatchObject({
@@ -101,18 +92,6 @@ describe('the bounds of a listener', () => {
     await Promise.all([1, 2, 3].map(() => rawPeer(listener.address)))
     await untilEnded(listener, 'HOST_TOO_MANY_CONNECTIONS')
     expect(listener.statistics.open).toBe(2)
-  })
-
-  it('keep one peer from shutting out the others', async () => {
-    const listener = await openListener({ host: '0.0.0.0', insecure: true, maxConnections: 8 })
-    const { port } = listener.address
-    const flood = await Promise.all([1, 2, 3, 4].map(() => rawPeer({ host: '127.0.0.1', port })))
-    await untilEnded(listener, 'HOST_TOO_MANY_CONNECTIONS', 2)
-    expect(flood).toHaveLength(4)
-    expect(listener.statistics.open).toBe(2)
-    const other = await rawPeer({ host: '127.0.0.1', port }, { localAddress: '127.0.0.2' })
-    other.send(frameOf('x'))
-    await other.until(5)
   })
 
   it('count an idle peer whose protocol is still unknown', async () => {

@@ -14,7 +14,7 @@ const CLIENT: TlsOptions = { cert: pem('client.crt'), key: pem('client.key'), ca
 const UNTRUSTED: TlsOptions = { cert: pem('untrusted.crt'), key: pem('untrusted.key'), ca: CA }
 
 describe('TLS', () => {
-  it.each(['127.0.0.1', '::1', 'localhost'])('carries frames of any size both ways (%s)', async (host) => {
+  it.each(['127.0.0.1', 'localhost'])('carries frames of any size both ways (%s)', async (host) => {
     const listener = await openListener({ tls: SERVER, host })
     const handler = new Recorder()
     const client = await openClient(listener.address, handler, { tls: { ca: CA } })

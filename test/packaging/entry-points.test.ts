@@ -3,10 +3,9 @@ import { describe, expect, it } from 'vitest'
 import { openRegistry } from '../../src/registry/index.ts'
 import { createRpcServer } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { thirdPartyPackage } from '../interop/third-party.ts'
+import { ts } from '../release/compiler.js'
 import { CURRENT, entryPoints } from '../release/released-build.js'
 
-const ts = await thirdPartyPackage('typescript5')
 const ENTRY_POINTS = entryPoints(CURRENT)
 
 /** Names of methods that release what their object holds. */

@@ -2,12 +2,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { thirdPartyPackage } from '../interop/third-party.ts'
+import { ts } from './compiler.js'
 import { DeclaredSurface } from './declared-surface.js'
 import { CURRENT, entryPoints, RELEASES } from './released-build.js'
 import { reportsOf, runtimeSurface } from './surface.js'
 
-const ts = await thirdPartyPackage('typescript5')
 const linesOf = (report) => readFileSync(report, 'utf8').trimEnd().split('\n')
 
 // These read dist: run `npx tsc -b` first. Restore a missing name as a deprecated alias; never edit the reports.

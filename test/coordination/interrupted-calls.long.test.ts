@@ -9,6 +9,7 @@ import {
   connect,
   type WatchEvent,
 } from '../../src/coordination/client/index.ts'
+import { parseCoordinationUrl } from '../../src/coordination/client/url.ts'
 import { type EmbeddedEngine, startEmbedded } from './embedded-engine.ts'
 
 const EMPTY = new Uint8Array(0)
@@ -284,14 +285,10 @@ describe('a call that cannot be encoded', () => {
 })
 
 describe('the address of a coordination server', () => {
-  it('has the port of its scheme if it names none', async () => {
-    for (const [url, port] of [
-      ['fenbu://127.0.0.2', 7430],
-      ['zookeeper://127.0.0.2/app', 2181],
-    ] as const) {
-      const nowhere = connect(url, { callTimeoutMs: 50 })
-      await expect(nowhere.get('/a')).rejects.toThrow(`127.0.0.2:${port}`)
-      await nowhere.close()
-    }
+  it.each([
+    ['fenbu://a', 7430],
+    ['zookeeper://a/app', 2181],
+  ])('%s has the port of its scheme', (url, port) => {
+    expect(parseCoordinationUrl(url).hosts).toEqual([{ host: 'a', port }])
   })
 })
