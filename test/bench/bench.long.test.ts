@@ -7,7 +7,6 @@ import { compareRuns } from '../../bench/harness/against.js'
 // @ts-expect-error Benches are plain JavaScript.
 import { writeSection } from '../../bench/harness/page.js'
 import { effort } from '../effort.ts'
-import { LATEST_RELEASE } from '../release/released-build.js'
 
 function bench(...args: string[]): { status: number | null; stdout: string; stderr: string } {
   return spawnSync(process.execPath, ['bench/main.js', ...args], { encoding: 'utf8' })
@@ -49,9 +48,11 @@ it('compares the figures of two versions round by round, and leaves out settings
 })
 
 it('runs a bench on a commit and on the working tree', () => {
-  const { status, stdout, stderr } = bench('storage', '--quick', '--against', LATEST_RELEASE)
+  // The console's tests build this release too, so the gate builds only one.
+  const commit = 'ee3025e4'
+  const { status, stdout, stderr } = bench('storage', '--quick', '--against', commit)
   expect(status, stderr).toBe(0)
-  expect(stderr).toMatch(new RegExp(`1 of 1: ${LATEST_RELEASE}.*1 of 1: the working tree`, 's'))
+  expect(stderr).toMatch(new RegExp(`1 of 1: ${commit}.*1 of 1: the working tree`, 's'))
   expect(stdout).toMatch(/^\| ratios\.\S+ \| [\d.]+ \| [\d.]+ \| [\d.]+ \|/m)
 
   expect(bench('storage', '--against', 'no-such-commit')).toMatchObject({

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { describe, it } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { restoreBackup, startServer } from '../../src/server/index.ts'
+import { repeatsInDeepRun } from '../effort.ts'
 import {
   dataSetsOf,
   FEATURE_SERVERS,
@@ -12,9 +13,15 @@ import {
   readBroker,
 } from './feature-state.js'
 import { reservePorts, unpack } from './fixture-directory.ts'
-import { releasesSince } from './released-build.js'
+import { LATEST_RELEASE, releasesSince } from './released-build.js'
 
 const timeoutMs = 60_000
+
+/** The gate opens the ZAB and Multi-Paxos clusters of the first release that has them, and of the latest. */
+function protocolsOf(release) {
+  if (release === 'cb9c403' || release === LATEST_RELEASE) return ['raft', 'zab', 'paxos']
+  return ['raft', ...repeatsInDeepRun('zab', 'paxos')]
+}
 
 describe.each(releasesSince('cb9c403'))(
   'the data sets, sessions and broker state that %s has written',
@@ -24,19 +31,16 @@ describe.each(releasesSince('cb9c403'))(
       await expectFeatures(await start({ port: 0, data: join(directory, '0') }, context), expected, context)
     })
 
-    it.for(['raft', 'zab', 'paxos'])(
-      'open in the directories of a %s cluster',
-      async (consensus, context) => {
-        const ports = FEATURE_SERVERS[consensus]
-        await reservePorts(ports, context)
-        const { directory, expected } = await unpack(release, `features-${consensus}`, context.onTestFinished)
-        const cluster = { members: ports.map((port) => `127.0.0.1:${port}`), consensus }
-        const [first] = await Promise.all(
-          ports.map((port, at) => start({ port, data: join(directory, `${at}`), cluster }, context)),
-        )
-        await expectFeatures(first, expected, context)
-      },
-    )
+    it.for(protocolsOf(release))('open in the directories of a %s cluster', async (consensus, context) => {
+      const ports = FEATURE_SERVERS[consensus]
+      await reservePorts(ports, context)
+      const { directory, expected } = await unpack(release, `features-${consensus}`, context.onTestFinished)
+      const cluster = { members: ports.map((port) => `127.0.0.1:${port}`), consensus }
+      const [first] = await Promise.all(
+        ports.map((port, at) => start({ port, data: join(directory, `${at}`), cluster }, context)),
+      )
+      await expectFeatures(first, expected, context)
+    })
 
     it('are restored from a backup, with the ledger of an earlier restore', async (context) => {
       const { directory, expected } = await unpack(release, 'backup', context.onTestFinished)

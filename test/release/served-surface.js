@@ -38,6 +38,8 @@ export async function servedSurface(directory) {
   const { createBackup, startServer } = await importFrom(directory, 'fenbu/server')
   const { connect } = await importFrom(directory, 'fenbu')
   const { openSqlite } = await importFrom(directory, 'fenbu/transaction')
+  const { openWorkflows } = await importFrom(directory, 'fenbu/workflow')
+  const Sqlite = createRequire(join(directory, 'package.json'))('libsql')
   const scratch = mkdtempSync(join(tmpdir(), 'fenbu-surface-'))
   const server = await startServer({ temporary: true, port: 0, managementPort: 0, monitoringPort: 0 })
 
@@ -50,6 +52,8 @@ export async function servedSurface(directory) {
   await app.service('order').buy()
   await app.queue('orders').send('one')
   await app.ids('order')
+  const workflows = await openWorkflows(new Sqlite(':memory:'))
+  app.addMetrics(workflows.metrics)
 
   const hosts = {
     provider: app.status.provider.http,
@@ -64,6 +68,7 @@ export async function servedSurface(directory) {
     ...(await metricsOf(server)),
   ]
 
+  await workflows.close()
   await app.close()
   await orders.close()
   await server.close()

@@ -26,6 +26,8 @@ import {
   rowsOf,
   USERS,
 } from './stored-state.js'
+import { subscriptionTopology } from './subscription-topology.js'
+import { writePeerFrames, writePosition } from './wire-fixtures.js'
 
 const [postgresUrl, mariadbUrl, redisUrl, etcdUrl] = process.argv.slice(2)
 assert(etcdUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL')
@@ -42,6 +44,11 @@ const scratch = mkdtempSync(join(tmpdir(), 'fenbu-fixtures-'))
 const bytes = (text) => new TextEncoder().encode(text)
 
 mkdirSync(target, { recursive: true })
+await archive('peer-frames', () => writePeerFrames(release))
+await archive('position', () => writePosition(release, postgresUrl))
+await archive('subscriptions', async () =>
+  subscriptionTopology(await importFrom(release, 'fenbu/mq'), await importFrom(release, 'fenbu/server')),
+)
 await archive('standalone', (directory) => writeStandalone(directory, 'SIGTERM'))
 await archive('killed', (directory) => writeStandalone(directory, 'SIGKILL'))
 await archive('cluster', writeCluster)

@@ -11,7 +11,7 @@ import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { bearerTokens, sharedSecrets } from '../../../src/rpc/index.ts'
-import { buildRelease, LATEST_RELEASE } from '../../release/released-build.js'
+import { buildRelease } from '../../release/released-build.js'
 import { callFrom, MemoryRegistry, serve } from '../../rpc/fixture.ts'
 import { dataWhere, startConsole } from './client.ts'
 
@@ -111,12 +111,13 @@ async function failingProvider(failures, options = {}, clientOptions = {}) {
   return server.address.port
 }
 
+/** Starts a provider of 0.2.0, the last release that does not report its calls. */
 async function releasedProvider() {
   const program = `const server = await (await import('fenbu/rpc')).createRpcServer()
     await server.provide('booking', { book() {} })
     process.stdout.write(server.address.port + '\\n')`
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
-    cwd: await buildRelease(LATEST_RELEASE),
+    cwd: await buildRelease('ee3025e4'),
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   onTestFinished(() => void child.kill('SIGKILL'))

@@ -1,0 +1,62 @@
+// Records the values that a release sends to other processes. Part of write-fixtures.js.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { Kysely } from 'kysely'
+import pg from 'pg'
+import { accept, LARGE_PAYLOAD, member, recordingConnection } from './peer-exchange.js'
+import { importFrom } from './released-build.js'
+import { POSTGRES_IDENTITY, rowsOf } from './stored-state.js'
+
+/** The frames of both sides of a bulk connection, in hex: the handshake, a message in fragments, and a request. */
+export async function writePeerFrames(release) {
+  const load = (path) => import(pathToFileURL(join(release, 'dist', path)).href)
+  const { ByteWriter } = await load('platform/bytes/index.js')
+  const { InboundConnection } = await load('server/cluster/peers/connection/inbound-connection.js')
+  const { OutboundConnection } = await load('server/cluster/peers/connection/outbound-connection.js')
+  const dialler = recordingConnection(ByteWriter)
+  const accepter = recordingConnection(ByteWriter)
+
+  let isAnswered = false
+  const inbound = accept(InboundConnection, accepter)
+  const outbound = new OutboundConnection(dialler, 'bulk', member(1), {
+    opened() {
+      outbound.pace({ monotonicMs: () => 0 })
+      outbound.message('mq', LARGE_PAYLOAD)
+      outbound.request('mq', Uint8Array.of(0, 255), () => (isAnswered = true))
+    },
+  })
+  outbound.begin()
+
+  for (let at = 0; at < dialler.frames().length; at++) {
+    const frame = dialler.frames()[at]
+    const earlierReplies = accepter.frames().length
+    inbound.frame(frame, 0, frame.length)
+    for (const reply of accepter.frames().slice(earlierReplies)) outbound.frame(reply, 0, reply.length)
+  }
+  assert(isAnswered, 'the exchange is complete')
+
+  const hexOf = (connection) => connection.frames().map((frame) => frame.toString('hex'))
+  return { sent: hexOf(dialler), replies: hexOf(accepter) }
+}
+
+/** A token of `position()`, with what PostgreSQL reports itself: its identity, its timeline, and an LSN before and after. */
+export async function writePosition(release, url) {
+  const postgres = new pg.Pool({ connectionString: url })
+  const [{ id }] = await rowsOf(postgres, POSTGRES_IDENTITY)
+  const [{ before, timeline }] = await rowsOf(
+    postgres,
+    'select pg_current_wal_lsn() - 1 as before, timeline_id as timeline from pg_control_checkpoint()',
+  )
+
+  // Only a source with replicas has a position, which it reads from its primary.
+  const dialect = (await importFrom(release, 'fenbu/dal')).dialect({ primary: url, replicas: [url] })
+  const db = new Kysely({ dialect })
+  await db.transaction().execute(async () => {})
+  const token = await dialect.position()
+  await db.destroy()
+
+  const [{ after }] = await rowsOf(postgres, 'select pg_current_wal_lsn() as after')
+  await postgres.end()
+  return { token, identity: id.replace('/', '.'), timeline, before, after }
+}
