@@ -101,6 +101,8 @@ export default defineConfig({
     setupFiles: ['test/setup.ts'],
     // Not threads: the tests of hostile peers measure the memory of their process.
     pool: 'forks',
+    // Many tests cause a process warning on purpose, and Node prints those whatever the reporter is.
+    execArgv: process.argv.includes('--reporter=minimal') ? ['--no-warnings'] : [],
     experimental: { fsModuleCache: true },
     maxWorkers: availableParallelism(),
     testTimeout: TIMEOUT_MS,

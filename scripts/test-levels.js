@@ -9,8 +9,8 @@ const GROUP =
 /** A server and its protocol are tested together with their client. */
 const AREA_OF_CLIENT = { amqp: 'mq', broker: 'mq', zookeeper: 'coordination', 'data-sets': 'kv' }
 
-/** Prints only the progress, the failures and the totals. Many tests cause a process warning on purpose. */
-const BRIEF = ['--reporter=minimal', '--reporter=./scripts/test-progress.js', '--execArgv=--no-warnings']
+/** Prints only the progress, the failures and the totals. */
+const BRIEF = ['--reporter=minimal', '--reporter=./scripts/test-progress.js']
 
 /** The module of a path below `src` or `test`; for any other path, its top-level directory. */
 export function areaOf(path) {

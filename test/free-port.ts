@@ -12,20 +12,29 @@ const PORT_END = 32_000
  * same number stays bound as a reservation until this thread ends.
  */
 export async function freePort(): Promise<number> {
+  return (await freePorts(1))[0] as number
+}
+
+/** Returns consecutive ports, each reserved like that of `freePort`. */
+export async function freePorts(count: number): Promise<number[]> {
   for (;;) {
-    const port = randomInt(PORT_MIN, PORT_END)
-    const reservation = createSocket('udp4').bind(port, '127.0.0.1')
-    if ((await listens(reservation)) && (await isFree(port))) {
-      reservation.unref()
-      return port
-    }
-    reservation.close()
+    const first = randomInt(PORT_MIN, PORT_END - count)
+    const ports = Array.from({ length: count }, (_, index) => first + index)
+    if ((await Promise.all(ports.map(reserve))).every(Boolean)) return ports
   }
 }
 
 /** Returns a loopback `host:port` that refuses connections, because no other test gets that port. */
 export async function refusedAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`
+}
+
+async function reserve(port: number): Promise<boolean> {
+  const reservation = createSocket('udp4').bind(port, '127.0.0.1')
+  const isReserved = (await listens(reservation)) && (await isFree(port))
+  if (isReserved) reservation.unref()
+  else reservation.close()
+  return isReserved
 }
 
 async function isFree(port: number): Promise<boolean> {

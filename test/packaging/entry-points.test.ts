@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { openRegistry } from '../../src/registry/index.ts'
 import { createRpcServer } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { ts } from '../release/compiler.js'
+import { readDeclarations, ts } from '../release/compiler.js'
 import { CURRENT, entryPoints } from '../release/released-build.js'
 
 const ENTRY_POINTS = entryPoints(CURRENT)
@@ -67,8 +67,7 @@ describe('every entry point', () => {
 /** The object types of fenbu that an exported function or class returns, directly or through other such types. */
 function* givenTypes() {
   const files = [...ENTRY_POINTS.values()].map(({ types }) => types)
-  const lib = ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts']
-  const program = ts.createProgram(files, { strict: true, module: ts.ModuleKind.NodeNext, lib, types: [] })
+  const program = readDeclarations(files)
   const checker = program.getTypeChecker()
   const fileOf = (symbol) => symbol?.declarations?.[0]?.getSourceFile().fileName ?? ''
   const queue = files

@@ -7,7 +7,8 @@ const log = process.env.CONNECTIONS_LOG
 subscribe('net.client.socket', ({ socket }) => {
   const test = globalThis[Symbol.for('expect-global')]?.getState()
   const origin = test ? `${test.testPath} > ${test.currentTestName}` : process.argv.join(' ')
-  socket.on('connectionAttempt', (address, port) =>
-    appendFileSync(log, `${JSON.stringify({ address, port, origin })}\n`),
-  )
+  socket.on('connectionAttempt', (address, port) => {
+    // A Unix socket has no port.
+    if (port !== undefined) appendFileSync(log, `${JSON.stringify({ address, port, origin })}\n`)
+  })
 })

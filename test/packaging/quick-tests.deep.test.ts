@@ -8,7 +8,7 @@ import { cloneWorkingTree, run } from './empty-project.ts'
 
 const NODE = `node-${process.platform}-${process.arch}`
 /** The programs that CONTRIBUTING.md asks for, besides Node. */
-const PROGRAMS = ['npm', 'git', 'sh', 'mkfifo']
+const PROGRAMS = ['npm', 'git', 'sh', 'mkfifo', 'tar', 'gzip']
 const USER_ID = 65_534
 /** As on macOS, the rest of 127.0.0.0/8 is missing. As in many containers, so is IPv6. */
 const ONE_ADDRESS = `

@@ -1,9 +1,14 @@
-import { createRequire } from 'node:module'
+import { createProjectSync, ts } from '@ts-morph/bootstrap'
 
-const checker = createRequire(import.meta.url).resolve('@arethetypeswrong/core')
+export { ts }
 
-/**
- * TypeScript 5, which reads the package's declarations, because TypeScript 7 has no stable JavaScript API. It is the copy that
- * `@arethetypeswrong/cli` installs: a second compiler in package.json would compete with the first for the command `tsc`.
- */
-export const ts = createRequire(checker)('typescript')
+/** Reads declaration files and their imports with TypeScript 5, because TypeScript 7 has no stable JavaScript API. */
+export function readDeclarations(files) {
+  const options = {
+    strict: true,
+    module: ts.ModuleKind.NodeNext,
+    lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+    types: [],
+  }
+  return createProjectSync({ compilerOptions: options }).createProgram({ rootNames: files, options })
+}

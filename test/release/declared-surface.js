@@ -1,3 +1,5 @@
+import { readDeclarations, ts } from './compiler.js'
+
 /**
  * The surface that a package's declaration files describe, as paths that start at an export and contain no internal name.
  * A file can therefore move, and a type can become an alias, without changing a path. The steps of a path:
@@ -7,25 +9,15 @@
  *   <0>      first type argument of a foreign type, such as Promise       ="x"    member of a union of strings
  */
 export class DeclaredSurface {
-  #ts
   #program
   #checker
   /** Types by `SPECIFIER type|value NAME`. */
   #exports = new Map()
   #steps = new Map()
 
-  /** `ts` is the API of TypeScript 5; `entryPoints` maps each import specifier to `{ types }`, its declaration file. */
-  constructor(ts, entryPoints) {
-    this.#ts = ts
-    this.#program = ts.createProgram(
-      [...entryPoints.values()].map(({ types }) => types),
-      {
-        strict: true,
-        module: ts.ModuleKind.NodeNext,
-        lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
-        types: [],
-      },
-    )
+  /** `entryPoints` maps each import specifier to `{ types }`, its declaration file. */
+  constructor(entryPoints) {
+    this.#program = readDeclarations([...entryPoints.values()].map(({ types }) => types))
     const checker = this.#program.getTypeChecker()
     this.#checker = checker
     for (const [specifier, { types }] of entryPoints) {
@@ -82,16 +74,16 @@ export class DeclaredSurface {
   }
 
   #isTypeOnly(symbol) {
-    if (!(symbol.flags & this.#ts.SymbolFlags.Alias)) return false
+    if (!(symbol.flags & ts.SymbolFlags.Alias)) return false
     return (
-      symbol.declarations.some(this.#ts.isTypeOnlyImportOrExportDeclaration) ||
+      symbol.declarations.some(ts.isTypeOnlyImportOrExportDeclaration) ||
       this.#isTypeOnly(this.#checker.getImmediateAliasedSymbol(symbol))
     )
   }
 
   /** The members of a union, and the constraint of a generic type. */
   #variants(type) {
-    const isGeneric = type.flags & this.#ts.TypeFlags.Instantiable
+    const isGeneric = type.flags & ts.TypeFlags.Instantiable
     const concrete = isGeneric ? this.#checker.getBaseConstraintOfType(type) : type
     if (concrete === undefined) return []
     return concrete.isUnion() ? concrete.types.flatMap((member) => this.#variants(member)) : [concrete]
@@ -108,7 +100,6 @@ export class DeclaredSurface {
   }
 
   *#stepsOf(type) {
-    const ts = this.#ts
     const checker = this.#checker
     if (type.isStringLiteral()) yield [`=${JSON.stringify(type.value).replaceAll(' ', '\\u0020')}`]
     if (!(type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection))) return
@@ -137,7 +128,6 @@ export class DeclaredSurface {
 
   #isPublic(declaration) {
     if (declaration === undefined) return true
-    const ts = this.#ts
     const isHidden =
       ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.NonPublicAccessibilityModifier
     return (

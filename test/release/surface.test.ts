@@ -2,7 +2,6 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { ts } from './compiler.js'
 import { DeclaredSurface } from './declared-surface.js'
 import { CURRENT, entryPoints, RELEASES } from './released-build.js'
 import { reportsOf, runtimeSurface } from './surface.js'
@@ -14,7 +13,7 @@ describe('the public surface', () => {
   let declared: DeclaredSurface
   let runtime: Set<string>
   beforeAll(async () => {
-    declared = new DeclaredSurface(ts, entryPoints(CURRENT))
+    declared = new DeclaredSurface(entryPoints(CURRENT))
     runtime = new Set(await runtimeSurface(CURRENT))
   })
 
@@ -43,7 +42,7 @@ describe('the check of declarations', () => {
       mkdirSync(dirname(join(directory, name)), { recursive: true })
       writeFileSync(join(directory, name), `${text}\nexport {}`)
     }
-    return new DeclaredSurface(ts, new Map([['p', { types: join(directory, 'index.d.ts') }]]))
+    return new DeclaredSurface(new Map([['p', { types: join(directory, 'index.d.ts') }]]))
   }
 
   function missingFrom(files) {

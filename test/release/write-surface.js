@@ -1,7 +1,5 @@
 // node test/release/write-surface.js: writes the reports of the latest release to surface/COMMIT.
-// Needs `npm ci --prefix test/interop`.
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { DeclaredSurface } from './declared-surface.js'
 import { buildRelease, entryPoints, LATEST_RELEASE } from './released-build.js'
 import { reportsOf, runtimeSurface } from './surface.js'
@@ -14,12 +12,8 @@ const OPAQUE = [
   /^fenbu\/coordination value operations \.\w+$/,
 ]
 
-const ts = createRequire(new URL('../interop/package.json', import.meta.url))('typescript5')
 const release = await buildRelease(LATEST_RELEASE)
 const reports = reportsOf(LATEST_RELEASE)
 mkdirSync(new URL('.', reports.declared), { recursive: true })
-writeFileSync(
-  reports.declared,
-  `${new DeclaredSurface(ts, entryPoints(release)).report(OPAQUE).join('\n')}\n`,
-)
+writeFileSync(reports.declared, `${new DeclaredSurface(entryPoints(release)).report(OPAQUE).join('\n')}\n`)
 writeFileSync(reports.runtime, `${(await runtimeSurface(release)).join('\n')}\n`)

@@ -56,6 +56,9 @@ describe('over HTTP, on the clock of the provider,', () => {
       received += chunk.toString()
     })
     await expect.poll(() => received).toContain('{"message":1}\n')
+    // Node 24 would send two heartbeats of the same tick as one chunk.
+    passTo(time, 16_000)
+    await expect.poll(() => received).toContain('\r\n\n\r\n')
     passTo(time, 31_000)
     await expect.poll(() => received).toMatch(/\{"message":1\}\n[\s\S]*\r\n\n\r\n[\s\S]*\r\n\n\r\n/)
   })

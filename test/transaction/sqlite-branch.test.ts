@@ -110,11 +110,6 @@ describe('the vote of an SQLite file', () => {
       [`attach 'AUX' as aux`, 'delete from aux.sku'],
     ],
     ['changed auto_vacuum', `pragma auto_vacuum = full; ${SKU}`, ['pragma auto_vacuum = incremental']],
-    [
-      'changed sqlite_schema',
-      SKU,
-      ['pragma writable_schema = on', `update sqlite_schema set sql = sql || ' ' where name = 'sku'`],
-    ],
     ['hide its rowid', 'create table odd (rowid, _rowid_, oid)', ['insert into odd values (1, 1, 1)']],
   ])('is no if the redo could not be faithful: %s', async (why, setup, statements) => {
     const aux = `${await temporaryDirectory()}/aux.db`
@@ -124,6 +119,24 @@ describe('the vote of an SQLite file', () => {
     expect(errors.filter(Boolean)).toEqual([])
     expect(refusal).toMatchObject({ code: 'TX_PREPARE_DISABLED', message: expect.stringContaining(why) })
     expect(dump(other)).toEqual(before)
+  })
+
+  it('is no after a write to sqlite_schema, unless the driver refuses that statement', async () => {
+    const { vote, other } = await open(SKU)
+    const schema = () => other.query(`select sql from sqlite_schema where name = 'sku'`)
+    const before = schema()
+    const { errors, refusal } = await vote([
+      'pragma writable_schema = on',
+      `update sqlite_schema set sql = sql || ' ' where name = 'sku'`,
+    ])
+    // `node:sqlite` of Node 24 opens a file in SQLite's defensive mode.
+    if (errors[1]) expect(errors[1]).toBe('table sqlite_master may not be modified')
+    else
+      expect(refusal).toMatchObject({
+        code: 'TX_PREPARE_DISABLED',
+        message: expect.stringContaining('changed sqlite_schema'),
+      })
+    expect(schema()).toEqual(before)
   })
 
   it('is yes after reading an attached file and using a temporary table', async () => {

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Connection, Service } from '../../../src/platform/host/index.ts'
 import { freePort } from '../../free-port.ts'
 import { echo, echoProtocol, frameOf } from './echo.ts'
-import { openClient, openListener, Recorder, rawPeer, untilEnded, WAITING } from './support.ts'
+import { openListener, Recorder, rawPeer, untilEnded, WAITING } from './support.ts'
 
 describe('a listener', () => {
   it('finds a free port for port 0, on loopback by default', async () => {

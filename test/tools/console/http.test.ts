@@ -11,7 +11,7 @@ import { connect } from '../../../src/index.ts'
 import { startServer } from '../../../src/server/index.ts'
 import { openConsole } from '../../../src/tools/console/index.ts'
 import { Inspector } from '../../../src/tools/inspect/index.ts'
-import { freePort } from '../../free-port.ts'
+import { freePort, refusedAddress } from '../../free-port.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
@@ -221,7 +221,7 @@ describe('a view', () => {
   })
 
   it('has the time of its reading, not that of the request', async () => {
-    const page = await open({ registry: ['static:order=127.0.0.1:1'] }, { pollMs: 60_000 })
+    const page = await open({ registry: [`static:order=${await refusedAddress()}`] }, { pollMs: 60_000 })
     const timeOf = async (view) => (await (await page.request(`views/${view}`)).json()).atMs
     const readMs = await timeOf('services')
     await expect.poll(Date.now).toBeGreaterThan(readMs)
