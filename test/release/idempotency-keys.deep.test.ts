@@ -3,14 +3,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { MemoryRegistry } from '../rpc/memory-registry.ts'
-import { buildVersions, importFrom, LATEST_RELEASE } from './released-build.js'
+import { buildVersions, importFrom, LATEST_RELEASE, releasesSince } from './released-build.js'
 
-const PACKAGES = await buildVersions([LATEST_RELEASE])
+const PACKAGES = await buildVersions(releasesSince('ee3025e4'))
 
-/** Starts a provider of one version on the key log, calls it with a client of the other, and returns the answers. */
+/** Starts a provider of one version on the key log, calls it with a client of another, and returns the answers. */
 async function answersOf(version, folder) {
   const rpc = await importFrom(PACKAGES[version], 'fenbu/rpc')
-  const other = await importFrom(PACKAGES[version === 'current' ? LATEST_RELEASE : 'current'], 'fenbu/rpc')
+  const other = await importFrom(
+    PACKAGES[version === LATEST_RELEASE ? 'current' : LATEST_RELEASE],
+    'fenbu/rpc',
+  )
   const SoldOut = rpc.defineError('SHOP_SOLD_OUT', { outcome: 'executed' })
   const envelope = async ({ args }, next) => {
     if (args[0] === 'plain') return await next()
@@ -43,13 +46,13 @@ async function answersOf(version, folder) {
   return answers
 }
 
-it.each([
-  [LATEST_RELEASE, 'current'],
-  ['current', LATEST_RELEASE],
-])('the keys that %s has stored are replayed by %s, through its interceptors', async (writer, reader) => {
-  const folder = mkdtempSync(join(tmpdir(), 'fenbu-keys-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const expected = [writer, { data: writer }, `SHOP_SOLD_OUT: ${writer}`, { error: 'SHOP_SOLD_OUT' }]
-  expect(await answersOf(writer, folder)).toEqual(expected)
-  expect(await answersOf(reader, folder)).toEqual(expected)
-})
+it.each([...releasesSince('ee3025e4').map((release) => [release, 'current']), ['current', LATEST_RELEASE]])(
+  'the keys that %s has stored are replayed by %s, through its interceptors',
+  async (writer, reader) => {
+    const folder = mkdtempSync(join(tmpdir(), 'fenbu-keys-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const expected = [writer, { data: writer }, `SHOP_SOLD_OUT: ${writer}`, { error: 'SHOP_SOLD_OUT' }]
+    expect(await answersOf(writer, folder)).toEqual(expected)
+    expect(await answersOf(reader, folder)).toEqual(expected)
+  },
+)

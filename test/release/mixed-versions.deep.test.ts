@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
+import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { node } from '../dal/commands.ts'
 import { freePort } from '../free-port.ts'
@@ -175,6 +176,9 @@ describe.each(servedClients(releasesSince('cb9c403')))(
       ['Redis', sharedRedis],
       ['etcd', sharedEtcd],
       ['Consul', sharedConsul],
+      ...(['current', ...releasesSince('d5e4cd65')].includes(consumer)
+        ? [['PostgreSQL', sharedPostgres]]
+        : []),
     ])('share a registry in %s', async (_, start) => {
       const { url } = await start()
       const service = `shop-${consumer}-${provider}`
@@ -185,6 +189,34 @@ describe.each(servedClients(releasesSince('cb9c403')))(
       await registration.deregister()
       await expect.poll(() => watch.current.instances).toEqual([])
     })
+  },
+)
+
+it.each([...releasesSince('d5e4cd65').map((release) => [release, 'current']), ['current', LATEST_RELEASE]])(
+  'a workflow run that %s has begun is finished by %s, which repeats no step',
+  async (first, second) => {
+    const pool = new pg.Pool({ connectionString: (await sharedPostgres()).url })
+    onTestFinished(() => pool.end())
+    async function worker(version) {
+      const workflows = await (await importFrom(PACKAGES[version], 'fenbu/workflow')).openWorkflows(pool)
+      onTestFinished(() => workflows.close())
+      const order = workflows.define('order', async (flow, item) => [
+        item,
+        await flow.step('reserve', () => version),
+        await flow.waitFor('paid'),
+        await flow.step('ship', () => version),
+      ])
+      return { workflows, order }
+    }
+
+    const before = await worker(first)
+    await before.order.start('order-1', '键盘')
+    await expect.poll(() => before.order.status('order-1')).toMatchObject({ state: 'waiting' })
+    await before.workflows.close()
+
+    const { order } = await worker(second)
+    await order.signal('order-1', 'paid', 199n)
+    expect(await order.result('order-1')).toEqual(['键盘', first, 199n, second])
   },
 )
 

@@ -8,6 +8,7 @@ import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 
 const VERSIONS = {
   current,
+  ee3025e4: await importFrom(await buildRelease('ee3025e4'), 'fenbu/transaction'),
   [LATEST_RELEASE]: await importFrom(await buildRelease(LATEST_RELEASE), 'fenbu/transaction'),
 }
 const refuse = () => Promise.reject(new Error('refused'))
@@ -53,6 +54,20 @@ describe.each([
     await expect.poll(() => query('update fenbu_outbox set due_ms = 0').then(() => sent)).toContain('failed')
   })
 
+  it('publishes an event with its headers', async () => {
+    const { url, query } = await openDatabase('postgres')
+    const down = { name: 'placed', publish: refuse }
+    const failing = await start(first, url, down)
+    await failing.run((tx) => tx.publish(down, 'failed', { headers: { tenant: '租户' } }))
+    await failing.close()
+
+    const sent = []
+    const publish = async (event, { headers }) => void sent.push([event, headers.tenant])
+    await query('update fenbu_event set due_ms = 0')
+    await start(second, url, { ...down, publish })
+    await expect.poll(() => sent).toEqual([['failed', '租户']])
+  })
+
   it('publishes the leased events of a key in order, as possible duplicates', async () => {
     const { url, query } = await openDatabase('postgres')
     const down = { name: 'steps', ordered: true, publish: refuse }
@@ -73,7 +88,8 @@ describe.each([
   })
 })
 
-describe.each(['postgres', 'mysql', 'sqlite'])(`on %s, a ${LATEST_RELEASE} relay`, (dialect) => {
+// A relay of 0.2.0 meets these rows during an upgrade through 0.3.0, which writes them as this version does.
+describe.each(['postgres', 'mysql', 'sqlite'])('on %s, a relay of 0.2.0', (dialect) => {
   it('publishes an event with a trace, and leaves one with headers and the later ones of its key to a current relay', async () => {
     startSdk()
     const { url, query } = await openDatabase(dialect)
@@ -102,7 +118,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])(`on %s, a ${LATEST_RELEASE} relay
     )
     expect(await rowsWithTrace()).toHaveLength(5)
 
-    const released = await open(LATEST_RELEASE)
+    const released = await open('ee3025e4')
     for (let round = 0; round < 3; round++) await released.flush()
     expect(sent.splice(0).sort()).toEqual([
       [1, undefined],

@@ -1,25 +1,27 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { seededRandom } from '../../sim/simulator/index.ts'
 import * as currentClient from '../../src/mq/index.ts'
 import * as currentCore from '../../src/server/broker/core/index.ts'
 import { type EmbeddedBroker, startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 import { MemoryPages } from '../server/broker/memory-pages.ts'
-import { buildRelease } from './released-build.js'
+import { buildVersions, importFrom, LATEST_RELEASE, releasesSince } from './released-build.js'
+
+// Only the latest release shares a cluster with this version, but older clients keep running during an upgrade.
+const CLIENTS = releasesSince('ee3025e4')
+const BUILDS = await buildVersions(CLIENTS)
 
 let broker: EmbeddedBroker
 let releasedCore: typeof currentCore
-let releasedClient: typeof currentClient
 
 beforeAll(async () => {
-  const directory = await buildRelease('ee3025e4')
-  const load = (path) => import(pathToFileURL(join(directory, 'dist', path)).href)
-  releasedCore = await load('mq/core/index.js')
-  releasedClient = await load('mq/index.js')
+  releasedCore = await import(
+    pathToFileURL(join(BUILDS[LATEST_RELEASE], 'dist/server/broker/core/index.js')).href
+  )
   broker = await startEmbeddedBroker()
-}, 600_000)
+})
 afterAll(() => broker.stop())
 
 function open({ connect }) {
@@ -42,7 +44,7 @@ function stateAfter({ Broker, BrokerMachine, resolveBrokerOptions }, entries) {
 }
 
 it.each([1, 3])(
-  'a member of 0.2.0 and a current one reach the same state from dead letters of version %i',
+  `a member of ${LATEST_RELEASE} and a current one reach the same state from dead letters of version %i`,
   (version) => {
     const entries = JSON.parse(
       readFileSync(`test/server/broker/fixtures/dead-letter-log-${version}.json`, 'utf8'),
@@ -52,37 +54,41 @@ it.each([1, 3])(
   },
 )
 
-it.each([
-  ['upgrade', () => [releasedClient, currentClient]],
-  ['rollback', () => [currentClient, releasedClient]],
-])('a temporary subscription keeps its retries across one %s', async (name, versionsOf) => {
-  const attempts = []
-  const failTwice = (_event, { attempt }) => {
-    attempts.push(attempt)
-    if (attempt < 3) throw new Error('again')
-  }
-  const options = { expiresMs: 60_000, retryDelaysMs: [1_000, 1_000] }
-  const [before, after] = versionsOf().map((version) => open(version).topic(name))
+describe.each(CLIENTS)('with a client of %s', async (release) => {
+  const releasedClient = await importFrom(BUILDS[release], 'fenbu/mq')
 
-  const first = await before.subscribe('page', failTwice, options)
-  await before.publish('x', { expiresMs: 60_000 })
-  await expect.poll(() => attempts).toEqual([1])
-  await first.close()
-  await after.subscribe('page', failTwice, options)
-  await expect.poll(() => attempts).toEqual([1, 2, 3])
-})
+  it.each([
+    ['upgrade', () => [releasedClient, currentClient]],
+    ['rollback', () => [currentClient, releasedClient]],
+  ])('a temporary subscription keeps its retries across one %s', async (name, versionsOf) => {
+    const attempts = []
+    const failTwice = (_event, { attempt }) => {
+      attempts.push(attempt)
+      if (attempt < 3) throw new Error('again')
+    }
+    const options = { expiresMs: 60_000, retryDelaysMs: [1_000, 1_000] }
+    const [before, after] = versionsOf().map((version) => open(version).topic(`${name}-${release}`))
 
-it('consumers of 0.2.0 and current ones share the partitions of an ordered queue', async () => {
-  const options = { ordered: true, partitions: 4 }
-  const owners = new Map()
-  const queues = [releasedClient, currentClient, currentClient].map((version) =>
-    open(version).queue('steps', options),
-  )
-  for (const [at, queue] of queues.entries()) await queue.consume((_, { key }) => void owners.set(key, at))
+    const first = await before.subscribe('page', failTwice, options)
+    await before.publish('x', { expiresMs: 60_000 })
+    await expect.poll(() => attempts).toEqual([1])
+    await first.close()
+    await after.subscribe('page', failTwice, options)
+    await expect.poll(() => attempts).toEqual([1, 2, 3])
+  })
 
-  const busyConsumers = async () => {
-    await Promise.all(Array.from({ length: 32 }, (_, key) => queues[0].send(0, { key: `${key}` })))
-    return new Set(owners.values()).size
-  }
-  await expect.poll(busyConsumers, { interval: 300 }).toBe(3)
+  it('released and current consumers share the partitions of an ordered queue', async () => {
+    const options = { ordered: true, partitions: 4 }
+    const owners = new Map()
+    const queues = [releasedClient, currentClient, currentClient].map((version) =>
+      open(version).queue(`steps-${release}`, options),
+    )
+    for (const [at, queue] of queues.entries()) await queue.consume((_, { key }) => void owners.set(key, at))
+
+    const busyConsumers = async () => {
+      await Promise.all(Array.from({ length: 32 }, (_, key) => queues[0].send(0, { key: `${key}` })))
+      return new Set(owners.values()).size
+    }
+    await expect.poll(busyConsumers, { interval: 300 }).toBe(3)
+  })
 })

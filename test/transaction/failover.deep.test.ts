@@ -14,7 +14,7 @@ import { openMysqlPool } from './pools.ts'
 
 let builds: Record<string, string>
 beforeAll(async () => {
-  builds = await buildVersions([LATEST_RELEASE])
+  builds = await buildVersions(['ee3025e4', LATEST_RELEASE])
 }, 600_000)
 
 async function start(version: string, options) {
@@ -55,9 +55,9 @@ const LOGS = {
   },
 }
 
-/** The version and the number of its processes. In its second round, the release takes ids of both lengths. */
+/** The version and the number of its processes. Release 0.2.0 leaves two long ids, and the later versions share four short ones. */
 const ROUNDS = [
-  [LATEST_RELEASE, 2],
+  ['ee3025e4', 2],
   ['current', 2],
   [LATEST_RELEASE, 4],
   ['current', 2],
@@ -80,7 +80,7 @@ it.each(Object.keys(LOGS))('shares coordinator ids with the latest release, in a
   }
 
   expect(new Set(gids).size).toBe(10)
-  expect(new Set(gids.map((gid) => gid.split('/')[0])).size).toBe(4)
+  expect(new Set(gids.map((gid) => gid.split('/')[0])).size).toBe(6)
   const released = await import(
     pathToFileURL(`${builds[LATEST_RELEASE]}/dist/transaction/remote/protocol.js`).href
   )
