@@ -280,6 +280,8 @@ it.each([
   ['paxos', rollingPath(LATEST_RELEASE)],
 ])(
   'upgrades a %s cluster along %j one server at a time, and loses no acknowledged write, session or lock',
+  // Each release adds a round of restarts to the longest path.
+  { timeout: RELEASES.length * 2 * SLOW_MS },
   async (consensus, [release, ...targets]) => {
     const directory = temporaryDirectory()
     const ports = [await freePort(), await freePort(), await freePort()]
