@@ -33,7 +33,9 @@ export async function withUsers(options: ServerOptions, file: string): Promise<S
       `user ${JSON.stringify(twice.name)} is in --users ${file}, and in --amqp-users or --require-auth; remove it from the latter`,
     )
   if (process.platform !== 'win32' && ((await stat(file)).mode & 0o006) !== 0)
-    log('warning', { problem: `every local user has access to the secret in ${file}; run chmod 600 on it` })
+    log('warning', {
+      problem: `every local user has access to the secret in ${file}; make the server's account its owner, and run chmod 600 on it`,
+    })
   const hosts = users.flatMap(({ permissions }) => Object.keys(permissions))
   return {
     ...options,

@@ -38,8 +38,10 @@ export async function readUsersFile(file: string): Promise<UsersFile> {
 }
 
 /**
- * Replaces the users of a file atomically, or creates it for its owner only. The new file's temporary name is also the lock,
- * so concurrent changes cannot lose each other. Throws `CLI_ARGUMENT_INVALID`.
+ * Replaces the users of a file atomically, or creates it for its owner only. An existing file keeps its owner, group and
+ * mode. The new file's temporary name is also the lock, so concurrent changes cannot lose each other.
+ *
+ * Throws `CLI_ARGUMENT_INVALID`, also for a result that a server would reject, and then changes nothing.
  */
 export async function changeUsers(
   given: string,
@@ -76,13 +78,32 @@ async function writeChanged(
   let present: UsersFile = { format: FORMAT, secret: randomBytes(32).toString('hex'), users: [] }
   if (existsSync(file)) {
     present = await readUsersFile(file)
-    // The server may run as another user than this command.
-    const { uid, gid, mode } = await stat(file)
-    await handle.chown(uid, gid)
-    await handle.chmod(mode & 0o660)
+    await copyAccess(file, handle)
   }
-  await handle.writeFile(`${JSON.stringify({ ...present, users: change(present.users) }, undefined, 2)}\n`)
+
+  const users = change(present.users)
+  if (users.length === 0)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `the last user of ${file} cannot be removed, because a server rejects a file without users and keeps the old ones; add another user first`,
+    )
+  await handle.writeFile(`${JSON.stringify({ ...present, users }, undefined, 2)}\n`)
   await handle.sync()
+}
+
+/** The server may run under another account than this command, and must be able to read the new file too. */
+async function copyAccess(file: string, to: FileHandle): Promise<void> {
+  const { uid, gid, mode } = await stat(file)
+  try {
+    await to.chown(uid, gid)
+  } catch (cause) {
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${file} was not changed, because this account cannot keep its owner ${uid} and its group ${gid}; run the command as root`,
+      { cause },
+    )
+  }
+  await to.chmod(mode & 0o7777)
 }
 
 /** ZooKeeper's protocol and HTTP end the name at the first colon. */

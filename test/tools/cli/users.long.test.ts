@@ -80,7 +80,7 @@ describe('fenbu user', () => {
       'b',
       ...users,
     )
-    expect((await stat(file)).mode & 0o777).toBe(0o640)
+    expect((await stat(file)).mode & 0o777).toBe(0o644)
     const { secret, users: both } = JSON.parse(await readFile(file, 'utf8'))
     expect(secret).toBe(JSON.parse(created).secret)
     expect(both[0].passwordHash).not.toBe(both[1].passwordHash)

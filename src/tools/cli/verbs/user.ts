@@ -27,7 +27,7 @@ Examples:
   fenbu server --users users.json                            admit only these users, on all protocols
 
 A running server reloads the file when it changes. All members of a cluster need the same file, which also holds their secret.
-These commands rewrite it without its comments.`
+These commands rewrite it without its comments, and keep its owner, group and mode.`
 
 export function userCommand(): Command {
   const subcommand = (name: string, description: string): Command =>
@@ -47,7 +47,9 @@ export function userCommand(): Command {
         .action(add),
     )
     .addCommand(subcommand('password', "Change a user's password.").argument('<name>').action(changePassword))
-    .addCommand(subcommand('remove', 'Remove a user.').argument('<name>').action(remove))
+    .addCommand(
+      subcommand('remove', 'Remove a user, unless it is the last one.').argument('<name>').action(remove),
+    )
     .addCommand(subcommand('list', 'List the users.').action(list))
 }
 
