@@ -15,6 +15,7 @@ import {
   validityProblem,
 } from '../platform/host/index.ts'
 import { isLogging, log, warn } from '../platform/telemetry/index.ts'
+import type { ManagementRequest, ManagementResponse } from './admin/index.ts'
 import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
 import type { DiskSpace } from './coordination/index.ts'
@@ -24,9 +25,11 @@ import type { FenbuServer, ReloadableServer } from './fenbu-server.ts'
 import type { ServerIdentity } from './identity.ts'
 import { LOG_FOLDER } from './open-log.ts'
 import type { ResolvedServerOptions, ServerOptions } from './options.ts'
+import type { RemovedUsers } from './removed-users.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
 import { alarmsOf, ServerWatch } from './server-watch.ts'
 import type { WriteAheadLog } from './storage/index.ts'
+import { warnOfDefinedUsers } from './user-report.ts'
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
@@ -41,6 +44,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
   #zookeeperListener: Listener | undefined
   #monitoring: HttpListener | undefined
   #watch: ServerWatch | undefined
+  #removedUsers: RemovedUsers | undefined
   #tls: TlsOptions | undefined
   #isOpen = false
   readonly #lastBackup: LastBackup
@@ -124,10 +128,22 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     mq = {},
   }: Pick<ServerOptions, 'coordination' | 'mq'>): Promise<void> {
     const { resolveBrokerOptions } = await import('./broker/internal.ts')
+    const { RemovedUsers } = await import('./removed-users.ts')
     const { users } = resolveBrokerOptions(mq)
+
+    const kept = new Set(users.map(({ name }) => name))
+    const removed = (this.options.mq.users ?? []).map(({ name }) => name).filter((name) => !kept.has(name))
+    if (this.options.only.includes('mq') && !this.isClosing)
+      this.#removedUsers ??= new RemovedUsers(nodeTaskWorld, {
+        manage: (request) => this.manage(request),
+        deleted: () => this.useUsers(),
+      })
+    const deletion = this.#removedUsers?.delete(removed)
 
     this.options = { ...this.options, coordination, mq }
     this.useUsers()
+    warnOfDefinedUsers(removed, this.options.definitions)
+    await deletion
     log('users.reloaded', { configured: users.length })
   }
 
@@ -154,6 +170,17 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
 
   /** Passes the users of `options` to the open components. Call it again for one that was opening during a reload. */
   protected abstract useUsers(): void
+
+  /** Has the broker's leader answer a request. Returns undefined while this server has not opened its broker. */
+  protected abstract manage(request: ManagementRequest): Promise<ManagementResponse> | undefined
+
+  /** The broker's options for `useUsers`. They also hide the stored users that are about to be deleted. */
+  protected get brokerOptions(): ResolvedServerOptions['mq'] {
+    const { mq } = this.options
+    return mq.users && this.#removedUsers
+      ? { ...mq, users: [...mq.users, ...this.#removedUsers.placeholders] }
+      : mq
+  }
 
   /** Describes who will refuse this server because its certificate was issued for another purpose. */
   protected purposeProblem({ cert }: TlsOptions): string | undefined {
@@ -312,6 +339,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
   async #close(drainTimeoutMs: number): Promise<void> {
     if (this.#isOpen && !this.#death) log('server.stopping', {})
     try {
+      void this.#removedUsers?.stop()
       await this.abortOpening()
       // The disk may fail during startup. Components that open after that must be closed too.
       await this.#opening?.catch(() => undefined)

@@ -10,9 +10,9 @@ import {
   type TlsOptions,
 } from '../platform/host/index.ts'
 import type { LogOptions, Members, NodeId } from '../protocols/consensus/index.ts'
-import { type ManagementRequest, refusedManagementRequest } from './admin/index.ts'
+import { type ManagementRequest, type ManagementResponse, refusedManagementRequest } from './admin/index.ts'
 import { BaseServer } from './base-server.ts'
-import { MQ_STREAM } from './broker/internal.ts'
+import { MQ_STREAM, TOPIC_PERMISSIONS } from './broker/internal.ts'
 import { ClusterNode, membersOf } from './cluster/peers/index.ts'
 import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
@@ -116,8 +116,12 @@ export class ClusterServer extends BaseServer {
 
   protected useUsers(): void {
     this.#coordination?.setUsers(this.options.coordination)
-    this.#mq?.broker.setUsers(this.options.mq)
+    this.#mq?.broker.setUsers(this.brokerOptions)
     this.#dataSets?.setUsers(this.options.coordination)
+  }
+
+  protected manage(request: ManagementRequest): Promise<ManagementResponse> | undefined {
+    return this.#mq?.manage(request)
   }
 
   /** Resolves once a majority of the members is up and this server has caught up. */
@@ -311,6 +315,7 @@ export class ClusterServer extends BaseServer {
         ],
         files: this.folder.files,
       },
+      capabilities: { supported: [TOPIC_PERMISSIONS], inUse: () => this.#mq?.broker.capabilitiesInUse ?? [] },
       written: () => log.status().batches,
       pendingSyncMs: () => log.pendingSyncMs,
       onGroup: (name, replica) => this.#catchUp.add(name, replica),

@@ -41,8 +41,9 @@ export type ServerCertificates = Certificates
 /** The methods with which `fenbu server` applies changed files. They work before the server is ready. */
 export interface ReloadableServer extends Pick<FenbuServer, 'reloadTls'> {
   /**
-   * Replaces the configured users of all protocols, and closes the connections of those that were removed. A protocol must
-   * have users exactly if it had some at the start. Rejects with `OPTION_…`, and then changes nothing.
+   * Replaces the configured users of all protocols, closes the connections of those that were removed, and deletes the
+   * stored users of their names. A protocol must have users exactly if it had some at the start.
+   * Rejects with `OPTION_…`, and then changes nothing.
    */
   reloadUsers(options: Pick<ServerOptions, 'coordination' | 'mq'>): Promise<void>
 }

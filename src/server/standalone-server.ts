@@ -58,9 +58,13 @@ export class StandaloneServer extends BaseServer {
     this.#management?.setTls(tls)
   }
 
+  protected manage(request: ManagementRequest): Promise<ManagementResponse> | undefined {
+    return this.#mq && this.#manage(request)
+  }
+
   protected useUsers(): void {
     this.#coordination?.setUsers(this.options.coordination)
-    this.#mq?.setUsers(this.options.mq)
+    this.#mq?.setUsers(this.brokerOptions)
     this.#dataSets?.setUsers(this.options.coordination)
   }
 

@@ -9,6 +9,7 @@ export function reportUsers({
   configured,
   stored,
   storedAdministrators,
+  shadowed,
   hasDefaultGuest,
 }: UserOverview): void {
   const sources = [
@@ -33,14 +34,39 @@ export function reportUsers({
     'users',
     stored.filter((name) => !administrators.has(name)),
   )
+  for (const shown of inGroups(shadowed))
+    warnAtStart(
+      `these users are both configured and stored: ${shown}; each has its configured password, tags and permissions, ` +
+        'and also its stored permissions in other virtual hosts; remove such a user only while the server runs, ' +
+        'because a start without it makes the stored password valid again',
+    )
+}
+
+/** Warns of the removed users that the server's definitions name, because each start imports those again. */
+export function warnOfDefinedUsers(
+  removed: readonly string[],
+  definitions: { readonly users?: unknown; readonly permissions?: unknown } = {},
+): void {
+  const entries = [definitions.users, definitions.permissions].filter(Array.isArray).flat()
+  const defined = new Set(entries.map((entry) => entry?.name ?? entry?.user))
+  for (const shown of inGroups(removed.filter((name) => defined.has(name))))
+    warnAtStart(
+      `the definitions that this server was started with name the removed users ${shown}; take them and their ` +
+        'permissions out, or the next start imports them again or fails',
+    )
 }
 
 function warnOfStored(role: string, names: readonly string[]): void {
-  for (let first = 0; first < names.length; first += NAMES_MAX) {
-    const shown = names.slice(first, first + NAMES_MAX).map((name) => JSON.stringify(name))
+  for (const shown of inGroups(names))
     warnAtStart(
-      `the broker has imported or stored ${role} beside the configured users: ${shown.join(', ')}; ` +
+      `the broker has imported or stored ${role} beside the configured users: ${shown}; ` +
         'to remove one, take it out of the definitions and send DELETE /api/users/NAME to the management API',
     )
-  }
+}
+
+/** Yields the quoted names, as many at a time as one warning shows. */
+function* inGroups(names: readonly string[]): Generator<string> {
+  const quoted = names.map((name) => JSON.stringify(name))
+  for (let first = 0; first < quoted.length; first += NAMES_MAX)
+    yield quoted.slice(first, first + NAMES_MAX).join(', ')
 }

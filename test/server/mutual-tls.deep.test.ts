@@ -1,27 +1,22 @@
-// Runs the commands of docs/operating/security.md as real processes. Only ports and the password are substituted.
-import { exec, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+// Runs the commands of docs/operating/security.md as real processes. Only ports, the account and the password are substituted.
+import { exec } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../free-port.ts'
 import { openClients } from './backup-workload.ts'
+import { documented, installForServerAccount, startUnderServerAccount } from './security-page.ts'
 
-const PAGE = readFileSync('docs/operating/security.md', 'utf8')
-const FENBU = `exec "${process.execPath}" "${resolve('dist/cli/main.js')}"`
 const PASSWORD = 'a-long-password'
 
 test('three members with mutual TLS change their certificate authority while they serve clients', {
   timeout: 480_000,
 }, async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'fenbu-mutual-tls-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const { folder, substitute } = installForServerAccount()
   const ports = [await freePort(), await freePort(), await freePort()]
   const local = (line) =>
-    line
-      .replace('npx fenbu', FENBU)
+    substitute(line)
       .replace('PASSWORD', PASSWORD)
       .replace(/\b743([123])\b/g, (_, n) => ports[n - 1])
   const shell = (line, input = undefined) => {
@@ -31,7 +26,7 @@ test('three members with mutual TLS change their certificate authority while the
   }
   const run = (pattern, input) => shell(documented(pattern), input)
   const start = (i) =>
-    startMember(
+    startUnderServerAccount(
       local(documented('npx fenbu server --port').replace('7431 --data a', `743${i + 1} --data ${'abc'[i]}`)),
       folder,
     )
@@ -62,6 +57,7 @@ test('three members with mutual TLS change their certificate authority while the
   await run('npx fenbu user add', PASSWORD)
   for (const name of ['authority', 'member', 'shop']) await run(`openssl .*/CN=${name} `)
   await run('cp ca.crt')
+  await run('chown fenbu member.key')
   const members = await Promise.all([0, 1, 2].map(start))
   await run('npx fenbu cluster status')
   await run('npx fenbu mq queues .*--tls-cert')
@@ -100,36 +96,3 @@ test('three members with mutual TLS change their certificate authority while the
     await expect(shell(asOldClient.replace('7431', port))).rejects.toThrow('the connection failed')
   await (await open(clientFiles())).expectRounds(rounds)
 })
-
-/** The first command of the page, in a code block or in the text, that starts with the pattern. */
-function documented(pattern) {
-  const command = new RegExp(`(?<=^|\`)${pattern}[^\`\n]*`, 'm').exec(PAGE)?.[0]
-  expect(command, `security.md has a command like "${pattern}"`).toBeDefined()
-  return command
-}
-
-/** Resolves once the member is ready. */
-async function startMember(command, cwd) {
-  const child = spawn(command, { cwd, shell: true })
-  const closed = once(child, 'close')
-  const stop = async (signal = 'SIGTERM') => {
-    child.kill(signal)
-    await closed
-  }
-  onTestFinished(() => stop('SIGKILL'))
-  let log = ''
-  child.stderr.setEncoding('utf8').on('data', (text) => {
-    log += text
-  })
-  await Promise.race([once(child.stdout, 'data'), closed])
-  expect(child.exitCode, log).toBeNull()
-  return {
-    stop,
-    async reload() {
-      log = ''
-      child.kill('SIGHUP')
-      while (!/tls\.re(?:loaded|jected)/.test(log)) await once(child.stderr, 'data')
-      expect(log).toContain('tls.reloaded')
-    },
-  }
-}

@@ -67,6 +67,10 @@ export const LOG_EVENTS = {
   'tls.reloaded': { level: 'info', message: 'the certificates were reloaded' },
   'tls.rejected': { level: 'error', message: 'the new certificates are unusable; the old ones stay in use' },
   'users.reloaded': { level: 'info', message: 'the users were reloaded' },
+  'users.deleted': {
+    level: 'info',
+    message: 'the stored password and permissions of a removed user were deleted',
+  },
   'users.rejected': { level: 'error', message: 'the new users file is unusable; the old users stay in use' },
   'backup.started': { level: 'info', message: 'a client has begun a backup' },
   'backup.finished': { level: 'info', message: 'a backup was sent completely' },

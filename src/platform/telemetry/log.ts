@@ -19,7 +19,7 @@ export const LOG_CHANNEL = 'fenbu:log'
 /** Each event is logged at most `RECORDS_MAX` times in a window. */
 const RECORDS_MAX = 10
 /** These tell who has changed what, and who can log in, so none may be dropped. */
-const UNLIMITED: readonly LogEvent[] = ['management.changed', 'users.loaded']
+const UNLIMITED: readonly LogEvent[] = ['management.changed', 'users.loaded', 'users.deleted']
 const WINDOW_MS = 10_000
 const TEXT_LENGTH_MAX = 4_000
 const CAUSES_MAX = 3

@@ -1,5 +1,6 @@
 // Virtual hosts, users and permissions.
 
+import { log as logEvent } from '../../platform/telemetry/index.ts'
 import {
   type AccountChange,
   ALL_PERMISSIONS,
@@ -73,6 +74,28 @@ export function hostChanges(call: Call, host: string): AccountChange[] {
   return [put, { type: 'put-permissions', user: call.user.name, host, permissions: ALL_PERMISSIONS }]
 }
 
+/** Deletes the stored users and permissions of names that a reload has removed from a server's configuration. */
+export async function deleteRemovedUsers(call: Call, names: readonly string[]): Promise<ManagementResponse> {
+  const deleted = await call.change((track) => {
+    const { accounts } = call.broker.state
+    const stored = names.filter((name) => accounts.users.has(name) || accounts.permissions.get(name)?.size)
+    for (const user of stored) {
+      // Topic permissions only restrict, and the user may still be in the file of another member, so they stay.
+      const kept = accounts
+        .topicPermissionsOf(user)
+        .map((entry): AccountChange => ({ type: 'put-topic-permissions', ...entry }))
+      log(call, [{ type: 'delete-user', user }, ...kept], track)
+    }
+    return stored
+  })
+
+  for (const user of deleted) {
+    disconnectDeleted(call, user)
+    logEvent('users.deleted', { user })
+  }
+  return NO_CONTENT
+}
+
 function hostRecord({ server }: Call, host: VirtualHost): Fields {
   return {
     name: host.name,
@@ -144,9 +167,13 @@ async function deleteUser(call: Call): Promise<ManagementResponse> {
     if (call.broker.users.isConfigured(existingUser(call, user))) throw configured(`user '${user}'`)
     log(call, [{ type: 'delete-user', user }], track)
   })
-  for (const { client } of call.server.connections())
-    if (client.userName === user) disconnect(client, `user '${user}' was deleted`)
+  disconnectDeleted(call, user)
   return NO_CONTENT
+}
+
+function disconnectDeleted({ server }: Call, user: string): void {
+  for (const { client } of server.connections())
+    if (client.userName === user) disconnect(client, `user '${user}' was deleted`)
 }
 
 function putPermissions(call: Call): Promise<ManagementResponse> {

@@ -5,8 +5,9 @@ import {
   type Permissions,
   type QueueDeclaration,
   readQueueSettings,
+  type TopicPermissions,
 } from '../broker/core/index.ts'
-import { readExchange, readPattern, readQueue } from './entries.ts'
+import { readExchange, readPattern, readQueue, readTopicPermissions } from './entries.ts'
 import { type Fields, isUnsupported, nameIn, shortText, unsupported } from './json.ts'
 import { translatePcre } from './pcre.ts'
 
@@ -88,4 +89,12 @@ export function importedPermissions(entry: Fields, warn: (problem: string) => vo
     }
   }
   return { configure: pattern('configure'), write: pattern('write'), read: pattern('read') }
+}
+
+/** A pattern that cannot be used allows no routing key. Skipping the entry would allow them all. */
+export function importedTopicPermissions(entry: Fields, warn: (problem: string) => void): TopicPermissions {
+  return readTopicPermissions(entry, (key, error) => {
+    warn(`grants no ${key} permission: ${error.message}`)
+    return NOTHING
+  })
 }

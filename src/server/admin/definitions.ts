@@ -19,6 +19,7 @@ import {
   importedExchange,
   importedPermissions,
   importedQueue,
+  importedTopicPermissions,
   withHashingAlgorithm,
 } from './definition-entries.ts'
 import { readUser } from './entries.ts'
@@ -43,9 +44,10 @@ import {
   queuesOf,
 } from './records.ts'
 import { RABBITMQ_VERSION } from './status-routes.ts'
+import { topicPermissionRecords, topicPermissionsProblem } from './topic-permission-routes.ts'
 
 /** Sections that have no effect in this broker. */
-const UNSUPPORTED = ['policies', 'operator_policies', 'parameters', 'topic_permissions']
+const UNSUPPORTED = ['policies', 'operator_policies', 'parameters']
 /** Number of warnings of one import that also go to the server's log. */
 const LOGGED_WARNINGS_MAX = 20
 
@@ -72,7 +74,7 @@ function exportDefinitions(call: Call): ManagementResponse {
       users: call.broker.users.names().map((name) => ({ name, tags: call.broker.users.tags(name) })),
       vhosts: hosts.map(({ name }) => ({ name })),
       permissions: permissionRecords(call),
-      topic_permissions: [],
+      topic_permissions: topicPermissionRecords(call),
       global_parameters: [],
     }),
     parameters: [],
@@ -92,8 +94,10 @@ function exportDefinitions(call: Call): ManagementResponse {
 
 /** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
 export async function importDefinitions(call: Call): Promise<ManagementResponse> {
+  const document = call.fields()
+  const topicProblem = await whyTopicPermissionsAreIgnored(call, document['topic_permissions'])
   const plan = await call.change((track) => {
-    const checked = new ImportPlan(call)
+    const checked = new ImportPlan(call, document, topicProblem)
     for (const change of checked.accounts) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -104,6 +108,12 @@ export async function importDefinitions(call: Call): Promise<ManagementResponse>
   const logged = call instanceof ServerCall ? [] : warnings.slice(0, LOGGED_WARNINGS_MAX)
   for (const warning of logged) call.server.warn(`Import of definitions: ${warning}`)
   return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
+}
+
+async function whyTopicPermissionsAreIgnored(call: Call, entries: unknown): Promise<string | undefined> {
+  if (!Array.isArray(entries) || entries.length === 0) return undefined
+  if (call.path.vhost === undefined) return await topicPermissionsProblem(call)
+  return 'an import into one virtual host sets no permissions; use POST /api/definitions'
 }
 
 interface PlannedBinding {
@@ -136,27 +146,34 @@ class ImportPlan {
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
-  constructor(call: Call) {
+  constructor(call: Call, document: Fields, topicProblem: string | undefined) {
     this.#call = call
-    const document = call.fields()
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
       this.#each(section, document[section] ?? [], read)
     for (const host of call.hosts()) this.#addHost(host)
     if (call.path.vhost === undefined) {
       each('vhosts', (entry, label) => this.#host(entry, label))
       each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
+      // The restrictions come first, so that an interrupted import grants no access without them.
+      if (topicProblem === undefined)
+        each('topic_permissions', (entry, label) => this.#topicPermissions(entry, label))
       each('permissions', (entry, label) => this.#permissions(entry, label))
     }
     each('exchanges', (entry, label) => this.#exchange(entry, label))
     each('queues', (entry, label) => this.#queue(entry, label))
     each('bindings', (entry) => this.#binding(entry))
-    for (const section of UNSUPPORTED) {
+
+    const ignore = (section: string, effect = '', reason = ''): void => {
       const labels: string[] = []
       each(section, (_entry, label) => labels.push(label))
-      const effect = section === 'topic_permissions' ? ', so their users can use every routing key' : ''
       if (labels.length > 0)
-        this.warnings.push(`${section} are not supported, and were ignored${effect}: ${labels.join(', ')}`)
+        this.warnings.push(
+          `${section} are not supported, and were ignored${effect}: ${labels.join(', ')}${reason}`,
+        )
     }
+    for (const section of UNSUPPORTED) ignore(section)
+    if (topicProblem !== undefined)
+      ignore('topic_permissions', ', so their users can use every routing key', `; ${topicProblem}`)
   }
 
   /** Clients may have changed the topology since the check, so this and `bind` look each name up again. */
@@ -287,6 +304,22 @@ class ImportPlan {
     if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
       this.warnings.push(`${label} was ignored: the server's configuration sets these permissions`)
     else this.accounts.push({ type: 'put-permissions', user, host, permissions })
+  }
+
+  #topicPermissions(entry: Fields, label: string): void {
+    try {
+      const permissions = importedTopicPermissions(entry, (problem) =>
+        this.warnings.push(`${label} ${problem}`),
+      )
+      const { user, host } = permissions
+      if (!this.#hosts.has(host)) throw this.#missing('vhost', undefined, host)
+      if (!this.#call.broker.users.has(user) && !this.#users.has(user))
+        throw this.#missing('user', undefined, user)
+      this.accounts.push({ type: 'put-topic-permissions', ...permissions })
+    } catch (error) {
+      // Earlier releases accepted any entry here, and a server must still start with the same definitions.
+      throw isFenbuError(error) ? unsupported(error.message) : error
+    }
   }
 
   #exchange(entry: Fields, label: string): void {

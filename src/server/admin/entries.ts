@@ -5,6 +5,7 @@ import type {
   Permissions,
   QueueDeclaration,
   StoredUser,
+  TopicPermissions,
 } from '../broker/core/index.ts'
 import {
   type Fields,
@@ -18,7 +19,7 @@ import {
   unsupported,
 } from './json.ts'
 import type { ManagedBroker } from './managed-broker.ts'
-import { isJavaScriptPattern, translatePcre } from './pcre.ts'
+import { isJavaScriptPattern, quotePcre, translatePcre } from './pcre.ts'
 
 const ALGORITHM_PREFIX = 'rabbit_password_hashing_'
 /** The size of a salt and digest, by algorithm. */
@@ -73,6 +74,39 @@ export function readPermissions(fields: Fields): Permissions {
   const pattern = (key: string): string =>
     readPattern(fields, key, (value) => (isJavaScriptPattern(value) ? value : translatePcre(value)))
   return { configure: pattern('configure'), write: pattern('write'), read: pattern('read') }
+}
+
+/** `unusable` may return a replacement for a pattern that is invalid or cannot be translated. */
+export function readTopicPermissions(
+  fields: Fields,
+  unusable?: (key: string, error: Error) => string,
+): TopicPermissions {
+  const user = nameIn(fields, 'user')
+  const host = nameIn(fields, 'vhost')
+  const exchange = shortText(fields, 'exchange')
+
+  // An entry has one user and one virtual host, so RabbitMQ's variables can be replaced before it is stored.
+  const expand = (pattern: string): string =>
+    pattern.replace(/\{(username|vhost)\}/g, (_, name) => quotePcre(name === 'username' ? user : host))
+  const patternOf = (key: string): { given: string; translated: string } => {
+    try {
+      const given = readPattern(fields, key, (value) => value)
+      return { given, translated: readPattern({ [key]: expand(given) }, key, translatePcre) }
+    } catch (error) {
+      if (unusable === undefined) throw error
+      const replacement = unusable(key, error as Error)
+      return { given: replacement, translated: replacement }
+    }
+  }
+  const write = patternOf('write')
+  const read = patternOf('read')
+  return {
+    user,
+    host,
+    exchange,
+    given: { write: write.given, read: read.given },
+    patterns: { write: write.translated, read: read.translated },
+  }
 }
 
 export function readPattern(fields: Fields, key: string, translate: (pattern: string) => string): string {

@@ -11,6 +11,8 @@ export interface ManagedBroker {
   }
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk(): Promise<void>
+  /** Resolves with the addresses of the members that are not known to support topic permissions. */
+  membersWithoutTopicPermissions(): Promise<readonly string[]>
   hashPassword(password: string): PasswordHash
   /** Writes a warning to the server's log. */
   warn(message: string): void

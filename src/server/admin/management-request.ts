@@ -1,12 +1,13 @@
 import { log } from '../../platform/telemetry/index.ts'
 import { mqError, type ReplyErrorCode, replyError } from '../../protocols/amqp/index.ts'
 import { INITIAL_USER } from '../broker/core/index.ts'
-import { ACCOUNT_ROUTES } from './account-routes.ts'
+import { ACCOUNT_ROUTES, deleteRemovedUsers } from './account-routes.ts'
 import { Call, type ManagementResponse, type Route, refused, ServerCall } from './call.ts'
 import { DEFINITION_ROUTES, importDefinitions } from './definitions.ts'
 import type { ManagedBroker } from './managed-broker.ts'
 import { MESSAGE_ROUTES } from './message-routes.ts'
 import { STATUS_ROUTES } from './status-routes.ts'
+import { TOPIC_PERMISSION_ROUTES } from './topic-permission-routes.ts'
 import { TOPOLOGY_ROUTES } from './topology-routes.ts'
 import { UNSUPPORTED_ROUTES } from './unsupported-routes.ts'
 
@@ -22,11 +23,14 @@ export interface ManagementRequest {
   readonly body: string
   /** Marks the import of a server's own definitions, which needs no user. No HTTP request can set it. */
   readonly isStartImport?: true
+  /** The users that a server's reload has removed, to be deleted from the stored ones. No HTTP request can set it. */
+  readonly removedUsers?: readonly string[]
 }
 
 const ROUTES = [
   STATUS_ROUTES,
   ACCOUNT_ROUTES,
+  TOPIC_PERMISSION_ROUTES,
   TOPOLOGY_ROUTES,
   MESSAGE_ROUTES,
   DEFINITION_ROUTES,
@@ -64,6 +68,7 @@ export async function answer(
 
 async function dispatch(server: ManagedBroker, request: ManagementRequest): Promise<ManagementResponse> {
   if (request.isStartImport) return await importDefinitions(new ServerCall(server, request.body))
+  if (request.removedUsers) return await deleteRemovedUsers(new ServerCall(server, ''), request.removedUsers)
   const [, encoded = ''] = /^Basic ([\w+/=-]+)$/i.exec(request.authorization) ?? []
   const [name = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
   const peer = { address: request.client, isLoopback: request.isLoopback }

@@ -39,6 +39,11 @@ export function translatePcre(pattern: string): string {
   return translated
 }
 
+/** Returns the pattern that matches this text literally. */
+export function quotePcre(text: string): string {
+  return text.replace(new RegExp(SYNTAX_CHARACTER, 'g'), '\\$&')
+}
+
 export function isJavaScriptPattern(pattern: string): boolean {
   try {
     compilePattern(pattern)

@@ -18,11 +18,6 @@ const FEATURES = [
     lists: ['parameters', 'parameters/:kind', 'parameters/:kind/:vhost'],
     entry: 'parameters/:kind/:vhost/:name',
   },
-  {
-    name: 'topic permissions',
-    lists: ['topic-permissions', 'users/:user/topic-permissions', 'vhosts/:vhost/topic-permissions'],
-    entry: 'topic-permissions/:vhost/:user',
-  },
 ]
 
 export const UNSUPPORTED_ROUTES: readonly Route[] = FEATURES.flatMap(({ name, lists, entry }) => [

@@ -37,6 +37,8 @@ export class BrokerInstance {
   readonly rates: MessageRates
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk: () => Promise<void> = async () => undefined
+  /** Resolves with the addresses of the members that are not known to support topic permissions. */
+  membersWithoutTopicPermissions: () => Promise<readonly string[]> = async () => []
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
   readonly #world: World

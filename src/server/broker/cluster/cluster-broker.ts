@@ -22,6 +22,9 @@ import { forced } from './relay.ts'
 import { RoutedClient } from './routed-client.ts'
 import { amqpTunnel, decodeTunnelHeader } from './tunnel-header.ts'
 
+/** The capability of a member that stores and enforces topic permissions. The name is wire format. */
+export const TOPIC_PERMISSIONS = 'topic-permissions'
+
 /** Time for which a client waits for a leader. It covers an election, and is shorter than the handshake timeout. */
 const WAIT_MS_MAX = 3_000
 const POLL_MS = 50
@@ -116,6 +119,7 @@ export class ClusterBroker {
         ...this.#setup,
         network: node.peers,
         agreement: agreementOf(firstMembers, LOG_OPTIONS),
+        membersWithoutTopicPermissions: () => node.membersWithout(TOPIC_PERMISSIONS),
         onTick: () => this.#routeAll(),
       })
       this.#member.store.setUsers(this.#options)
@@ -162,6 +166,11 @@ export class ClusterBroker {
     return this.#member?.diskShortage
   }
 
+  /** The capabilities without which a member cannot apply the broker's log. */
+  get capabilitiesInUse(): readonly string[] {
+    return this.#member?.store.current.broker.state.accounts.hasHadTopicPermissions ? [TOPIC_PERMISSIONS] : []
+  }
+
   /** The stored state, for a backup. Undefined until the group is open. */
   get store(): BrokerReplica['store'] | undefined {
     return this.#member?.store
@@ -170,7 +179,7 @@ export class ClusterBroker {
   /** The users in this member's copy of the state. Undefined until the group is open. */
   users(): UserOverview | undefined {
     if (this.#setup.lockedBecause === undefined) return this.#member?.store.current.broker.users.overview()
-    return { configured: 0, stored: [], storedAdministrators: [], hasDefaultGuest: false }
+    return { configured: 0, stored: [], storedAdministrators: [], shadowed: [], hasDefaultGuest: false }
   }
 
   /** Undefined unless this member serves the broker's clients. */

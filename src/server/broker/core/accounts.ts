@@ -10,6 +10,20 @@ export interface Permissions {
 
 export const ALL_PERMISSIONS: Permissions = { configure: '.*', write: '.*', read: '.*' }
 
+/** Regular expressions for the routing keys with which a user may publish (`write`) and bind (`read`). */
+export type TopicPatterns = Pick<Permissions, 'write' | 'read'>
+
+/** Restricts one user on one topic exchange, which need not exist. Without such an entry, every routing key is allowed. */
+export interface TopicPermissions {
+  readonly user: string
+  readonly host: string
+  readonly exchange: string
+  /** The PCRE patterns with their variables, for lists and exports. */
+  readonly given: TopicPatterns
+  /** The JavaScript patterns that the broker matches. */
+  readonly patterns: TopicPatterns
+}
+
 /** A salted password hash in RabbitMQ's format. An empty hash matches no password. */
 export interface PasswordHash {
   readonly algorithm: string
@@ -40,6 +54,8 @@ export type AccountChange =
       readonly permissions: Permissions
     }
   | { readonly type: 'delete-permissions'; readonly user: string; readonly host: string }
+  | ({ readonly type: 'put-topic-permissions' } & TopicPermissions)
+  | ({ readonly type: 'delete-topic-permissions' } & Pick<TopicPermissions, 'user' | 'host' | 'exchange'>)
   | { readonly type: 'put-host'; readonly host: string }
   | { readonly type: 'delete-host'; readonly host: string }
 
@@ -50,6 +66,10 @@ export class Accounts {
   readonly permissions: Map<string, Map<string, Permissions>> = new Map([
     [INITIAL_USER.name, new Map([['/', ALL_PERMISSIONS]])],
   ])
+  /** True once topic permissions were applied. The log may then have entries that release 0.3.0 cannot read. */
+  hasHadTopicPermissions = false
+  /** By user, then by virtual host, then by exchange. */
+  readonly #topics = new Map<string, Map<string, Map<string, TopicPermissions>>>()
   readonly #hosts = new Set<string>()
   #isChanged = false
 
@@ -59,15 +79,30 @@ export class Accounts {
     else if (change.type === 'delete-user') {
       this.users.delete(change.user)
       this.permissions.delete(change.user)
+      this.#topics.delete(change.user)
     } else if (change.type === 'put-permissions') {
       const ofUser = this.permissions.get(change.user) ?? new Map<string, Permissions>()
       this.permissions.set(change.user, ofUser.set(change.host, change.permissions))
     } else if (change.type === 'delete-permissions') this.permissions.get(change.user)?.delete(change.host)
+    else if (change.type === 'put-topic-permissions') this.#putTopicPermissions(change)
+    else if (change.type === 'delete-topic-permissions')
+      this.#topics.get(change.user)?.get(change.host)?.delete(change.exchange)
     else if (change.type === 'put-host') this.#hosts.add(change.host)
     else {
       this.#hosts.delete(change.host)
       for (const ofUser of this.permissions.values()) ofUser.delete(change.host)
+      for (const ofUser of this.#topics.values()) ofUser.delete(change.host)
     }
+  }
+
+  topicPermissions(user: string, host: string, exchange: string): TopicPermissions | undefined {
+    return this.#topics.get(user)?.get(host)?.get(exchange)
+  }
+
+  /** The order is the same on every member, whether it has applied the log or loaded a snapshot. */
+  topicPermissionsOf(user: string): TopicPermissions[] {
+    const ofUser = [...(this.#topics.get(user) ?? [])].sort(([a], [b]) => (a < b ? -1 : 1))
+    return ofUser.flatMap(([, ofHost]) => [...ofHost.values()])
   }
 
   /** Returns the changes that turn the accounts of a new broker into these. */
@@ -79,7 +114,18 @@ export class Accounts {
     for (const [user, ofUser] of this.permissions)
       for (const [host, permissions] of ofUser)
         changes.push({ type: 'put-permissions', user, host, permissions })
+    for (const user of [...this.#topics.keys()].sort())
+      for (const entry of this.topicPermissionsOf(user))
+        changes.push({ type: 'put-topic-permissions', ...entry })
     return changes
+  }
+
+  #putTopicPermissions({ user, host, exchange, given, patterns }: TopicPermissions): void {
+    const ofUser = this.#topics.get(user) ?? new Map<string, Map<string, TopicPermissions>>()
+    const ofHost = ofUser.get(host) ?? new Map<string, TopicPermissions>()
+    ofHost.set(exchange, { user, host, exchange, given, patterns })
+    this.#topics.set(user, ofUser.set(host, ofHost))
+    this.hasHadTopicPermissions = true
   }
 }
 
@@ -109,6 +155,13 @@ export function readAccountChange(reader: ByteReader): AccountChange {
     }
     case 'delete-permissions':
       return { type, user: name, host: second }
+    case 'put-topic-permissions': {
+      const [exchange = '', write = '', read = '', givenWrite = '', givenRead = ''] = rest
+      const given = { write: givenWrite, read: givenRead }
+      return { type, user: name, host: second, exchange, given, patterns: { write, read } }
+    }
+    case 'delete-topic-permissions':
+      return { type, user: name, host: second, exchange: rest[0] ?? '' }
     case 'put-host':
     case 'delete-host':
       return { type, host: name }
@@ -129,6 +182,12 @@ function fieldsOf(change: AccountChange): string[] {
     }
     case 'delete-permissions':
       return [change.user, change.host]
+    case 'put-topic-permissions': {
+      const { user, host, exchange, patterns, given } = change
+      return [user, host, exchange, patterns.write, patterns.read, given.write, given.read]
+    }
+    case 'delete-topic-permissions':
+      return [change.user, change.host, change.exchange]
     default:
       return [change.host]
   }

@@ -200,6 +200,7 @@ export class Broker implements QueueContext {
   setUsers({ users, virtualHosts }: Pick<BrokerOptions, 'users' | 'virtualHosts'>): void {
     this.options = { ...this.options, users, virtualHosts }
     this.users.configure(users)
+    this.state.permissionsChanged()
     if (this.#isServing) for (const name of virtualHosts) this.state.host(name)
   }
 

@@ -5,6 +5,7 @@ export {
   type PasswordHash,
   type Permissions,
   type StoredUser,
+  type TopicPermissions,
 } from './accounts.ts'
 export { Backlog, type BacklogImage } from './backlog/backlog.ts'
 export type { PageImage } from './backlog/page.ts'
@@ -35,4 +36,4 @@ export type { QueueDeclaration } from './queue/queue-declaration.ts'
 export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
 export type { Changed } from './topology/topology-changes.ts'
 export { VirtualHost } from './topology/virtual-host.ts'
-export { compilePattern, User, type UserDefinition, type UserOverview } from './users.ts'
+export { compilePattern, removedUser, User, type UserDefinition, type UserOverview } from './users.ts'

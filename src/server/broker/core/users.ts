@@ -4,6 +4,8 @@ import {
   INITIAL_USER,
   type PasswordHash,
   type Permissions,
+  type TopicPatterns,
+  type TopicPermissions,
 } from './accounts.ts'
 import type { Peer } from './connection/client-link.ts'
 
@@ -29,6 +31,8 @@ export interface UserOverview {
   /** The names of the users that were imported or created through the management API. */
   readonly stored: readonly string[]
   readonly storedAdministrators: readonly string[]
+  /** The names that are both configured and stored. They are not in `stored`. */
+  readonly shadowed: readonly string[]
   /** True if `guest` is an administrator with the password `guest`, and not configured. It is then not in `stored`. */
   readonly hasDefaultGuest: boolean
 }
@@ -41,6 +45,14 @@ export const GUEST: UserDefinition = {
   password: 'guest',
   permissions: { '/': ALL_PERMISSIONS },
   isLocal: true,
+}
+
+/** Marks the definitions of `removedUser`. */
+const REMOVED: UserDefinition['permissions'] = {}
+
+/** Stands for "no user has this name". Among the configured users, it hides a stored user until that is deleted. */
+export function removedUser(name: string): UserDefinition {
+  return { name, permissions: REMOVED }
 }
 
 /** Returns true if the password has this hash. */
@@ -68,7 +80,17 @@ export class User {
 
   may(access: Access, virtualHost: string, name: string): boolean {
     const permissions = this.#table.permissions(this.name, virtualHost)
-    return permissions !== undefined && patternsOf(permissions)[access].test(name)
+    return permissions !== undefined && patternOf(permissions, access).test(name)
+  }
+
+  mayUseTopic(
+    access: keyof TopicPatterns,
+    virtualHost: string,
+    exchange: string,
+    routingKey: string,
+  ): boolean {
+    const permissions = this.#table.topicPermissions(this.name, virtualHost, exchange)
+    return permissions === undefined || patternOf(permissions.patterns, access).test(routingKey)
   }
 }
 
@@ -78,6 +100,7 @@ export class User {
  */
 export class UserTable {
   #configured: ReadonlyMap<string, UserDefinition> = new Map()
+  #removed: ReadonlySet<string> = new Set()
   readonly #accounts: () => Accounts
   readonly #verify: PasswordVerifier
   readonly #verifySlowly: SlowPasswordVerifier | undefined
@@ -97,7 +120,10 @@ export class UserTable {
   /** Replaces the configured users. */
   configure(definitions: readonly UserDefinition[]): void {
     const configured = definitions.length === 1 && definitions[0] === GUEST ? [] : definitions
-    this.#configured = new Map(configured.map((definition) => [definition.name, definition]))
+    const present = configured.filter(({ permissions }) => permissions !== REMOVED)
+    const removed = configured.filter(({ permissions }) => permissions === REMOVED)
+    this.#configured = new Map(present.map((definition) => [definition.name, definition]))
+    this.#removed = new Set(removed.map(({ name }) => name))
   }
 
   /** Returns undefined if the name or password is wrong, or if a local user connects from another host. */
@@ -144,10 +170,14 @@ export class UserTable {
     const stored = this.names().filter(
       (name) => !this.isConfigured(name) && !(hasDefaultGuest && name === GUEST.name),
     )
+    const shadowed = [...this.#accounts().users.values()].filter(
+      ({ name, algorithm }) => this.#configured.has(name) && algorithm !== INITIAL_USER.algorithm,
+    )
     return {
       configured: this.#configured.size,
       stored,
       storedAdministrators: stored.filter(isAdministrator),
+      shadowed: shadowed.map(({ name }) => name),
       hasDefaultGuest,
     }
   }
@@ -162,9 +192,17 @@ export class UserTable {
     return this.has(name) ? this.#accounts().permissions.get(name)?.get(host) : undefined
   }
 
+  topicPermissions(name: string, host: string, exchange: string): TopicPermissions | undefined {
+    return this.#accounts().topicPermissions(name, host, exchange)
+  }
+
   /** True if the configuration decides whether this user exists, so that the log cannot change it. */
   isConfigured(name: string): boolean {
-    return this.#configured.has(name) || (name === GUEST.name && this.#configured.size > 0)
+    return (
+      this.#configured.has(name) ||
+      this.#removed.has(name) ||
+      (name === GUEST.name && this.#configured.size > 0)
+    )
   }
 
   hasConfiguredPermissions(name: string, host: string): boolean {
@@ -185,17 +223,14 @@ export class UserTable {
   }
 }
 
-const compiled = new WeakMap<Permissions, Readonly<Record<Access, RegExp>>>()
+const compiled = new WeakMap<object, Partial<Record<Access, RegExp>>>()
 
-function patternsOf(permissions: Permissions): Readonly<Record<Access, RegExp>> {
-  const { configure, write, read } = permissions
-  const patterns = compiled.get(permissions) ?? {
-    configure: compilePattern(configure),
-    write: compilePattern(write),
-    read: compilePattern(read),
-  }
+function patternOf<Key extends Access>(permissions: Readonly<Record<Key, string>>, access: Key): RegExp {
+  const patterns = compiled.get(permissions) ?? {}
+  const pattern = patterns[access] ?? compilePattern(permissions[access])
+  patterns[access] = pattern
   compiled.set(permissions, patterns)
-  return patterns
+  return pattern
 }
 
 /** As in RabbitMQ, patterns are not anchored, and an empty pattern matches only the empty name. */

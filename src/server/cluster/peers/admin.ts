@@ -32,6 +32,8 @@ export interface NodeReport {
   /** Number of peer connections refused since the server started, by error code. */
   readonly refused?: Readonly<Record<string, number>>
   readonly optionalGroups?: OptionalGroupsReport
+  /** The additions to the groups' logs that this server can apply. Absent up to release 0.3.0. */
+  readonly capabilities?: readonly string[]
   /** Age of the pending sync of the server's log. Present only while its disk counts as hung. */
   readonly diskHungMs?: number
 }

@@ -17,6 +17,7 @@ import {
   askServer,
   type GroupReport,
   handleAdminRequest,
+  membersOf,
   type NodeName,
   type NodeReport,
 } from './admin.ts'
@@ -61,6 +62,8 @@ export interface ClusterNodeSetup {
   readonly peers?: PeerOptions
   /** The optional groups that this server can run, and the data directory that records which of them exist. */
   readonly optionalGroups?: { readonly supported: readonly string[]; readonly files: Files }
+  /** The additions to the groups' logs that this server can apply, and those that the logs already contain. */
+  readonly capabilities?: { readonly supported: readonly string[]; inUse(): readonly string[] }
 }
 
 /** Delay between two polls of the seeds. */
@@ -174,6 +177,21 @@ export class ClusterNode implements AsyncClosable {
     return this.#optional?.awaited(name) ?? []
   }
 
+  /** Resolves with the addresses of the members that keep a capability from its first use: they do not respond, or lack it. */
+  async membersWithout(capability: string): Promise<string[]> {
+    // All members had it at its first use, and `#checkNewcomer` has refused other servers since.
+    if (this.#setup.capabilities?.inUse().includes(capability)) return []
+
+    const members = [...this.#groups.values()].flatMap((replica) => membersOf(replica.status().members))
+    const others = new Map(members.map(({ id, address }) => [id, address]))
+    others.delete(this.peers.identity.nodeId)
+    const lacking = [...others].map(async ([id, address]) => {
+      const report = await this.#reportOf({ id, address })
+      return report?.capabilities?.includes(capability) ? [] : [address]
+    })
+    return (await Promise.all(lacking)).flat()
+  }
+
   /** Opens the optional groups that exist by now. */
   async refreshGroups(): Promise<void> {
     await this.#optional?.refresh()
@@ -210,6 +228,7 @@ export class ClusterNode implements AsyncClosable {
       peers: this.peers.status(),
       refused: Object.fromEntries(this.peers.refused),
       ...(this.#optional && { optionalGroups: this.#optional.report() }),
+      ...(this.#setup.capabilities && { capabilities: this.#setup.capabilities.supported }),
       ...(diskHungMs !== undefined && { diskHungMs }),
     }
   }
@@ -247,10 +266,7 @@ export class ClusterNode implements AsyncClosable {
       world,
       members: () => first().status().members,
       readBarrier: () => first().readBarrier(),
-      reportOf: async ({ id, address }) => {
-        const answer = await this.#fetchReport(address)
-        return answer instanceof Error || answer.nodeId !== id ? undefined : answer
-      },
+      reportOf: (member) => this.#reportOf(member),
       warn: (problem) => this.#warn(problem),
       failed: (cause) =>
         onFailure?.(
@@ -288,6 +304,12 @@ export class ClusterNode implements AsyncClosable {
       if (!isFenbuError(error)) throw error
       return error
     }
+  }
+
+  /** Resolves with undefined if the member does not respond. */
+  async #reportOf({ id, address }: Member): Promise<NodeReport | undefined> {
+    const answer = await this.#fetchReport(address)
+    return answer instanceof Error || answer.nodeId !== id ? undefined : answer
   }
 
   async #serve(request: AdminRequest, assumesRaft: boolean): Promise<NodeReport> {
@@ -344,6 +366,14 @@ export class ClusterNode implements AsyncClosable {
       throw clusterError(
         'CLUSTER_REJECTED',
         `${address} cannot run the cluster's group ${lacking}; start it with the version and features of the other members`,
+      )
+    const unsupported = this.#setup.capabilities
+      ?.inUse()
+      .find((name) => !newcomer.capabilities?.includes(name))
+    if (unsupported !== undefined)
+      throw clusterError(
+        'CLUSTER_REJECTED',
+        `${address} does not support ${unsupported}, which the cluster uses; start it with the version of the other members`,
       )
   }
 

@@ -73,7 +73,7 @@ export const exchangeMethods: MethodHandlers = {
   },
   'exchange.bind'(channel, { source, destination, routingKey, noWait, arguments: args }) {
     channel.afterLog(() => {
-      const names = ends(channel, source, destination)
+      const names = ends(channel, source, destination, routingKey)
       const [from, to] = [findExchange(channel, names.source), findExchange(channel, names.destination)]
       from.kind.checkBinding?.(args, routingKey)
       channel.checkObjectLimit()
@@ -88,7 +88,7 @@ export const exchangeMethods: MethodHandlers = {
   'exchange.unbind'(channel, { source, destination, routingKey, noWait, arguments: args }) {
     channel.afterLog(() => {
       const { host } = channel
-      const names = ends(channel, source, destination)
+      const names = ends(channel, source, destination, routingKey)
       const [from, to] = [host.exchanges.get(names.source), host.exchanges.get(names.destination)]
       const binding = from && to && host.findBinding(from, to, routingKey, args)
       channel.change(
@@ -119,12 +119,19 @@ export function checkNotDefault(name: string): void {
 }
 
 /** Resolves the names of an exchange-to-exchange binding and checks the user's permissions. */
-function ends(channel: Channel, from: string, to: string): { source: string; destination: string } {
+function ends(
+  channel: Channel,
+  from: string,
+  to: string,
+  routingKey: string,
+): { source: string; destination: string } {
   const [source, destination] = [exchangeName(channel, from), exchangeName(channel, to)]
   checkNotDefault(source)
   checkNotDefault(destination)
   channel.connection.checkPermission('write', destination, 'exchange')
   channel.connection.checkPermission('read', source, 'exchange')
+  const exchange = channel.host.exchanges.get(source)
+  if (exchange) channel.connection.checkTopicPermission('read', exchange, routingKey)
   return { source, destination }
 }
 

@@ -158,6 +158,7 @@ export class Publisher {
         'MQ_ACCESS_REFUSED',
         `cannot publish to internal exchange '${name}' in vhost '${host.name}'`,
       )
+    connection.checkTopicPermission('write', exchange, this.#message.routingKey)
     return exchange
   }
 
@@ -189,6 +190,7 @@ export class Publisher {
       }
       const more = message.hasExtraRoutes ? routesIn(readHeaders()) : []
       checkRoutes(more)
+      for (const key of more) this.#channel.connection.checkTopicPermission('write', exchange, key)
       return route(host, exchange, message.routingKey, message.bytes, readHeaders, more)
     }
     if (this.#queues) return this.#queues

@@ -234,5 +234,7 @@ function ends(
   channel.connection.checkPermission('read', exchange, 'exchange')
   // If both are empty, the last declared queue's name is the routing key (AMQP 0-9-1 reference §1.7.2.2).
   const key = given === '' && routingKey === '' ? queue.name : routingKey
-  return { queue, source: findExchange(channel, exchange), key }
+  const source = findExchange(channel, exchange)
+  channel.connection.checkTopicPermission('read', source, key)
+  return { queue, source, key }
 }

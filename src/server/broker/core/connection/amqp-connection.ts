@@ -16,6 +16,7 @@ import type { Broker, HeldPublisher } from '../broker.ts'
 import { Channel } from '../channel/channel.ts'
 import { settingOf } from '../limit-settings.ts'
 import type { Queue, QueueOwner } from '../queue/queue.ts'
+import type { Exchange } from '../topology/exchange.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
 import type { Access, User } from '../users.ts'
 import type { ClientLink } from './client-link.ts'
@@ -198,6 +199,15 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
     throw mqError(
       'MQ_ACCESS_REFUSED',
       `${access} access to ${what} '${name}' in vhost '${this.host.name}' refused for user '${this.userName}'`,
+    )
+  }
+
+  /** Throws `MQ_ACCESS_REFUSED` if the user's topic permissions exclude the key. As in RabbitMQ, they apply only to the type `topic`. */
+  checkTopicPermission(access: 'write' | 'read', { name, type }: Exchange, routingKey: string): void {
+    if (type !== 'topic' || this.#handshake.user.mayUseTopic(access, this.host.name, name, routingKey)) return
+    throw mqError(
+      'MQ_ACCESS_REFUSED',
+      `${access} access to topic '${routingKey}' in exchange '${name}' in vhost '${this.host.name}' refused for user '${this.userName}'`,
     )
   }
 

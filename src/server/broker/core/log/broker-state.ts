@@ -49,6 +49,11 @@ export class BrokerState {
       // Publishers check their permissions again when the version changes.
       const host = this.hosts.get(change.host)
       if (host) host.version++
-    }
+    } else if (change.type === 'delete-user') this.permissionsChanged()
+  }
+
+  /** Makes the publishers of all virtual hosts check their permissions again. */
+  permissionsChanged(): void {
+    for (const host of this.hosts.values()) host.version++
   }
 }

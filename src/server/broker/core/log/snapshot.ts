@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../../../../platform/bytes/index.ts'
 import { mqError, writeShortString } from '../../../../protocols/amqp/index.ts'
 import type { SnapshotCursor, SnapshotLoader } from '../../../../protocols/consensus/index.ts'
-import { readAccountChange, writeAccountChange } from '../accounts.ts'
+import { type AccountChange, readAccountChange, writeAccountChange } from '../accounts.ts'
 import type { BacklogImage } from '../backlog/backlog.ts'
 import { type PageImage, UNKNOWN_EXPIRY_MS } from '../backlog/page.ts'
 import type { PageLocation } from '../backlog/page-store.ts'
@@ -37,6 +37,7 @@ import {
 //
 // Pages that share their content have the same share number, from 1; other pages have 0. Version 1 lacks expires and share.
 // Version 3 adds account, delays, and the exchange types beyond AMQP's. A state that uses none of them is written as version 2.
+// Version 4 adds the accounts' topic permissions, and is written only for a state that has some.
 
 export const RECORD = {
   START: 1,
@@ -50,7 +51,7 @@ export const RECORD = {
   ACCOUNT: 9,
   DELAYS: 10,
 } as const
-export const SNAPSHOT_VERSION = 3
+export const SNAPSHOT_VERSION = 4
 
 /** Serialises the durable state as of construction. Pages in memory are written by value, pages on disk by location. */
 export class SnapshotWriter implements SnapshotCursor {
@@ -63,9 +64,7 @@ export class SnapshotWriter implements SnapshotCursor {
   constructor(state: BrokerState) {
     const writer = this.#record(RECORD.START)
     const accounts = state.accounts.asChanges()
-    const isExtended = ({ exchanges }: VirtualHost): boolean =>
-      [...exchanges.values()].some(({ isDurable, type }) => isDurable && !STANDARD_TYPES.has(type))
-    writer.uint8(accounts.length > 0 || [...state.hosts.values()].some(isExtended) ? SNAPSHOT_VERSION : 2)
+    writer.uint8(oldestVersionFor(accounts, [...state.hosts.values()]))
     writer.varint(state.nextQueueId)
     writer.varint(state.partsEpoch)
     for (const part of state.parts) {
@@ -313,4 +312,12 @@ function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
 
 export function readNumbers(reader: ByteReader): number[] {
   return Array.from({ length: reader.varint() }, () => reader.varint())
+}
+
+/** Members of an older release can load a snapshot that uses nothing newer. */
+function oldestVersionFor(accounts: readonly AccountChange[], hosts: readonly VirtualHost[]): number {
+  if (accounts.some(({ type }) => type === 'put-topic-permissions')) return 4
+  const isExtended = ({ exchanges }: VirtualHost): boolean =>
+    [...exchanges.values()].some(({ isDurable, type }) => isDurable && !STANDARD_TYPES.has(type))
+  return accounts.length > 0 || hosts.some(isExtended) ? 3 : 2
 }
