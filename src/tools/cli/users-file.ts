@@ -103,7 +103,7 @@ async function copyAccess(file: string, to: FileHandle): Promise<void> {
       { cause },
     )
   }
-  await to.chmod(mode & 0o7777)
+  await to.chmod(mode & 0o777)
 }
 
 /** ZooKeeper's protocol and HTTP end the name at the first colon. */
