@@ -94,6 +94,15 @@ test('the window grows to the speed of a fast link with a long round trip', asyn
   await expect(cluster.settled(propose(cluster.nodes[0].large, 8 * MIB), 2_000)).resolves.toBeDefined()
 })
 
+test('replication recovers its speed when the round trip rises during writes', async () => {
+  const cluster = await slowUplinks({ bitsPerSecond: 1e9 })
+  const committed = propose(cluster.nodes[0].large, 10 * MIB)
+  await cluster.until(() => cluster.nodes[0].uplink.sentBytes > MIB)
+  for (const { uplink } of cluster.nodes) uplink.delayMs = 50
+  // The smallest window would need 14 s.
+  await expect(cluster.settled(committed, 8_000)).resolves.toBeDefined()
+})
+
 test('a leader whose data links are down loses its leadership, although its main links are up', async () => {
   const cluster = await slowUplinks()
   const [leader, ...followers] = cluster.nodes

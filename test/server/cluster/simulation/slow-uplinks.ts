@@ -52,14 +52,14 @@ export async function slowUplinks({ members: count = 3, bitsPerSecond = 20e6, de
   async function open(member) {
     const disk = new VirtualDisk(time, seededRandom(`${member.id} disk`), { capacityBytes: 2 ** 32 })
     const { world } = new VirtualProcess(time, disk, seededRandom(member.id))
-    const uplink = { freeAtMs: 0, sentBytes: 0 }
+    const uplink = { freeAtMs: 0, sentBytes: 0, delayMs }
     const throttled = (stream) => {
       const write = stream.write.bind(stream)
       stream.write = (bytes, taken) => {
         for (let at = 0; at < bytes.length; at += PACKET_BYTES) {
           const packet = bytes.slice(at, at + PACKET_BYTES)
           uplink.freeAtMs = Math.max(uplink.freeAtMs, time.nowMs) + (packet.length * 8_000) / bitsPerSecond
-          time.after(uplink.freeAtMs + delayMs - time.nowMs, () => write(packet, () => undefined))
+          time.after(uplink.freeAtMs + uplink.delayMs - time.nowMs, () => write(packet, () => undefined))
         }
         uplink.sentBytes += bytes.length
         queueMicrotask(taken)

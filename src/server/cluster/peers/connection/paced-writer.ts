@@ -64,6 +64,7 @@ export class PacedWriter {
 
   pongReceived(): void {
     this.#window.pongReceived(this.#waiting.length > 0)
+    if (this.#window.isPingDue) this.ping()
     this.#writeWithinWindow()
   }
 

@@ -6,6 +6,8 @@ const WINDOW_BYTES_MIN = 64 * 1024
 const QUEUE_DELAY_MS_MAX = 80
 /** Rise of the base round trip with each ping of an idle connection, so that it follows a route that has become longer. */
 const BASE_RISE_MS = 5
+/** Interval at which a busy connection that has seen too much delay measures its base round trip again. */
+const PROBE_INTERVAL_MS = 5_000
 /** Wait for the next pong after which a connection is stalled. An election fits between this and the idle timeout. */
 const STALLED_AFTER_MS = 1_000
 
@@ -14,6 +16,8 @@ interface PendingPing {
   /** Bytes sent between the previous ping and this one. */
   readonly bytes: number
   readonly wasIdle: boolean
+  /** True if its round trip replaces the base round trip. */
+  readonly isProbe: boolean
 }
 
 /**
@@ -21,6 +25,9 @@ interface PendingPing {
  * router, and heartbeats on other connections then wait in it too. A pong acknowledges the bytes before its ping and
  * measures the round trip. The window shrinks while that exceeds the base round trip by `QUEUE_DELAY_MS_MAX`, and otherwise
  * grows while it limits the sender.
+ *
+ * Only a ping behind no data can tell a longer route from a queue. A delayed connection therefore pauses at intervals, until
+ * its data and then one such ping are acknowledged.
  */
 export class SendWindow {
   readonly #clock: Clock
@@ -32,6 +39,10 @@ export class SendWindow {
   /** The round trip without queueing. */
   #baseMs = Number.POSITIVE_INFINITY
   #lastPongMs = Number.NEGATIVE_INFINITY
+  /** The number of the probe interval of the last pong, and whether data was delayed in it. */
+  #interval = 0
+  #wasDelayed = false
+  #isPaused = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -39,7 +50,7 @@ export class SendWindow {
 
   /** Bytes that may be sent now; zero or less if the window is full. */
   get freeBytes(): number {
-    return this.#windowBytes - this.#inflightBytes
+    return this.#isPaused ? 0 : this.#windowBytes - this.#inflightBytes
   }
 
   /** A quarter of the window is acknowledged at a time, so that the rest keeps the link busy. */
@@ -48,7 +59,7 @@ export class SendWindow {
   }
 
   get isPingDue(): boolean {
-    return this.#bytesSincePing >= this.bytesPerPing
+    return this.#isProbeDue || this.#bytesSincePing >= this.bytesPerPing
   }
 
   /** True while the peer acknowledges nothing. A connection that is only slow keeps receiving pongs. */
@@ -65,7 +76,12 @@ export class SendWindow {
 
   pingSent(): void {
     const wasIdle = this.#inflightBytes < WINDOW_BYTES_MIN / 4
-    this.#pings.push({ sentMs: this.#clock.monotonicMs(), bytes: this.#bytesSincePing, wasIdle })
+    this.#pings.push({
+      sentMs: this.#clock.monotonicMs(),
+      bytes: this.#bytesSincePing,
+      wasIdle,
+      isProbe: this.#isProbeDue,
+    })
     this.#bytesSincePing = 0
   }
 
@@ -77,12 +93,27 @@ export class SendWindow {
 
     this.#lastPongMs = this.#clock.monotonicMs()
     const roundTripMs = this.#lastPongMs - ping.sentMs
+    if (ping.isProbe) {
+      this.#baseMs = roundTripMs
+      this.#isPaused = false
+    }
     this.#baseMs = Math.min(roundTripMs, this.#baseMs + (ping.wasIdle ? BASE_RISE_MS : 0))
+    const isDelayed = roundTripMs > this.#baseMs + QUEUE_DELAY_MS_MAX
 
     // The window changes by half in each round trip. It also shrinks while it is unused, since the link may change.
-    const stepBytes = Math.floor((ping.wasIdle ? this.#windowBytes : ping.bytes) / 2)
-    if (ping.wasIdle || roundTripMs > this.#baseMs + QUEUE_DELAY_MS_MAX)
-      this.#windowBytes = Math.max(WINDOW_BYTES_MIN, this.#windowBytes - stepBytes)
+    const wasUnused = ping.wasIdle || ping.isProbe
+    const stepBytes = Math.floor((wasUnused ? this.#windowBytes : ping.bytes) / 2)
+    if (wasUnused || isDelayed) this.#windowBytes = Math.max(WINDOW_BYTES_MIN, this.#windowBytes - stepBytes)
     else if (isLimiting) this.#windowBytes += stepBytes
+
+    // The wall clock lets all connections pause together. Otherwise each would take the queue of the others for its route.
+    const interval = Math.floor(this.#clock.wallMs() / PROBE_INTERVAL_MS)
+    if (interval !== this.#interval && this.#wasDelayed && !wasUnused) this.#isPaused = true
+    this.#interval = interval
+    this.#wasDelayed = !wasUnused && (this.#wasDelayed || isDelayed)
+  }
+
+  get #isProbeDue(): boolean {
+    return this.#isPaused && this.#pings.length === 0
   }
 }
