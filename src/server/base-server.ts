@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8'
 import { callListener } from '../platform/async-context/index.ts'
 import { abortable, type FenbuError } from '../platform/base/index.ts'
 import {
@@ -14,7 +15,7 @@ import {
   type TlsOptions,
   validityProblem,
 } from '../platform/host/index.ts'
-import { isLogging, log, warn } from '../platform/telemetry/index.ts'
+import { isLogging, log, warn, warnAtStart } from '../platform/telemetry/index.ts'
 import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
 import type { DiskSpace } from './coordination/index.ts'
@@ -114,9 +115,11 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
       throw hostError('HOST_TLS_INVALID', `reloadTls: ${problem}`)
     if (problem !== undefined) warn(problem, { type: 'FenbuServer' })
 
+    const previous = this.#tls!
     this.useTls(tls)
     this.#tls = tls
     log('tls.reloaded', {})
+    for (const found of await this.reloadProblems(tls, previous)) warn(found, { type: 'FenbuServer' })
   }
 
   async reloadUsers({
@@ -159,6 +162,11 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
   protected purposeProblem({ cert }: TlsOptions): string | undefined {
     const problem = purposeProblem(cert!, 'serverAuth')
     return problem && `clients will refuse this server: its ${problem}; issue one with serverAuth`
+  }
+
+  /** Describes the defects of reloaded certificates that do not reject the reload. */
+  protected async reloadProblems(_tls: TlsOptions, _previous: TlsOptions): Promise<readonly string[]> {
+    return []
   }
 
   protected useTls(tls: TlsOptions): void {
@@ -273,6 +281,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
   async #open(): Promise<void> {
     const { monitoringHost: host, monitoringPort: port } = this.options
     this.#warnOfCertificate()
+    this.#warnOfSmallHeap()
     // First, so that probes are answered during recovery and while a member waits for its cluster.
     if (port !== undefined) {
       const { openMonitoringPort } = await import('./monitoring-port.ts')
@@ -291,6 +300,19 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     if (problem) warn(`clients will refuse this server: its ${problem}`, { type: 'FenbuServer' })
     const wrongPurpose = this.purposeProblem(this.#tls)
     if (wrongPurpose) warn(wrongPurpose, { type: 'FenbuServer' })
+  }
+
+  /** The data sets are on the heap, and the rest of the server and the garbage collector need room beside them. */
+  #warnOfSmallHeap(): void {
+    const { only, kv } = this.options
+    const heapBytes = getHeapStatistics().heap_size_limit
+    if (!only.includes('kv') || kv.maxBytes <= heapBytes / 2) return
+
+    const limitMib = Math.ceil(kv.maxBytes / 2 ** 20)
+    const heapMib = Math.floor(heapBytes / 2 ** 20)
+    warnAtStart(
+      `data sets and sessions may grow to ${limitMib} MiB, more than half of Node's heap limit of ${heapMib} MiB, so the server can run out of memory before it refuses writes; lower kv.maxBytes (--max-data-bytes), or set NODE_OPTIONS=--max-old-space-size=${2 * limitMib}`,
+    )
   }
 
   get #openListeners(): readonly Listener[] {

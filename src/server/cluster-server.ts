@@ -26,6 +26,7 @@ import { groupConsensus } from './group-consensus.ts'
 import type { ServerIdentity } from './identity.ts'
 import { mainPortManagement } from './main-port-management.ts'
 import { MemberBroker } from './member-broker.ts'
+import { memberCertificateProblems } from './member-certificate.ts'
 import { OlderCopyMarker } from './older-copy-marker.ts'
 import { openServerLog } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
@@ -112,6 +113,10 @@ export class ClusterServer extends BaseServer {
     const problem = isChecked ? purposeProblem(tls.cert!, 'clientAuth') : undefined
     if (problem === undefined) return super.purposeProblem(tls)
     return `the other members will refuse this member: its ${problem}; issue one with both serverAuth and clientAuth`
+  }
+
+  protected override reloadProblems(tls: TlsOptions, previous: TlsOptions): Promise<readonly string[]> {
+    return memberCertificateProblems(tls, previous, this.#cluster)
   }
 
   protected useUsers(): void {

@@ -10,8 +10,8 @@ async function newAuthority() {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-purpose-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   await createAuthority(folder, 'ca')
-  return async (purposes) => {
-    await issueCertificate(folder, 'ca', 'member', 'IP:127.0.0.1', purposes)
+  return async (purposes = undefined, altNames = 'IP:127.0.0.1') => {
+    await issueCertificate(folder, 'ca', 'member', altNames, purposes)
     const [ca, cert, key] = ['ca.crt', 'member.crt', 'member.key'].map((name) =>
       readFileSync(join(folder, name)),
     )
@@ -20,10 +20,10 @@ async function newAuthority() {
 }
 
 /** Starts a member that waits for a second one, and returns it with the warnings of this process. */
-async function waitingMember(tls) {
+async function waitingMember(tls, clusterOptions = {}) {
   const emit = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   const ports = [await freePort(), await freePort()]
-  const cluster = { members: ports.map((port) => `127.0.0.1:${port}`), onProblem() {} }
+  const cluster = { members: ports.map((port) => `127.0.0.1:${port}`), onProblem() {}, ...clusterOptions }
   const stop = new AbortController()
   const server = await new Promise((onStarting, reject) => {
     const options = { temporary: true, port: ports[0], tls, cluster }
@@ -62,4 +62,32 @@ it('a member does not replace a good certificate by one without clientAuth', asy
     message: expect.stringContaining('lacks clientAuth'),
   })
   await server.reloadTls(await issue('serverAuth,clientAuth'))
+})
+
+it('a reload warns of a name or an authority for which the other members would refuse the certificate', async () => {
+  const issue = await newAuthority()
+  const issueByOther = await newAuthority()
+  const names = 'IP:127.0.0.1,DNS:peer'
+  const first = await issue(undefined, names)
+  const foreign = await issueByOther(undefined, names)
+  const { server, warnings } = await waitingMember(first, { certificateName: 'peer' })
+
+  for (const [files, expected] of [
+    [await issue(undefined, names), []],
+    [await issue(undefined, 'DNS:peer'), ['lacks 127.0.0.1']],
+    [await issue(), ['lacks the name peer']],
+    [{ ...foreign, ca: first.ca }, ['not from a trusted authority']],
+    [first, []],
+    // The documented change of the authority.
+    [{ ca: Buffer.concat([first.ca, foreign.ca]) }, []],
+    [{ cert: foreign.cert, key: foreign.key }, []],
+    [{ ca: foreign.ca }, []],
+    // The same change in one step, and the removal of an authority that is in use.
+    [first, ['did not trust before this reload']],
+    [{ ca: foreign.ca }, ['not from a trusted authority']],
+  ]) {
+    const before = warnings().length
+    await server.reloadTls(files)
+    expect(warnings().slice(before)).toEqual(expected.map((text) => expect.stringContaining(text)))
+  }
 })

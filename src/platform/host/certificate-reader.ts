@@ -1,4 +1,4 @@
-import { TLSSocket } from 'node:tls'
+import { type PeerCertificate as NodeCertificate, TLSSocket } from 'node:tls'
 import type { ByteStream } from '../base/index.ts'
 import type { PeerCertificate } from './peer-certificate.ts'
 
@@ -9,6 +9,11 @@ export function peerCertificate(socket: ByteStream): PeerCertificate | undefined
   const certificate = socket.getPeerCertificate()
   // Node returns an empty object if the peer has no certificate, and null if the socket is destroyed.
   if (certificate?.fingerprint256 === undefined) return undefined
+  return readCertificate(certificate)
+}
+
+/** The names and the fingerprint of a certificate. It does not verify them. @internal */
+export function readCertificate(certificate: NodeCertificate): PeerCertificate {
   const names = alternativeNames(certificate.subjectaltname ?? '')
   const of = (type: string): string[] => names.filter((name) => name.type === type).map((name) => name.value)
   const commonName: unknown = certificate.subject?.CN

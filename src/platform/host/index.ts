@@ -60,6 +60,8 @@ export {
 // Separate, because the published declarations leave it out.
 
 /** @internal */
+export { readCertificate } from './certificate-reader.ts'
+/** @internal */
 export { checkKeyMaterial } from './key-material.ts'
 /** @internal */
 export { httpSocketServer } from './listening/http-listener.ts'
