@@ -1,4 +1,13 @@
+import { channel } from 'node:diagnostics_channel'
+
+/** Key of the session object with which a Fastify request began its handler, or which it has saved last. */
+export const EARLIER_SESSION: unique symbol = Symbol('fenbu.earlierSession')
+
+/** Fastify publishes each request here before its handler runs (Fastify's reference, "Diagnostics Channel Hooks"). */
+const handlerStart = channel('tracing:fastify.request.handler:start')
+
 interface Request {
+  [EARLIER_SESSION]?: unknown
   readonly url?: string
   readonly headers?: { readonly upgrade?: unknown }
   readonly session?: unknown
@@ -28,4 +37,20 @@ export function isFastifySession(session: object): boolean {
 /** True if the request opens a socket, which keeps its session object for as long as it is connected. */
 export function opensSocket(request: Request | undefined): boolean {
   return request?.headers?.upgrade !== undefined || ENGINE_IO.test(request?.url ?? '')
+}
+
+/**
+ * Lets Fastify's requests keep the session that they have loaded. `reload` and `destroy` of @fastify/session replace
+ * `request.session` and pass the store only an id, so the store could not connect a later login with a revoked one.
+ */
+export function keepFastifySessions(): void {
+  // All stores share one subscription, which refers to none of them.
+  handlerStart.unsubscribe(keepSession)
+  handlerStart.subscribe(keepSession)
+}
+
+function keepSession(message: unknown): void {
+  const { request } = message as { readonly request: Request }
+  // Another plugin may define `session` as a getter that has effects.
+  if (request.sessionStore) request[EARLIER_SESSION] ??= request.session
 }

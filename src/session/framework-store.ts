@@ -12,7 +12,13 @@ import {
   serializeFields,
 } from './core/index.ts'
 import { restoreCookie, withCookie } from './framework-cookie.ts'
-import { isFastifySession, opensSocket, requestOf } from './framework-request.ts'
+import {
+  EARLIER_SESSION,
+  isFastifySession,
+  keepFastifySessions,
+  opensSocket,
+  requestOf,
+} from './framework-request.ts'
 import type { Problems } from './problems.ts'
 import type { Repository } from './repository.ts'
 import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
@@ -83,6 +89,7 @@ export class SessionStore extends Emitter {
     super()
     this.#run = run
     this.#problems = problems
+    keepFastifySessions()
   }
 
   /** Loads a session; null if the id is unknown, or the session was destroyed or has expired. */
@@ -292,6 +299,8 @@ export class SessionStore extends Emitter {
 
   #remember(session: Foreign, view: View): void {
     Reflect.defineProperty(session, this.#saved, { value: view, configurable: true })
+    const request = isFastifySession(session) ? requestOf(session) : undefined
+    if (request) request[EARLIER_SESSION] = session
   }
 
   #snapshotOf(id: string, session: Foreign, seen?: Snapshot): Snapshot {
@@ -321,22 +330,39 @@ export class SessionStore extends Emitter {
     const request = requestOf(session)
     if (request === undefined && isFastifySession(session)) this.#problems.report('request')
 
-    const isSecondId = request?.session === session && request?.sessionID !== id
+    const ownId = isFastifySession(session)
+      ? (session.sessionStoreId ?? session.sessionId)
+      : request?.sessionID
+    const isSecondId = request?.session === session && ownId !== id
     const view = isSecondId ? undefined : this.#viewOfRequest(request)
     return view ? loginsOf(view) : NO_LOGINS
   }
 
   #viewOfRequest(request: Foreign): View | undefined {
     return (
-      request?.session?.[this.#saved] ?? Loaded.viewOf(request?.session?.[LOADED] ?? request?.[this.#loaded])
+      this.#latestView(request?.session) ??
+      this.#latestView(request?.[EARLIER_SESSION]) ??
+      Loaded.viewOf(request?.[this.#loaded])
     )
+  }
+
+  #latestView(session: Foreign): View | undefined {
+    return session ? (session[this.#saved] ?? this.#loadedView(session)) : undefined
+  }
+
+  /** The version that a session object was loaded from. After a `reload` of @fastify/session, the request keeps its logins. */
+  #loadedView(session: Foreign): View | undefined {
+    const view = Loaded.viewOf(session[LOADED])
+    const earlier = view && requestOf(session)?.[EARLIER_SESSION]
+    const earlierView = earlier === session ? undefined : this.#latestView(earlier)
+    return view && earlierView ? { ...view, logins: loginsOf(earlierView) } : view
   }
 
   #viewOf(id: string, session: Foreign): View | undefined {
     const saved: View | undefined = session[this.#saved]
     if (saved?.id === id) return saved
     // Passport copies all properties into a regenerated session.
-    const loaded = Loaded.viewOf(session[LOADED])
+    const loaded = this.#loadedView(session)
     return loaded?.id === id ? loaded : undefined
   }
 }

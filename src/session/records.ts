@@ -59,6 +59,13 @@ export class Records {
     }
   }
 
+  /** Reads a key after the writes to it that this process has begun. The work of `inOrder` would wait for itself here. */
+  readAfterWrites(key: string): Promise<Versioned | undefined> {
+    // The caller of a write gets its failure. A store that refuses writes may still serve the read.
+    const read = (): Promise<Versioned | undefined> => this.read(key)
+    return this.#queues.get(key)?.then(read, read) ?? read()
+  }
+
   /**
    * Applies `transition` atomically and returns the result, or undefined if it refuses. The first attempt assumes that the key is
    * still as `expected`, so a write without a conflict takes one round trip.

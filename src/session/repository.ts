@@ -86,7 +86,8 @@ export class Repository {
     legacy: Pick<LegacyStore, 'read'> | undefined = this.#legacy,
   ): Promise<(View & { stored: Versioned }) | undefined> {
     const key = this.keyOf(id)
-    let stored = await this.#records.read(key)
+    // express-session sends the headers of a response while it saves, so the client's next request can arrive before the write.
+    let stored = await this.#records.readAfterWrites(key)
     if (stored === undefined && legacy) stored = await this.unindexed.takeOver(legacy, id, key)
     if (stored && mayLackOwner(stored.record, this.#options) && this.#isLive(stored))
       stored = await this.unindexed.index(key, stored)
@@ -259,8 +260,11 @@ export class Repository {
 
   /** Ends a session here and in connect-redis. */
   async #end(id: string, purpose: Purpose, ending: EndingOf): Promise<Ended> {
-    const legacy = await this.#findLegacy(id)
-    const ended = await this.#writer.end(this.keyOf(id), purpose, legacy?.retainMs, ending)
+    const key = this.keyOf(id)
+    const { legacy, ended } = await this.#records.inOrder(key, async () => {
+      const legacy = await this.#findLegacy(id)
+      return { legacy, ended: await this.#writer.end(key, purpose, legacy?.retainMs, ending) }
+    })
     if (legacy?.isReachable) await this.#deleteLegacy(id)
     return ended
   }

@@ -76,29 +76,30 @@ export class Writer {
     })
   }
 
-  /** Replaces a session by a tombstone. With `retainMs`, that is kept for so long, and stored even in a full store. */
-  end(key: string, purpose: Purpose, retainMs: number | undefined, ending: EndingOf): Promise<Ended> {
-    return this.#records.inOrder(key, async () => {
-      let replaced: SessionRecord | undefined
-      let first: Departure | undefined
-      const end = async (current: SessionRecord | undefined, nowMs: number): Promise<SessionRecord> => {
-        if (first) await this.#markIfEnded(first, current)
-        replaced = current
-        const left = await this.#leave(key, current, purpose)
-        first ??= left
-        const body = { device: left?.login.device, ...(await ending(current, left?.login, nowMs)) }
-        return endRecord(current, nowMs + (retainMs ?? TOMBSTONE_MS), body)
-      }
+  /**
+   * Replaces a session by a tombstone. With `retainMs`, that is kept for so long, and stored even in a full store. Call it within
+   * `Records.inOrder`.
+   */
+  async end(key: string, purpose: Purpose, retainMs: number | undefined, ending: EndingOf): Promise<Ended> {
+    let replaced: SessionRecord | undefined
+    let first: Departure | undefined
+    const end = async (current: SessionRecord | undefined, nowMs: number): Promise<SessionRecord> => {
+      if (first) await this.#markIfEnded(first, current)
+      replaced = current
+      const left = await this.#leave(key, current, purpose)
+      first ??= left
+      const body = { device: left?.login.device, ...(await ending(current, left?.login, nowMs)) }
+      return endRecord(current, nowMs + (retainMs ?? TOMBSTONE_MS), body)
+    }
 
-      const expected = await this.#records.read(key, UNREADABLE)
-      const stored = await this.#records.update(
-        key,
-        expected,
-        end,
-        retainMs === undefined ? undefined : 'force',
-      )
-      return { replaced, tombstone: stored!.record }
-    })
+    const expected = await this.#records.read(key, UNREADABLE)
+    const stored = await this.#records.update(
+      key,
+      expected,
+      end,
+      retainMs === undefined ? undefined : 'force',
+    )
+    return { replaced, tombstone: stored!.record }
   }
 
   /**

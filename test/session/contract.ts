@@ -24,6 +24,16 @@ export function describeContract(target) {
       expect(await one.load(id)).toBeUndefined()
     })
 
+    test('a load sees the login, the change and the logout that its process is still writing', async () => {
+      const store = (await clientsOf(target())()).store()
+      const loadDuring = async (writing) => (await Promise.all([store.get('id'), writing]))[0]
+
+      const session = await loadDuring(store.set('id', { userId: 'ada', cookie: cookie(HOUR) }))
+      expect(session).toMatchObject({ userId: 'ada' })
+      expect(await loadDuring(store.set('id', { ...session, cart: 1 }))).toMatchObject({ cart: 1 })
+      expect(await loadDuring(store.destroy('id'))).toBeNull()
+    })
+
     test('overlapping requests keep changes and deletions of different fields, and the later one wins the same field', async () => {
       const [one, other] = await two()
       const { id } = await one.create({ kept: 0, a: 0, b: 0, both: 0, cart: ['pen'] })

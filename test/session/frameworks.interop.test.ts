@@ -220,6 +220,33 @@ describe.each([
 })
 
 test.each([
+  ['11.1', 'between,reload,regenerate', startFastify],
+  ['11.1', 'between,destroy,regenerate', startFastify],
+  ['11.1', 'destroy,between,regenerate', startFastify],
+  ['11.1', 'between,destroy,decrypt', startFastify],
+  ['11.1', 'regenerate,between,reload', startFastify],
+  ['11.2', 'between,destroy,decrypt', startFastify112],
+  ['11.2', 'regenerate,between,reload', startFastify112],
+  ['11.2', 'regenerate,reload,between,regenerate', startFastify112],
+])('with @fastify/session %s, a login after %s works unless it is revoked', async (_, steps, start) => {
+  warnings()
+  const sessions = await clientsOf(url)()
+  for (const [between, expected] of [
+    [() => {}, 'ada'],
+    [() => sessions.destroyAllOf('ada'), undefined],
+  ]) {
+    const web = await start(sessions.store(), { between })
+    const user = browser()
+    await user.get(web, '/login')
+    await user.get(web, `/login-after?steps=${steps}`)
+    expect((await user.get(web)).user).toBe(expected)
+
+    await user.get(web, '/login')
+    expect((await user.get(web)).user).toBe('ada')
+  }
+})
+
+test.each([
   ['/refresh', 'ada'],
   ['/logout', undefined],
 ])(

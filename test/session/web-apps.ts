@@ -148,6 +148,16 @@ export async function startFastify(
     await between(request.session.sessionId)
     request.session.userId = 'ada'
   })
+  route('/login-after', async (request) => {
+    const loaded = request.session
+    const steps = {
+      between,
+      decrypt: () => new Promise((done) => web.decryptSession('invalid', request, done)),
+    }
+    for (const step of request.query.steps.split(','))
+      await (step in steps ? steps[step]() : (request.session ?? loaded)[step]())
+    request.session.userId = 'ada'
+  })
   route('/reset', ({ session }) => session.regenerate())
   route('/remember', ({ session, query }) => {
     session.options({ maxAge: Number(query.ms) })
