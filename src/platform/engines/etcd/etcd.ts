@@ -4,7 +4,7 @@ import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
-import { HttpClient, readJson } from '../http-client.ts'
+import { HttpClient, readJson, readText } from '../http-client.ts'
 import { idleTimers } from '../time-limit.ts'
 import { prefixKeys, stripKeys } from './namespace.ts'
 import { type EtcdUser, parseEtcdUrl } from './url.ts'
@@ -18,6 +18,12 @@ const UNAUTHENTICATED = 16
 const OLD_AUTH_REVISION = 'revision of auth store is old'
 /** A stream reports a stale token in its body. For a watch, some versions of etcd give only "permission denied". */
 const STREAM_AUTH_FAILURE = new RegExp(`invalid auth token|permission denied|${OLD_AUTH_REVISION}`)
+/** HTTP statuses with which etcd refuses a request in plain text, before its gateway sees it. */
+const NOT_FORWARDED: readonly number[] = [400, 404]
+/** etcd 3.4 turns the gateway off if it is started with a configuration file that does not mention it. */
+const NO_GATEWAY =
+  'it has no JSON gateway (HTTP status 404); set enable-grpc-gateway: true in the configuration of etcd, and use its client port'
+const QUOTED_LENGTH_MAX = 300
 
 /** etcd 3.4 or later, through the JSON gateway of its servers. Needs no driver. */
 export interface EtcdEngine extends Engine {
@@ -260,8 +266,10 @@ class Etcd implements EtcdEngine {
     token: string | undefined,
     signal: AbortSignal,
     client = this.#gateway,
+    otherHosts = this.#hosts.length - 1,
   ): Promise<IncomingMessage | 'stale-token'> {
     if (this.#isClosed) throw closedError(this.url)
+    const at = this.#at
     const headers = {
       ...(token && { authorization: token }),
       // Without it, a member that is cut off from its cluster keeps a watch open and reports nothing.
@@ -272,7 +280,25 @@ class Etcd implements EtcdEngine {
       client.send({ method: 'POST', host: this.#host(), path: `/v3/${path}`, headers, body, signal }),
     )
     if (answer.statusCode === 200) return answer
-    const refusal = (await this.#orUnreachable(readJson(answer))) as GatewayError
+
+    const text = await this.#orUnreachable(readText(answer))
+    const refusal = gatewayErrorIn(text)
+    if (refusal === undefined) {
+      const status = answer.statusCode ?? 0
+      const reason = `${text.trim().slice(0, QUOTED_LENGTH_MAX)} (HTTP status ${status})`
+      if (!NOT_FORWARDED.includes(status)) throw this.#unreachable(reason)
+
+      // The request has not run, and another server may be configured differently.
+      if (otherHosts > 0) {
+        this.#failOverFrom(at)
+        return this.#post(path, request, token, signal, client, otherHosts - 1)
+      }
+      throw engineError(
+        'ENGINE_REFUSED',
+        `${this.url} refuses ${path}: ${status === 404 ? NO_GATEWAY : reason}`,
+      )
+    }
+
     const { message = `HTTP status ${answer.statusCode}`, code } = refusal
     if (token !== undefined && (code === UNAUTHENTICATED || message.includes(OLD_AUTH_REVISION)))
       return 'stale-token'
@@ -303,6 +329,16 @@ class Etcd implements EtcdEngine {
   #unreachable(why: string, cause?: unknown): Error {
     const details = { cause, outcome: 'unknown' } as const
     return engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${why}`, details)
+  }
+}
+
+/** Undefined if the body is not a JSON object, and therefore comes from etcd's HTTP server or from a proxy. */
+function gatewayErrorIn(text: string): GatewayError | undefined {
+  try {
+    const body: unknown = JSON.parse(text)
+    return typeof body === 'object' && body !== null ? body : undefined
+  } catch {
+    return undefined
   }
 }
 
