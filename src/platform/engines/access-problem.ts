@@ -93,12 +93,22 @@ const PORTS: Readonly<Record<string, number>> = {
   https: 443,
 }
 
+/** The cause of an error whose TLS fault a probe has found. */
+export class ProbedTlsFault extends Error {
+  readonly fault: TlsFault
+
+  constructor(fault: TlsFault) {
+    super(TLS_FAULTS[fault].what)
+    this.fault = fault
+  }
+}
+
 /** The certificate or the credentials that caused an error, if the error or one of its causes shows that. */
 export function accessProblemOf(error: unknown): AccessProblem | undefined {
   // The error of a called method may be about the provider's own engines.
   if (isFenbuError(error) && error.code.startsWith('RPC_') && error.code !== 'RPC_UNREACHABLE')
     return undefined
-  const fault = tlsFaultOf(error)
+  const fault = causesOf(error).find((cause) => cause instanceof ProbedTlsFault)?.fault ?? tlsFaultOf(error)
   if (fault !== undefined) return tlsProblem(fault)
 
   const login = causesOf(error).map(sqlLoginFaultOf).find(Boolean)
@@ -127,7 +137,7 @@ export async function findAccessProblem(
 }
 
 /** The servers to probe, and the TLS that the command uses with them. There are none for a database or an invalid URL. */
-function serversOf({ url, tls }: AccessTarget): {
+export function serversOf({ url, tls }: AccessTarget): {
   readonly hosts: readonly Address[]
   readonly tls: TlsOptions | undefined
 } {
@@ -135,7 +145,7 @@ function serversOf({ url, tls }: AccessTarget): {
   const scheme = name.toLowerCase()
   const none = { hosts: [], tls }
   // The parameters of a broker URL can have TLS settings of their own, which the probe would lack.
-  if (!Object.hasOwn(PORTS, scheme) || (scheme === 'amqps' && url.includes('?'))) return none
+  if (!Object.hasOwn(PORTS, scheme) || (/^(?:amqps|fenbu)$/.test(scheme) && url.includes('?'))) return none
 
   const isAlwaysPlain = /^(?:redis|valkey|http)$/.test(scheme)
   const isAlwaysSecure = /^(?:amqp|redis|valkey|http)s$/.test(scheme)

@@ -21,6 +21,7 @@ import { openRedisDatabase } from './redis/redis.ts'
 import { redisRightsFindings } from './redis/rights.ts'
 import { sqliteFindings } from './sqlite/findings.ts'
 import { sqliteOf } from './sqlite/sqlite.ts'
+import { unlessTlsRefused } from './tls-refusal.ts'
 
 /** The version of an engine and the problems of its configuration, as `fenbu doctor` shows them. */
 export interface Diagnosis {
@@ -142,7 +143,12 @@ async function checkLogin(read: Promise<unknown>): Promise<void> {
 async function examineBroker(url: string, options: DiagnosisOptions, tls?: TlsOptions): Promise<Report> {
   const engine = await openMqEngine(url, tls && { tls })
   try {
-    const version = await engine.version(options)
+    const { tlsTargetsOf } = await import('../../mq/client/internal.ts')
+    const version = await unlessTlsRefused(
+      tlsTargetsOf(url, tls),
+      'ENGINE_UNREACHABLE',
+      engine.version(options),
+    )
     const { state, problem = '' } = await engine.health(options)
     const findings = state === 'up' ? [] : [unfit(`it takes no messages: ${problem}`, 'free memory or disk')]
     return { version, findings }

@@ -49,4 +49,5 @@ export {
 } from './sql-errors.ts'
 export { type ModuleTables, missingTable, type SqlDialect, type TableDefinition } from './tables.ts'
 export { TimeLimitError } from './time-limit.ts'
+export { checkTls, unlessTlsRefused } from './tls-refusal.ts'
 export type { ZooKeeperEngine } from './zookeeper/zookeeper.ts'

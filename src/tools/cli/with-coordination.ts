@@ -60,7 +60,7 @@ export async function withCoordination(
   flags: CoordinationFlags,
   use: (client: CoordinationClient) => Promise<void>,
 ): Promise<void> {
-  const { openCoordinationEngine } = await import('../../platform/engines/index.ts')
+  const { openCoordinationEngine, unlessTlsRefused } = await import('../../platform/engines/index.ts')
   const { url, timeoutMs } = flags
   if (url === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
@@ -72,7 +72,7 @@ export async function withCoordination(
     ...(tls && { tls }),
   })
   try {
-    await engine.ready({ timeoutMs })
+    await unlessTlsRefused([{ url, tls }], 'ENGINE_UNREACHABLE', engine.ready({ timeoutMs }))
     await use(engine.client)
   } finally {
     await engine.close()

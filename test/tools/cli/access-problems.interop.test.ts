@@ -34,9 +34,8 @@ it.each([
 ])('the first line says that %s %s, in doctor and in %s', async (_name, cause, command, shared) => {
   const target = CAUSES[cause]((await shared()).url)
   for (const verb of ['doctor', command]) {
-    // A command waits for its timeout after a failure of TLS. If it did so for a password, the test would time out.
-    const waits = cause.includes('TLS') && !target[0].startsWith('postgres')
-    const timeout = /^(outbox|workflow) /.test(verb) ? [] : ['--timeout-ms', waits ? '200' : '600000']
+    // If a command waited for its timeout, the test would time out.
+    const timeout = /^(outbox|workflow) /.test(verb) ? [] : ['--timeout-ms', '600000']
     const { exitCode, stdout, stderr } = await fenbu(...verb.split(' '), '--url', ...target, ...timeout)
     expect({ exitCode, first: (stdout + stderr).split('\n')[0] }).toEqual({
       exitCode: EXIT.FAILED,

@@ -5,6 +5,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { checkTls } from '../../../src/platform/engines/index.ts'
 import { startServer } from '../../../src/server/index.ts'
 import { withUsers } from '../../../src/tools/cli/server-users.ts'
 import { EXIT, fenbu } from './command-line.ts'
@@ -14,7 +15,7 @@ const pem = (name) => readFileSync(fileOf(name), 'utf8')
 const OWN = { cert: pem('server.crt'), key: pem('server.key') }
 /** Longer than a test may take, so that a command which waits for its timeout fails the test. */
 const TIMEOUT_MS = 600_000
-/** A command waits for its timeout after a failure of TLS. The probe that follows has a time limit of its own. */
+/** A command waits for its timeout if a server may still come up. The probe that follows has a time limit of its own. */
 const SHORT_MS = 100
 
 const SERVERS = {
@@ -26,6 +27,8 @@ const SERVERS = {
   users: {},
 }
 
+const FOREIGN = ['--tls-cert', fileOf('host.crt'), '--tls-key', fileOf('host.key')]
+
 /** Each cause, the server and the authority that produce it, and what the first line must say. */
 const TLS_CAUSES = [
   ['an untrusted certificate', 'secure', 'untrusted-ca.crt', 'certificate is not trusted', '--tls-ca'],
@@ -34,6 +37,14 @@ const TLS_CAUSES = [
   ['TLS on a plain port', 'plain', 'ca.crt', 'does not speak TLS', 'leave out'],
   ['no TLS on a TLS port', 'secure', undefined, 'requires TLS', '--tls-ca'],
   ['no client certificate', 'mutual', 'ca.crt', 'requires a valid client certificate', '--tls-cert'],
+  [
+    'a foreign client certificate',
+    'mutual',
+    'ca.crt',
+    'requires a valid client certificate',
+    '--tls-cert',
+    FOREIGN,
+  ],
 ]
 
 const CLIENT_COMMANDS = [
@@ -43,6 +54,7 @@ const CLIENT_COMMANDS = [
   'call order buy',
   'rules get',
   'locks',
+  'id next --scheme strict',
   'mq queues',
   'mq get orders',
   'mq publish orders text',
@@ -85,11 +97,11 @@ async function unexplained(commands, flags, pattern, timeoutMs = TIMEOUT_MS) {
   return found
 }
 
-describe('the first line of each command names the cause and the remedy', () => {
-  it.each(TLS_CAUSES)('of %s', async (_cause, server, authority, what, todo) => {
-    const flags = ['--url', urlOf(server), ...(authority ? ['--tls-ca', fileOf(authority)] : [])]
+describe('the first line of each command names, before its timeout, the cause and the remedy', () => {
+  it.each(TLS_CAUSES)('of %s', async (_cause, server, authority, what, todo, more = []) => {
+    const flags = ['--url', urlOf(server), ...(authority ? ['--tls-ca', fileOf(authority)] : []), ...more]
     const pattern = new RegExp(`${what}.*; .*${todo}`)
-    expect(await unexplained([...CLIENT_COMMANDS, ...ADMIN_COMMANDS], flags, pattern, SHORT_MS)).toEqual([])
+    expect(await unexplained([...CLIENT_COMMANDS, ...ADMIN_COMMANDS], flags, pattern)).toEqual([])
   })
 
   it.each([
@@ -117,4 +129,17 @@ it('a command blames no TLS setting for a proxy that hangs up', async () => {
   const flags = ['--url', `fenbu://127.0.0.1:${proxy.address().port}`]
   for (const tls of [[], ['--tls-ca', fileOf('ca.crt')]])
     expect(await unexplained(['zk ls'], [...flags, ...tls], /^fenbu: (?!the server)/, SHORT_MS)).toEqual([])
+})
+
+it('a command fails at once on the TLS parameters of a broker URL', async () => {
+  const url = `amqps://127.0.0.1:${servers.secure.port}?cacertfile=${fileOf('untrusted-ca.crt')}`
+  expect(await unexplained(['doctor', 'mq get orders'], ['--url', url], /is not trusted/)).toEqual([])
+})
+
+it('a command gives up only if TLS fails with every server', async () => {
+  const tls = { ca: pem('ca.crt'), cert: pem('client.crt'), key: pem('client.key') }
+  const check = (other) =>
+    checkTls([{ url: `${urlOf('misnamed')},127.0.0.1:${servers[other].port}`, tls }], 'ENGINE_UNREACHABLE')
+  await expect(check('mutual')).resolves.toBeUndefined()
+  await expect(check('expired')).rejects.toMatchObject({ code: 'ENGINE_UNREACHABLE' })
 })

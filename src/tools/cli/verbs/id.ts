@@ -82,6 +82,13 @@ async function printShared(flags: NextFlags, engine: string): Promise<void> {
   const { scheme, name, form, count, timeoutMs, layout = {} } = flags
   const { connect } = await import('../../../id/index.ts')
   const tls = readTls(flags)
+
+  // These sources keep reconnecting, and `close` waits for that, so the probe has to come first.
+  if (/^\s*(?:fenbu|zookeeper):/i.test(engine)) {
+    const { checkTls } = await import('../../../platform/engines/index.ts')
+    await checkTls([{ url: engine, tls }], scheme === 'snowflake' ? 'LOCK_UNREACHABLE' : 'ID_SOURCE_FAILED')
+  }
+
   const sources = isDatabaseServer(engine)
     ? connect(withDatabaseTls(engine, flags), { timeoutMs })
     : connect(engine, { timeoutMs, ...(tls && { tls }) })

@@ -1,6 +1,8 @@
 import { Command } from 'commander'
+import { tlsTargetsOf } from '../../../mq/client/internal.ts'
 import { connect, type MqClient } from '../../../mq/index.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
+import { unlessTlsRefused } from '../../../platform/engines/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 import { errorTextOf, getMessages, partitionsOf, type Read } from '../../inspect/queues/index.ts'
 import { cliError } from '../errors.ts'
@@ -133,7 +135,8 @@ export async function withClient(
   const tls = readTls(flags)
   const client = connect(flags.url, { sendTimeoutMs: flags.timeoutMs, ...(tls && { tls }) })
   try {
-    await run(client)
+    const isConnected = (): boolean => client.status.broker !== undefined
+    await unlessTlsRefused(tlsTargetsOf(flags.url, tls), 'MQ_UNREACHABLE', run(client), isConnected)
   } finally {
     await client.close()
   }
