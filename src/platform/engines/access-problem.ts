@@ -144,8 +144,9 @@ export function serversOf({ url, tls }: AccessTarget): {
   const [, name = 'fenbu', hosts = ''] = /^(?:(\w+):\/\/)?([^/?]*)/.exec(withoutCredentials(url)) ?? []
   const scheme = name.toLowerCase()
   const none = { hosts: [], tls }
-  // The parameters of a broker URL can have TLS settings of their own, which the probe would lack.
-  if (!Object.hasOwn(PORTS, scheme) || (/^(?:amqps|fenbu)$/.test(scheme) && url.includes('?'))) return none
+  // The parameters of a broker or Redis URL can have TLS settings of their own, which the probe would lack.
+  const hasOwnTls = /^(?:amqps|fenbu)$/.test(scheme) ? url.includes('?') : /[?&]tls=/.test(url)
+  if (!Object.hasOwn(PORTS, scheme) || hasOwnTls) return none
 
   const isAlwaysPlain = /^(?:redis|valkey|http)$/.test(scheme)
   const isAlwaysSecure = /^(?:amqp|redis|valkey|http)s$/.test(scheme)
