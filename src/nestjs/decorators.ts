@@ -1,11 +1,19 @@
 import type { ConsumeOptions, SubscribeOptions } from '../mq/client/index.ts'
 import type { AnyServiceDefinition, DefinedProvideOptions, ProvideOptions } from '../rpc/index.ts'
+import type { Wrapper } from './listed-handles.ts'
+import { type FenbuOptionsFactory, resolveDecoratorOptions } from './options-factory.ts'
 
 /** A service or a consumer that a class declares. */
 export type Declaration =
   | { readonly type: 'service'; readonly service: string | AnyServiceDefinition; readonly options: object }
   | (Consumer & { readonly type: 'queue'; readonly options: ConsumeOptions })
   | (Consumer & { readonly type: 'topic'; readonly subscriber: string; readonly options: SubscribeOptions })
+
+/** A provider or controller with one of its declarations, whose `useFactory` has run. */
+export interface Served {
+  readonly owner: Wrapper
+  readonly declaration: Declaration
+}
 
 interface Consumer {
   readonly method: PropertyKey
@@ -21,16 +29,24 @@ const declared = new WeakMap<object, readonly Declaration[]>()
 /** Provides the class as an RPC service. Only `options.methods` are callable. The class must be a provider too. */
 export function Provide<T extends object = Record<string, () => unknown>>(
   service: string,
-  options: ProvideOptions<T> & Required<Pick<ProvideOptions<T>, 'methods'>>,
+  options: ProvideOptions<T> &
+    Required<Pick<ProvideOptions<T>, 'methods'>> &
+    FenbuOptionsFactory<Omit<ProvideOptions<T>, 'methods'>>,
 ): ClassDecorator
 /** Provides the class as the implementation of a service made by `defineService`. */
-export function Provide(service: AnyServiceDefinition, options?: DefinedProvideOptions): ClassDecorator
+export function Provide(
+  service: AnyServiceDefinition,
+  options?: DefinedProvideOptions & FenbuOptionsFactory<DefinedProvideOptions>,
+): ClassDecorator
 export function Provide(service: string | AnyServiceDefinition, options: object = {}): ClassDecorator {
   return (type) => declare(type.prototype, { type: 'service', service, options })
 }
 
 /** Makes the method the handler of a queue. It receives the body and the `MessageContext`. */
-export function Consume(queue: string, options: ConsumeOptions = {}): MethodDecorator {
+export function Consume(
+  queue: string,
+  options: ConsumeOptions & FenbuOptionsFactory<ConsumeOptions> = {},
+): MethodDecorator {
   return (prototype, method, descriptor) =>
     declare(prototype, { type: 'queue', method, decorated: descriptor?.value, name: queue, options })
 }
@@ -39,7 +55,7 @@ export function Consume(queue: string, options: ConsumeOptions = {}): MethodDeco
 export function Subscribe(
   topic: string,
   subscriber: string,
-  options: SubscribeOptions = {},
+  options: SubscribeOptions & FenbuOptionsFactory<SubscribeOptions> = {},
 ): MethodDecorator {
   return (prototype, method, descriptor) =>
     declare(prototype, {
@@ -58,6 +74,17 @@ export function declarationsOf(instance: object): readonly Declaration[] {
   const own = declared.get(instance) ?? []
   const inherited = parent === null ? [] : declarationsOf(parent)
   return [...own, ...inherited.filter((old) => !own.some((each) => isSameConsumer(each, old)))]
+}
+
+/** The services and consumers of these providers and controllers. */
+export async function servedBy(owners: readonly Wrapper[]): Promise<readonly Served[]> {
+  const served: Served[] = []
+  for (const owner of owners)
+    for (const declaration of declarationsOf(owner.instance)) {
+      const options = await resolveDecoratorOptions(owner, declaration.options as object)
+      served.push({ owner, declaration: { ...declaration, options } })
+    }
+  return served
 }
 
 function isSameConsumer(a: Declaration, b: Declaration): boolean {

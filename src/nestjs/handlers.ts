@@ -2,6 +2,7 @@ import type { MessageHandler } from '../mq/client/index.ts'
 import { ambientCall } from '../rpc/internal.ts'
 import { type Declaration, methodsOf } from './decorators.ts'
 import type { Wrapper } from './listed-handles.ts'
+import { definedMethod } from './metadata.ts'
 import { allValues, lastValue, subscribed } from './observables.ts'
 
 export type ServiceDeclaration = Extract<Declaration, { type: 'service' }>
@@ -30,6 +31,12 @@ export const DIRECT_HANDLERS: Handlers = {
     const method = instance[name]
     // `provide` recognises a streaming method by its being an async generator, and a bound one still is.
     if (isAsyncGenerator(method)) return method.bind(instance)
+    // The wrapper of an instrumented provider is a plain function.
+    if (isAsyncGenerator(definedMethod(instance, name)))
+      return async function* (...args) {
+        return yield* method.apply(instance, args)
+      }
+
     const subscribe = isStream ? allValues : lastValue
     return (...args) => subscribed(method.apply(instance, args), subscribe, ambientCall())
   },
@@ -45,7 +52,7 @@ export function serviceImplementation(
   // It inherits from the instance, so that `provide` reports a missing method or list of methods as for the instance.
   const implementation: Record<PropertyKey, unknown> = Object.create(owner.instance)
   for (const name of methodsOf(declaration)) {
-    const method: unknown = owner.instance[name]
+    const method = definedMethod(owner.instance, name)
     if (typeof method !== 'function') continue
 
     const isDeclaredStream =

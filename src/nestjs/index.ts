@@ -1,5 +1,6 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export { Consume, Provide, Subscribe } from './decorators.ts'
+export type { FenbuFeatureOptions } from './feature.ts'
 export { FenbuHealthIndicator, type FenbuHealthResult } from './health-indicator.ts'
 export {
   FENBU_APP,
@@ -24,11 +25,12 @@ export {
   topicToken,
 } from './injection.ts'
 export {
-  type FenbuFeatureOptions,
   FenbuModule,
   type FenbuModuleAsyncOptions,
   type FenbuModuleOptions,
 } from './module.ts'
+export type { FenbuOptionsFactory } from './options-factory.ts'
 export type { FenbuRequest } from './pipeline/request.ts'
+export { RemoteErrorFilter } from './remote-error-filter.ts'
 export type { FenbuWorkflowsOptions } from './workflows/provider.ts'
 export { Schedule } from './workflows/schedules.ts'

@@ -16,6 +16,9 @@ export const FENBU_TRANSACTIONS = 'fenbu:transactions'
 /** Token of the `Workflows` of the root module. Experimental. */
 export const FENBU_WORKFLOWS = 'fenbu:workflows'
 
+/** Token of a number that differs for each module of `forFeature`. */
+export const FEATURE_ID = 'fenbu:feature'
+
 const TOPIC_PREFIX = 'fenbu:topic:'
 const STEP_PREFIX = 'fenbu:step:'
 
@@ -36,6 +39,11 @@ export function topicToken(name: string): string {
 
 export function isTopicToken(token: unknown): boolean {
   return typeof token === 'string' && token.startsWith(TOPIC_PREFIX)
+}
+
+/** True for the token of a service proxy, a queue or a topic. */
+export function isHandleToken(token: unknown): boolean {
+  return typeof token === 'string' && /^fenbu:(?:service|queue|topic):/.test(token)
 }
 
 /** Token of a saga or TCC step. */

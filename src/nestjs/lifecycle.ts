@@ -8,16 +8,18 @@ import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
 import type { Queue, Topic } from '../mq/client/index.ts'
 import { type AsyncClosable, optionError } from '../platform/base/index.ts'
+import { identityOf, isSameObject } from '../platform/frameworks/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
-import { declarationsOf } from './decorators.ts'
+import { declarationsOf, type Served, servedBy } from './decorators.ts'
 import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
-import { isStepToken, queueToken, topicToken } from './injection.ts'
+import { FEATURE_ID, isHandleToken, isStepToken, queueToken, topicToken } from './injection.ts'
 import { checkListedTopics, handleFor, type Wrapper } from './listed-handles.ts'
+import { definedMethod } from './metadata.ts'
 import type { Pipeline } from './pipeline/pipeline.ts'
 import { isSingleton } from './pipeline/scope.ts'
 import { checkSharedQueues } from './shared-queues.ts'
-import { warnOfSkippedGuards } from './skipped-guards.ts'
-import { addSchedules, checkScopeOfSchedules } from './workflows/schedules.ts'
+import { warnOfSkippedEnhancers } from './skipped-enhancers.ts'
+import { addSchedules, checkScopeOfSchedules, hasSchedules } from './workflows/schedules.ts'
 import type { WorkflowLifecycle } from './workflows/workflow-lifecycle.ts'
 
 /** Starts the services, consumers and workflows, and shuts the application down with Nest. */
@@ -30,9 +32,11 @@ export class Lifecycle
   readonly #pipeline: Pipeline | undefined
   readonly #handlers: Handlers
   readonly #workflows: WorkflowLifecycle | undefined
+  readonly #serves: boolean
   readonly #databaseUsers: AsyncClosable[] = []
   /** The tables whose metrics the application has. */
   readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
+  #hasBootstrapped = false
   #stopping: Promise<void> | undefined
 
   constructor(
@@ -41,6 +45,7 @@ export class Lifecycle
     config: ApplicationConfig,
     pipeline: Pipeline | undefined,
     workflows: WorkflowLifecycle | undefined,
+    serves: boolean,
   ) {
     this.#app = app
     this.#discovery = discovery
@@ -48,6 +53,7 @@ export class Lifecycle
     this.#pipeline = pipeline
     this.#handlers = this.#pipeline ?? DIRECT_HANDLERS
     this.#workflows = workflows
+    this.#serves = serves
 
     // A test may have replaced the workflows or the application with a partial substitute.
     const metrics = workflows?.workflows.metrics
@@ -69,12 +75,19 @@ export class Lifecycle
     schema: string | undefined,
     source: Parameters<App['addMetrics']>[0],
   ): void {
-    if (this.#outboxTables.some((each) => each[0] === client && each[1] === schema)) return
+    if (this.#outboxTables.some((each) => isSameObject(each[0], client) && each[1] === schema)) return
     this.#outboxTables.push([client, schema])
     this.#app.addMetrics(source)
   }
 
+  /** Closes the application because a provider could not be created. The failure of a lazily loaded module leaves it running. */
+  abandonStart(): void {
+    // It is not awaited, so that Nest reports the cause, and not the error of another factory that finds the application closed.
+    if (!this.#hasBootstrapped) void Promise.allSettled([this.#closeAfterFailedStart()])
+  }
+
   async onApplicationBootstrap(): Promise<void> {
+    this.#hasBootstrapped = true
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     if (wrappers.filter(({ token }) => token === Lifecycle).length > 1)
       warn(
@@ -86,20 +99,13 @@ export class Lifecycle
       for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
       for (const wrapper of wrappers) checkScopeOfSchedules(wrapper)
       checkListedTopics(wrappers, this.#app)
-      const instances = instancesOf(wrappers)
-      checkSharedQueues(instances.values())
-      addSchedules(instances.values(), this.#workflows?.workflows)
       for (const instance of instancesWithHooks(wrappers)) {
         this.#drainBeforeDestroying(instance)
         if (this.#workflows) this.#closeIfBootstrapFails(instance)
       }
-      if (this.#pipeline === undefined) warnOfSkippedGuards([...instances.keys()], this.#config)
 
-      // Services start first, because the first message may make a consumer call one of them.
-      for (const wrapper of instances.values()) await this.#provide(wrapper)
-      for (const wrapper of instances.values()) await this.#consume(wrapper, wrappers)
-      this.#pipeline?.warnOfUnvalidatedMethods()
-      this.#workflows?.start()
+      this.#workflows?.trackRequests()
+      if (this.#serves) await this.#serve(wrappers)
     } catch (error) {
       await this.#closeAfterFailedStart()
       throw error
@@ -144,7 +150,7 @@ export class Lifecycle
   /** Nest destroys global modules last. By then a provider may have closed the database that a handler is using. */
   #drainBeforeDestroying(instance: Partial<OnModuleDestroy>): void {
     const own = instance.onModuleDestroy
-    if (instance === this || typeof own !== 'function') return
+    if (typeof own !== 'function' || isSameObject(this, instance)) return
     Reflect.set(instance, 'onModuleDestroy', async (...args: []) => {
       await this.#stop()
       return own.apply(instance, args)
@@ -154,7 +160,7 @@ export class Lifecycle
   /** Nest may call the hooks of other modules after this one has started the workflows. */
   #closeIfBootstrapFails(instance: Partial<OnApplicationBootstrap>): void {
     const own = instance.onApplicationBootstrap
-    if (instance === this || typeof own !== 'function') return
+    if (typeof own !== 'function' || isSameObject(this, instance)) return
     Reflect.set(instance, 'onApplicationBootstrap', async () => {
       // If the application calls the method again later, its failure is not a failed start.
       Reflect.set(instance, 'onApplicationBootstrap', own)
@@ -167,43 +173,57 @@ export class Lifecycle
     })
   }
 
-  async #provide(wrapper: Wrapper): Promise<void> {
-    for (const declaration of declarationsOf(wrapper.instance)) {
-      if (declaration.type !== 'service') continue
-      const implementation = serviceImplementation(wrapper, declaration, this.#handlers)
-      await this.#app.provide(declaration.service as string, implementation, declaration.options)
-    }
+  async #serve(wrappers: readonly Wrapper[]): Promise<void> {
+    const owners = ownersOf(wrappers)
+    const served = await servedBy(owners)
+    checkSharedQueues(served)
+    addSchedules(owners, this.#workflows?.workflows)
+    if (this.#pipeline === undefined) warnOfSkippedEnhancers(served, this.#config)
+
+    // Services start first, because the first message may make a consumer call one of them.
+    for (const each of served) await this.#provide(each)
+    for (const each of served) await this.#consume(each, wrappers)
+    this.#pipeline?.warnOfUnvalidatedMethods()
+    this.#workflows?.start()
   }
 
-  async #consume(wrapper: Wrapper, wrappers: readonly Wrapper[]): Promise<void> {
-    for (const declaration of declarationsOf(wrapper.instance)) {
-      if (declaration.type === 'service') continue
-      const { name, method, options } = declaration
-      const handler = this.#handlers.forMessages(wrapper, method)
-      // The client tells two handlers on one queue apart by their source, which is the same for all these wrappers.
-      handler.toString = () => `${String(wrapper.name)}: ${wrapper.instance[method]}`
+  async #provide({ owner, declaration }: Served): Promise<void> {
+    if (declaration.type !== 'service') return
+    const implementation = serviceImplementation(owner, declaration, this.#handlers)
+    await this.#app.provide(declaration.service as string, implementation, declaration.options)
+  }
 
-      // A handle of `forFeature` has the options, such as the schema.
-      if (declaration.type === 'queue') {
-        const listed = handleFor(wrapper, queueToken(name), wrappers) as Queue<unknown> | undefined
-        await (listed ?? this.#app.queue(name)).consume(handler, options)
-      } else {
-        const listed = handleFor(wrapper, topicToken(name), wrappers) as Topic<unknown> | undefined
-        await (listed ?? this.#app.topic(name)).subscribe(declaration.subscriber, handler, options)
-      }
+  async #consume({ owner, declaration }: Served, wrappers: readonly Wrapper[]): Promise<void> {
+    if (declaration.type === 'service') return
+    const { name, method, options } = declaration
+    const handler = this.#handlers.forMessages(owner, method)
+    // The client tells two handlers on one queue apart by their source, which is the same for all these wrappers.
+    handler.toString = () => `${String(owner.name)}: ${definedMethod(owner.instance, method)}`
+
+    // A handle of `forFeature` has the options, such as the schema.
+    if (declaration.type === 'queue') {
+      const listed = handleFor(owner, queueToken(name), wrappers) as Queue<unknown> | undefined
+      await (listed ?? this.#app.queue(name)).consume(handler, options)
+    } else {
+      const listed = handleFor(owner, topicToken(name), wrappers) as Topic<unknown> | undefined
+      await (listed ?? this.#app.topic(name)).subscribe(declaration.subscriber, handler, options)
     }
   }
 }
 
-/** Each instance with its provider. An alias shares the instance, but may belong to another module. */
-function instancesOf(wrappers: readonly Wrapper[]): ReadonlyMap<object, Wrapper> {
-  const instances = new Map<object, Wrapper>()
+/** One provider for each instance with decorated methods. An alias shares the instance, but may belong to another module. */
+function ownersOf(wrappers: readonly Wrapper[]): readonly Wrapper[] {
+  const owners = new Map<object, Wrapper>()
   for (const wrapper of wrappers) {
     const { instance } = wrapper
     if (typeof instance !== 'object' || instance === null) continue
-    if (!instances.has(instance) || instances.get(instance)?.isAlias) instances.set(instance, wrapper)
+    if (declarationsOf(instance).length === 0 && !hasSchedules(instance)) continue
+
+    // Instrumentation gives an alias a `Proxy` of its own.
+    const key = identityOf(instance)
+    if (!owners.has(key) || owners.get(key)?.isAlias) owners.set(key, wrapper)
   }
-  return instances
+  return [...owners.values()]
 }
 
 /** The instances whose lifecycle hooks Nest calls, which include the classes of guards, interceptors and middleware. */
@@ -224,13 +244,18 @@ function instancesWithHooks(wrappers: readonly Wrapper[]): ReadonlySet<object> {
   return new Set(instances.filter((instance) => typeof instance === 'object' && instance !== null))
 }
 
-/** Refuses the scoped providers that would never start: steps, and without the pipeline, services and consumers. */
+/** Refuses the scoped providers that would never start: steps and handles, and without the pipeline, services and consumers. */
 function checkScope(wrapper: Wrapper, hasPipeline: boolean): void {
   if (isSingleton(wrapper)) return
   if (isStepToken(wrapper.token))
     throw optionError(
       'OPTION_INVALID',
       `${String(wrapper.name)} depends on a request-scoped provider, but recovery runs a step without a request; make its class a singleton, and pass what it needs in the step's input`,
+    )
+  if (isHandleToken(wrapper.token) && wrapper.host?.providers.has(FEATURE_ID))
+    throw optionError(
+      'OPTION_INVALID',
+      `the useFactory of ${String(wrapper.name)} injects a request-scoped provider, but the handle is made once; inject only singletons, and pass the values of a request with each call or message`,
     )
   // Nest has no instance of a scoped factory provider until a request asks for one.
   const { instance, token } = wrapper

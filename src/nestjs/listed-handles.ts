@@ -3,19 +3,20 @@ import type { DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
 import { TOPIC_CHECK, type TopicCheck } from '../mq/client/shared.ts'
 import { optionError } from '../platform/base/index.ts'
+import { identityOf } from '../platform/frameworks/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import { isTopicToken } from './injection.ts'
 
 /** A provider or controller, as `DiscoveryService` lists it. */
 export type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]
 
-/** The queue and topic handles that `forFeature` has made, with their options. */
+/** The options of the queue and topic handles that `forFeature` has made, by `identityOf`. */
 const listedOptions = new WeakMap<object, object>()
 
 /** Records the options with which `forFeature` made a handle, and returns the handle. */
 export function listedWith<Handle extends object>(options: object, handle: Handle): Handle {
   // A test's substitute for the application may return no handle.
-  if (Object(handle) === handle) listedOptions.set(handle, options)
+  if (Object(handle) === handle) listedOptions.set(identityOf(handle), options)
   return handle
 }
 
@@ -26,9 +27,11 @@ export function listedWith<Handle extends object>(options: object, handle: Handl
  */
 export function checkListedTopics(wrappers: readonly Wrapper[], app: App): void {
   // A test may have replaced the others.
-  const listed = wrappers.filter(({ token, instance }) => isTopicToken(token) && listedOptions.has(instance))
+  const listed = wrappers.filter(
+    ({ token, instance }) => isTopicToken(token) && optionsOf(instance) !== undefined,
+  )
   const hasExchange = (topic: object): boolean =>
-    Reflect.get(listedOptions.get(topic) ?? {}, 'exchange') !== undefined
+    Reflect.get(optionsOf(topic) ?? {}, 'exchange') !== undefined
 
   for (const { token, instance } of listed) {
     if (hasExchange(instance)) continue
@@ -61,11 +64,11 @@ function checkOf(topic: unknown): TopicCheck | undefined {
  */
 export function handleFor(consumer: Wrapper, token: string, wrappers: readonly Wrapper[]): unknown {
   const listed = wrappers.filter((each) => each.token === token)
-  const configured = listed.filter(
-    ({ instance }) => Object.keys(listedOptions.get(instance) ?? {}).length > 0,
-  )
+  const configured = listed.filter(({ instance }) => Object.keys(optionsOf(instance) ?? {}).length > 0)
   const eligible = configured.length > 0 ? configured : listed
-  const own = eligible.filter(({ host }) => host !== undefined && consumer.host?.imports.has(host))
+  const direct = eligible.filter(({ host }) => host !== undefined && consumer.host?.imports.has(host))
+  const visible = visibleModules(consumer)
+  const own = direct.length > 0 ? direct : eligible.filter(({ host }) => visible.has(host))
 
   // Sorted, so that the order of imports does not decide between the entries of other modules.
   const importerOf = ({ host }: Wrapper): string =>
@@ -75,11 +78,23 @@ export function handleFor(consumer: Wrapper, token: string, wrappers: readonly W
   )
   if (chosen === undefined) return undefined
 
-  const options = listedOptions.get(chosen.instance) ?? {}
-  if (others.some(({ instance }) => !isDeepStrictEqual(listedOptions.get(instance) ?? {}, options)))
+  const options = optionsOf(chosen.instance) ?? {}
+  if (others.some(({ instance }) => !isDeepStrictEqual(optionsOf(instance) ?? {}, options)))
     warn(
       `forFeature lists ${token} with different options, and ${String(consumer.name)} consumes with those of ${importerOf(chosen)}; list it once in the module of ${String(consumer.name)}`,
       { type: 'FenbuNestOptions' },
     )
   return chosen.instance
+}
+
+/** The modules that a provider's module imports, and those that these export in turn. */
+function visibleModules({ host }: Wrapper): ReadonlySet<Wrapper['host']> {
+  const visible = new Set(host?.imports)
+  for (const module of visible)
+    for (const imported of module.imports) if (module.exports.has(imported.metatype)) visible.add(imported)
+  return visible
+}
+
+function optionsOf(handle: unknown): object | undefined {
+  return listedOptions.get(identityOf(Object(handle)))
 }

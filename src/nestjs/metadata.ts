@@ -3,6 +3,8 @@ import { Catch, createParamDecorator, UseFilters, UseGuards, UseInterceptors, Us
 /** Nest's term for a guard, an interceptor, a pipe or an exception filter is "enhancer". */
 export type EnhancerKind = 'guards' | 'interceptors' | 'pipes' | 'filters'
 
+export const ENHANCER_KINDS: readonly EnhancerKind[] = ['guards', 'interceptors', 'pipes', 'filters']
+
 /** The entry that a parameter decorator has stored. */
 export interface DecoratedParameter {
   readonly index: number
@@ -49,6 +51,14 @@ export function decoratedParameters(
 /** The classes of a method's parameters. TypeScript emits them only for a method that has a decorator. */
 export function parameterTypes(instance: object, method: string | symbol): readonly unknown[] | undefined {
   return Reflect.getMetadata('design:paramtypes', instance, method)
+}
+
+/** A method as its class or constructor has defined it. Reading it from an instrumented provider returns a wrapper instead. */
+export function definedMethod(instance: object, name: PropertyKey): unknown {
+  for (let at: object | null = instance; at !== null; at = Object.getPrototypeOf(at))
+    if (Object.hasOwn(at, name))
+      return Object.getOwnPropertyDescriptor(at, name)?.value ?? Reflect.get(instance, name)
+  return Reflect.get(instance, name)
 }
 
 /** The class name of a class or an instance. */

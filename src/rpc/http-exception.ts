@@ -1,15 +1,16 @@
-import { isHttpAnswer } from '../platform/base/index.ts'
+import { nestAnswerOf } from '../platform/frameworks/index.ts'
 import type { RemoteFailure } from './core/index.ts'
 
-/** Returns the wire form of a NestJS `HttpException` with a status below 500, or undefined for any other value. */
+/** Returns the wire form of a NestJS `HttpException` below 500 or an `RpcException`, or undefined for any other value. */
 export function httpExceptionFailure(error: unknown): RemoteFailure | undefined {
-  if (!isHttpAnswer(error)) return undefined
+  const answer = nestAnswerOf(error)
+  if (answer === undefined) return undefined
   return {
     code: 'RPC_HTTP_EXCEPTION',
     // The handler may have changed something before it threw.
     outcome: 'unknown',
-    message: String(error.message),
-    details: { status: error.getStatus(), response: asJson(error.getResponse()) },
+    message: String((error as Error).message),
+    details: { status: answer.status, response: asJson(answer.response) },
   }
 }
 

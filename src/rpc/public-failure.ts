@@ -3,7 +3,7 @@ import { DefinedError, declaredOutcome, type RemoteFailure } from './core/index.
 import { httpExceptionFailure } from './http-exception.ts'
 
 /**
- * Returns the wire form of a `FenbuError` or a NestJS `HttpException` below 500 that application code has thrown, or
+ * Returns the wire form of a `FenbuError` or an answer of NestJS (see `nestAnswerOf`) that application code has thrown, or
  * undefined for anything else, which must stay hidden. Safe even for values whose getters throw.
  */
 export function publicFailureOf(error: unknown): RemoteFailure | undefined {

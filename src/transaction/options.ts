@@ -8,6 +8,7 @@ import {
   withoutCredentials,
 } from '../platform/base/index.ts'
 import type { CoordinationClient, PostgresClient } from '../platform/engines/index.ts'
+import { isSameObject } from '../platform/frameworks/index.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
@@ -174,7 +175,7 @@ function isLog(log: unknown): boolean {
 function resolveKeys(keys: KeysOptions, databases: TransactionsOptions['databases']): Required<KeysOptions> {
   checkKnownOptions(`${WHERE}: keys`, keys, ['database', 'retentionMs'])
   const { database, retentionMs } = keys
-  if (!Object.values(databases).includes(database))
+  if (!Object.values(databases).some((each) => isSameObject(each, database)))
     throw invalidOption(WHERE, 'keys.database', database, 'one of those under databases')
   return {
     database,

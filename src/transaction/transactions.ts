@@ -9,6 +9,7 @@ import {
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
+import { valueFor } from '../platform/frameworks/index.ts'
 import { type MetricSource, warningOfObservables } from '../platform/telemetry/index.ts'
 import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
@@ -123,7 +124,7 @@ export class Transactions implements AsyncClosable {
       world,
     )
     this.#keys =
-      keys && new IdempotencyKeys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world)
+      keys && new IdempotencyKeys(valueFor(databases, keys.database)!, keys.retentionMs, timeoutMs, world)
     this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
     const publishing = options.topics.length > 0 ? all : []
     this.#outboxes = new Map(
@@ -260,7 +261,7 @@ export class Transactions implements AsyncClosable {
   }
 
   #databaseOf(where: string, handle: DatabaseHandle): ResourceManager {
-    const database = this.#databases.get(firstMemberOf(handle))
+    const database = valueFor(this.#databases, firstMemberOf(handle))
     if (database) return database
     throw invalidOption(where, 'database', handle, 'one of the databases passed to connect()')
   }

@@ -43,7 +43,7 @@ export interface FlowCall extends StepCall {
 
 /** Options that steps and transactions share. Times are in milliseconds. */
 export interface AttemptOptions {
-  /** An error of `defineError` is not retried, and neither is a NestJS `HttpException` below 500, except 408 and 429. */
+  /** An error of `defineError` is not retried, and neither is a NestJS `HttpException` or `RpcException` below 500, except 408 and 429. */
   readonly retry?: {
     /** Number of attempts, including the first. Default 5. */
     readonly attempts?: number

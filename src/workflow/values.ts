@@ -1,7 +1,8 @@
 // Values and errors of the application, and their stored forms.
 import { isDeepStrictEqual } from 'node:util'
-import { FenbuError, isFenbuError, isHttpAnswer, shownError } from '../platform/base/index.ts'
+import { FenbuError, isFenbuError, shownError } from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
+import { nestAnswerOf } from '../platform/frameworks/index.ts'
 import { driverErrorOf } from '../platform/orm/internal.ts'
 import { codecNamed } from '../rpc/internal.ts'
 import { bytesOf, type Encoded, type StoredError, workflowError } from './core/index.ts'
@@ -46,7 +47,7 @@ export function storedErrorOf(thrown: unknown): StoredError {
   const {
     message,
     cause,
-    code = isHttpAnswer(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined,
+    code = nestAnswerOf(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined,
   } = Object(source) as Readonly<Record<string, unknown>>
   const error = {
     name: typeof name === 'string' ? shortened(name) : 'Error',
@@ -84,9 +85,10 @@ export function errorOf({ name, message, code, cause, data }: StoredError): Erro
   )
 }
 
-/** An `HttpException` of NestJS gets the same data as it has after an RPC call. */
+/** An `HttpException` or `RpcException` of NestJS gets the same data as it has after an RPC call. */
 export function dataOf(thrown: unknown): unknown {
-  if (isHttpAnswer(thrown)) return { status: thrown.getStatus(), response: thrown.getResponse() }
+  const answer = nestAnswerOf(thrown)
+  if (answer) return answer
   const { data, details } = Object(thrown) as Readonly<Record<string, unknown>>
   return data === undefined && isFenbuError(thrown) ? details : data
 }

@@ -10,7 +10,7 @@ export function applications({ common, core, fenbuNest, serverUrl }) {
   }
 
   /** Runs `use` with an application and the entries of Nest's logger. */
-  async function withNest({ imports = [], providers = [], controllers = [], options = {} }, use) {
+  async function withNest({ imports = [], providers = [], controllers = [], options = {}, instrument }, use) {
     const root = FenbuModule.forRoot({ url: serverUrl(), consume: { timeoutMs: 60_000 }, ...options })
     const entries = []
     // An earlier test of this process may have left a count of suppressed records.
@@ -22,7 +22,7 @@ export function applications({ common, core, fenbuNest, serverUrl }) {
     const logger = { log: write('log'), warn: write('warn'), error: write('error') }
     const nest = await core.NestFactory.createApplicationContext(
       moduleOf('Root', { imports: [...imports, root], providers, controllers }),
-      { logger, abortOnError: false },
+      { logger, abortOnError: false, instrument },
     )
     try {
       await use({ nest, app: nest.get(FENBU_APP), entries })

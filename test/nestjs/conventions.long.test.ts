@@ -8,8 +8,10 @@ import * as fenbuMq from '../../src/mq/index.ts'
 import * as fenbuNest from '../../src/nestjs/index.ts'
 import * as fenbuRpc from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
+import { configuration } from './configuration.js'
 import { conventions } from './conventions.js'
 import { pipeline } from './pipeline/index.js'
+import { warnings } from './warnings.js'
 import { workflows } from './workflows.js'
 
 describe('FenbuModule', () => {
@@ -20,7 +22,12 @@ describe('FenbuModule', () => {
   afterAll(() => server.close())
 
   const given = { common, core, rxjs, fenbu, fenbuMq, fenbuNest, fenbuRpc, serverUrl: () => server.url }
-  for (const [title, test] of Object.entries(conventions(given))) it(title, test)
+  for (const [title, test] of Object.entries({
+    ...conventions(given),
+    ...configuration(given),
+    ...warnings(given),
+  }))
+    it(title, test)
 
   describe('with pipeline: true', () => {
     for (const [title, test] of Object.entries(pipeline(given))) it(title, test)

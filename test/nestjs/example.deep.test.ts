@@ -79,7 +79,9 @@ it.each([10, 11, 12])(
     )
     for (const file of [
       'application.js',
+      'configuration.js',
       'conventions.js',
+      'warnings.js',
       'pipeline',
       'workflows.js',
       'installed-version.js',

@@ -11,14 +11,16 @@ import * as fenbuRpc from 'fenbu/rpc'
 import { startServer } from 'fenbu/testing'
 import * as rxjs from 'rxjs'
 import { applications } from './application.js'
+import { configuration } from './configuration.js'
 import { conventions } from './conventions.js'
 import { pipeline } from './pipeline/index.js'
+import { warnings } from './warnings.js'
 import { workflows } from './workflows.js'
 
 const server = await startServer()
 const given = { common, core, rxjs, fenbu, fenbuMq, fenbuNest, fenbuRpc, serverUrl: () => server.url }
-for (const test of Object.values({ ...conventions(given), ...pipeline(given), ...workflows(given) }))
-  await test()
+for (const subject of [conventions, configuration, warnings, pipeline, workflows])
+  for (const test of Object.values(subject(given))) await test()
 await validatesAndSerializes()
 await server.close()
 console.log('passed')

@@ -1,4 +1,5 @@
-import { isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import { nestAnswerOf } from '../../platform/frameworks/index.ts'
 import {
   Fields,
   type HedgeOptions,
@@ -46,7 +47,7 @@ export interface GuardOptions<Answer = never> extends PolicyOptions {
   /** Selects the errors that use the fallback. Default: all. The caller's own abort never does. */
   readonly fallbackWhen?: (error: unknown) => boolean
   readonly mock?: MockOptions<Answer>
-  /** Selects the errors that the breaker counts as failures. Default: all but a NestJS `HttpException` below 500, also as `RPC_HTTP_EXCEPTION`. */
+  /** Selects the errors that the breaker counts as failures. Default: all but a NestJS `HttpException` below 500 or `RpcException`, also as `RPC_HTTP_EXCEPTION`. */
   readonly isFailure?: (error: unknown) => boolean
   /** Event listener. An error that it throws becomes an uncaught exception. */
   readonly on?: (event: GuardEvent) => void
@@ -113,7 +114,7 @@ export function resolveGuardOptions<Answer>(options: GuardOptions<Answer>): Reso
 }
 
 function isFailureByDefault(error: unknown): boolean {
-  return !isHttpAnswer(error) && !isFenbuError(error, 'RPC_HTTP_EXCEPTION')
+  return !nestAnswerOf(error) && !isFenbuError(error, 'RPC_HTTP_EXCEPTION')
 }
 
 function checkAnswer(path: string, input: unknown, types: readonly string[]): void {

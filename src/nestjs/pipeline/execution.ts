@@ -1,4 +1,5 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { isNativeError } from 'node:util/types'
 import {
   type CanActivate,
   type ExceptionFilter,
@@ -9,6 +10,7 @@ import {
 } from '@nestjs/common'
 import { type Observable, tap } from 'rxjs'
 import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
+import { nestAnswerOf } from '../../platform/frameworks/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
 import { type AmbientCall, destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
@@ -232,6 +234,11 @@ export class Execution {
       const host = executionContext(this.#method.type, this.#method.handler, this.#request, response)
       await subscribed(filter?.catch(error, host), lastValue, { signal: this.#signal })
     } catch (thrown) {
+      // A filter for microservices fails with the body of its reply, as in `throwError(() => exception.getError())`.
+      const answer = this.#call && !isHttpAnswer(error) ? nestAnswerOf(error) : undefined
+      if (answer && !(thrown instanceof Error) && !isNativeError(thrown))
+        return new HttpException(thrown as string | object, answer.status)
+
       // A `TypeError` means that the filter has used a part of an HTTP request or response that is missing here.
       if (thrown === error || (filter !== undefined && !(thrown instanceof TypeError))) return thrown
       warn(

@@ -7,17 +7,19 @@ import {
 } from '@nestjs/common'
 import type { ApplicationConfig } from '@nestjs/core'
 import { optionError } from '../../platform/base/index.ts'
+import { warnAtStart } from '../../platform/telemetry/index.ts'
 import { declarationsOf } from '../decorators.ts'
 import type { Wrapper } from '../listed-handles.ts'
 import {
   type DecoratedParameter,
   decoratedParameters,
+  ENHANCER_KINDS,
   type EnhancerKind,
   enhancersOf,
   nameOf,
   parameterTypes,
 } from '../metadata.ts'
-import { emptiedPath } from './emptied-values.ts'
+import { emptiedPath, hasProperties, isEmptyDto } from './emptied-values.ts'
 import type { FenbuRequest } from './request.ts'
 import { globalEnhancers, type RequestScope } from './scope.ts'
 
@@ -26,8 +28,6 @@ const SENDER_DATA = /^[345]:/
 
 /** The metadata of routes and of Swagger, which has no effect on calls and messages. */
 const HTTP_ONLY_KEYS = /^(?:path|method|__httpCode__|swagger\/.*)$/
-
-const KINDS: readonly EnhancerKind[] = ['guards', 'interceptors', 'pipes', 'filters']
 
 /** A decorated method with its enhancers and parameters. The constructor refuses a method that could not run with all of them. */
 export class PipelineMethod {
@@ -40,6 +40,7 @@ export class PipelineMethod {
   readonly #config: ApplicationConfig
   readonly #types: readonly unknown[] | undefined
   readonly #parameters = new Map<number, DecoratedParameter>()
+  #hasWarnedOfEmptying = false
 
   constructor(owner: Wrapper, name: string | symbol, config: ApplicationConfig) {
     // The instance of a scoped provider is a placeholder with the prototype of its class.
@@ -60,11 +61,16 @@ export class PipelineMethod {
           'OPTION_INVALID',
           `parameter ${parameter.index + 1} of ${this.label} has a decorator such as @Req or @Headers, which a call or message cannot fill; read the request with a decorator of createParamDecorator`,
         )
+      if (parameter.factory === undefined && typeof parameter.data === 'string')
+        warnAtStart(
+          `parameter ${parameter.index + 1} of ${this.label} has a decorator that names the property ${JSON.stringify(parameter.data)}, but a call or message gives it the whole argument; remove the name, and read the property in the method`,
+          'FenbuSkippedEnhancers',
+        )
       this.#parameters.set(parameter.index, parameter)
     }
 
     const parameterPipes = [...this.#parameters.values()].flatMap(({ pipes = [] }) => pipes)
-    for (const enhancer of [...KINDS.flatMap((kind) => this.#bound(kind)), ...parameterPipes])
+    for (const enhancer of [...ENHANCER_KINDS.flatMap((kind) => this.#bound(kind)), ...parameterPipes])
       if (typeof enhancer === 'function') this.#providerOf(enhancer)
   }
 
@@ -80,7 +86,7 @@ export class PipelineMethod {
 
   /** True if all scoped providers of a call are durable. Nest counts the global enhancers only for controllers. */
   get isDurable(): boolean {
-    const scoped = KINDS.flatMap((kind) => globalEnhancers(this.#config, kind)[1])
+    const scoped = ENHANCER_KINDS.flatMap((kind) => globalEnhancers(this.#config, kind)[1])
     const all = [this.owner, ...scoped].filter((wrapper) => !wrapper.isDependencyTreeStatic())
     return all.length > 0 && all.every((wrapper) => wrapper.isDependencyTreeDurable())
   }
@@ -133,8 +139,11 @@ export class PipelineMethod {
     metadata: ArgumentMetadata,
     index: number,
   ): Promise<unknown> {
+    // A pipe may change the value in place.
+    const hadProperties = pipes.length > 0 && metadata.type === 'body' && hasProperties(given)
     let value = given
     for (const pipe of pipes) value = await pipe.transform(value, metadata)
+    if (hadProperties && isEmptyDto(value, metadata.metatype)) this.#warnOfEmptying(index)
 
     // The value of a custom decorator is the application's own, and may have cycles.
     const emptied = metadata.type === 'body' ? emptiedPath(given, value, `argument ${index + 1}`) : undefined
@@ -142,6 +151,16 @@ export class PipelineMethod {
     throw optionError(
       'OPTION_INVALID',
       `a pipe of ${this.label} has emptied or converted the Map or byte array ${emptied}; make it a parameter of its own, or set transform: true and give the property @Transform(({ obj, key }) => obj[key])`,
+    )
+  }
+
+  /** It is no error, because a DTO whose properties are all optional may rightly end up empty. */
+  #warnOfEmptying(index: number): void {
+    if (this.#hasWarnedOfEmptying) return
+    this.#hasWarnedOfEmptying = true
+    warnAtStart(
+      `a pipe has removed every property of argument ${index + 1} of ${this.label}, so the method gets an empty object. ValidationPipe with whitelist: true keeps only the properties that have a decorator of class-validator; give each one a decorator, such as @Allow(), or declare the parameter with an interface`,
+      'FenbuEmptiedArgument',
     )
   }
 

@@ -75,6 +75,6 @@ export class RequestScope {
   }
 }
 
-function moduleRefOf(wrapper: Wrapper): ModuleRef {
+export function moduleRefOf(wrapper: Wrapper): ModuleRef {
   return wrapper.host?.providers.get(ModuleRef)?.instance as ModuleRef
 }

@@ -19,13 +19,11 @@ export const NO_WORKFLOWS: Pick<Workflows, 'define' | 'schedule'> = {
   },
 }
 
-const opened = new WeakMap<Workflows, PausedWorkflows>()
-
 /** Opens the value of `FENBU_WORKFLOWS`, which executes nothing yet. `createTables` is the option of the root module. */
 export async function provideWorkflows(
   options: FenbuWorkflowsOptions,
   createTables: boolean = true,
-): Promise<Workflows> {
+): Promise<PausedWorkflows> {
   if (!options?.client)
     throw invalidOption('FenbuModule', 'workflows', options, 'an object such as { client: DataSource }')
   const { client, ...more } = options
@@ -36,14 +34,7 @@ export async function provideWorkflows(
     )
 
   const { openPaused } = await import('../../workflow/internal.ts')
-  const paused = await openPaused('FenbuModule: workflows', client, { createTables, ...more })
-  opened.set(paused.workflows, paused)
-  return paused.workflows
-}
-
-/** Undefined if a test has overridden the provider. */
-export function controlsOf(workflows: Workflows): PausedWorkflows | undefined {
-  return opened.get(workflows)
+  return await openPaused('FenbuModule: workflows', client, { createTables, ...more })
 }
 
 /** The client of Knex is a function too, but only a class has a read-only `prototype`. */

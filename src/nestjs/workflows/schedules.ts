@@ -1,6 +1,8 @@
 import { optionError, shown } from '../../platform/base/index.ts'
+import { warnAtStart } from '../../platform/telemetry/index.ts'
 import type { Flow, ScheduleOptions, Tick, Workflows } from '../../workflow/index.ts'
 import type { Wrapper } from '../listed-handles.ts'
+import { decoratedParameters, definedMethod, ENHANCER_KINDS, enhancersOf, nameOf } from '../metadata.ts'
 import { lastValue, subscribed } from '../observables.ts'
 import { isSingleton } from '../pipeline/scope.ts'
 import { missingOption } from './provider.ts'
@@ -30,11 +32,15 @@ export function Schedule(name: string, cron: string, options: ScheduleOptions = 
   }
 }
 
+export function hasSchedules(instance: object): boolean {
+  return schedulesOf(instance).length > 0
+}
+
 /** Refuses a scoped provider with a scheduled method. */
 export function checkScopeOfSchedules(wrapper: Wrapper): void {
   // Nest has no instance of a scoped factory provider until a request asks for one.
   const instance = Object(wrapper.instance ?? Object(wrapper.token).prototype)
-  if (isSingleton(wrapper) || schedulesOf(instance).length === 0) return
+  if (isSingleton(wrapper) || !hasSchedules(instance)) return
   throw optionError(
     'OPTION_INVALID',
     `${String(wrapper.name)} has @Schedule, but is transient, is request-scoped or depends on a request-scoped provider; a tick has no request, so make it a singleton`,
@@ -56,11 +62,26 @@ export function addSchedules(owners: Iterable<Wrapper>, workflows: Workflows | u
           `${other} and ${label} both have @Schedule(${shown(name)}); give each schedule its own name, and list its class in one module only`,
         )
       labelsByName.set(name, label)
+      warnOfEnhancers(instance, method, label)
 
       const job = (flow: Flow, tick: Tick): unknown =>
         subscribed(instance[method](flow, tick), lastValue, undefined)
       workflows.schedule(name, cron, job, options)
     }
+}
+
+/** Those of the class and the application are left out, because they are meant for other methods. */
+function warnOfEnhancers(instance: object, method: PropertyKey, label: string): void {
+  const skipped = ENHANCER_KINDS.flatMap((kind) => enhancersOf(kind, definedMethod(instance, method))).map(
+    nameOf,
+  )
+  if (Object.keys(decoratedParameters(instance, method as string | symbol)).length > 0)
+    skipped.push('parameter decorators')
+  if (skipped.length > 0)
+    warnAtStart(
+      `a tick of @Schedule skips ${skipped.join(', ')} on ${label}, even with pipeline: true; do that work in the method`,
+      'FenbuSkippedEnhancers',
+    )
 }
 
 /** Includes the inherited schedules. One that a subclass repeats on the same method counts once, with its new expression. */

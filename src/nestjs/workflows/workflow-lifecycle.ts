@@ -3,7 +3,7 @@ import type { HttpAdapterHost } from '@nestjs/core'
 import { type Timer, withTimeout } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/index.ts'
 import type { Workflows } from '../../workflow/index.ts'
-import { controlsOf } from './provider.ts'
+import type { PausedWorkflows } from '../../workflow/internal.ts'
 
 /** Default drain time of HTTP requests, in ms. It equals that of RPC calls. */
 const REQUESTS_MS = 10_000
@@ -16,23 +16,35 @@ const REQUESTS_MS = 10_000
  */
 export class WorkflowLifecycle {
   readonly workflows: Workflows
+  /** Undefined if a test has overridden the provider. */
+  readonly #controls: PausedWorkflows | undefined
   readonly #http: HttpAdapterHost
   readonly #drainTimeoutMs: number
   /** Each resolves when the response to a request in flight has ended, or its connection has closed. */
   readonly #responses = new Set<Promise<void>>()
   #closeTimer: Timer | undefined
 
-  constructor(workflows: Workflows, http: HttpAdapterHost, drainTimeoutMs: number = REQUESTS_MS) {
+  constructor(
+    workflows: Workflows,
+    controls: PausedWorkflows | undefined,
+    http: HttpAdapterHost,
+    drainTimeoutMs: number = REQUESTS_MS,
+  ) {
     this.workflows = workflows
+    this.#controls = controls
     this.#http = http
     this.#drainTimeoutMs = drainTimeoutMs
   }
 
-  start(): void {
+  trackRequests(): void {
     // An application context has no adapter.
     const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
     server?.on('request', (_request, response) => this.#track(response))
-    controlsOf(this.workflows)?.resume()
+  }
+
+  /** Starts the worker and the schedules. */
+  start(): void {
+    this.#controls?.resume()
   }
 
   /** Waits for the HTTP requests that are in flight now, within the drain time. */
@@ -42,7 +54,7 @@ export class WorkflowLifecycle {
 
   /** Stops the worker and the schedules. Later requests get their results from other processes. */
   drain(): Promise<void> {
-    return controlsOf(this.workflows)?.drain() ?? this.close()
+    return this.#controls?.drain() ?? this.close()
   }
 
   /** Without this limit, a request that awaits an unfinished run would keep Nest's HTTP server open for ever. */

@@ -22,7 +22,7 @@ export function replaceMethod([target, name]: Method, replacement: Replacement):
 
   return () => {
     // Other code has replaced the method since, and still calls this one.
-    if (Reflect.get(target, name) !== replaced) return
+    if (Object.getOwnPropertyDescriptor(target, name)?.value !== replaced) return
     if (own) Object.defineProperty(target, name, own)
     else Reflect.deleteProperty(target, name)
   }

@@ -1,5 +1,6 @@
 import { sleep } from '../base/index.ts'
 import { engineError, nodeTimers } from '../engines/index.ts'
+import { isSameObject } from '../frameworks/index.ts'
 import { TransactionEnded } from './open-check.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
@@ -63,7 +64,8 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     dialect: 'sqlite',
     noticesRollback: true,
     sharesConnection: true,
-    queryIn: async (transaction) => (transaction === database && isBusy() ? queryIfOpen : undefined),
+    queryIn: async (transaction) =>
+      isSameObject(database, transaction) && isBusy() ? queryIfOpen : undefined,
     queryAlone: (text, values, signal) =>
       whenIdle(isBusy, () => (SQLITE_WRITE.test(text) ? write : query)(text, values), signal),
     transaction: (work) =>

@@ -44,9 +44,8 @@ export function warn(problem: string, options: { readonly type: string; readonly
   else process.emitWarning(problem, options)
 }
 
-/** Like `warn`, but without the rate limit: a server finds these problems once, and the operator must see each. */
-export function warnAtStart(problem: string): void {
-  const type = 'FenbuServer'
+/** Like `warn`, but without the rate limit: these problems are found once, and the operator must see each. */
+export function warnAtStart(problem: string, type = 'FenbuServer'): void {
   if (isLogging()) publish('warning', { type, problem })
   else process.emitWarning(problem, { type })
 }

@@ -32,6 +32,10 @@ const PROBED_NAMES = [
   'onModuleDestroy',
   'beforeApplicationShutdown',
   'onApplicationShutdown',
+  // @nestjs/observe, which takes a provider with these for a microservice client or a part of @nestjs/graphql
+  'setOnDispatchHook',
+  'setOnRequestStartHook',
+  'setOnRequestEndHook',
   // Jest, Vitest, Jasmine and Sinon
   'asymmetricMatch',
   'jasmineToString',
@@ -116,6 +120,8 @@ function member(name: string | symbol, receiver: Targeted): unknown {
   if (name in Object.prototype) return Reflect.get(Object.prototype, name, receiver)
   const call = target.method(name)
   const method = (...args: unknown[]): Call<unknown> => call(args)
+  // @nestjs/observe wraps only functions without properties. Its wrapper returns a new promise, which is not a stream.
+  method.isRemote = true
   define(receiver, name, method)
   return method
 }
@@ -124,6 +130,7 @@ function isProbed(name: string): boolean {
   return (PROBED_NAMES as readonly string[]).includes(name) || PROBED_PREFIX.test(name)
 }
 
+/** The property is configurable, because otherwise a `Proxy` around the client could not return a wrapper of its value. */
 function define(client: object, name: string | symbol, value: unknown): void {
-  Object.defineProperty(client, name, { value, enumerable: false })
+  Object.defineProperty(client, name, { value, enumerable: false, configurable: true })
 }

@@ -11,6 +11,7 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
+import { identityOf } from '../../platform/frameworks/index.ts'
 import type { TransactionOf } from '../../platform/orm/internal.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
@@ -130,11 +131,11 @@ export async function openOutbox<Client extends object>(
 
 /** Checks the topics against those of the other outboxes on the same tables. Returns a function that undoes the registration. */
 function registerOutbox(where: string, client: object, { schema, topics }: OutboxOptions): () => void {
-  const open = openOutboxes.get(client) ?? new Set()
+  const open = openOutboxes.get(identityOf(client)) ?? new Set()
   for (const other of open) if (other.schema === schema) checkTopicNames(where, [...topics, ...other.topics])
 
   const entry = { topics, ...(schema !== undefined && { schema }) }
-  openOutboxes.set(client, open.add(entry))
+  openOutboxes.set(identityOf(client), open.add(entry))
   return () => void open.delete(entry)
 }
 

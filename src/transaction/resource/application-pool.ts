@@ -1,5 +1,6 @@
 import { type ConnectionHolder, type Permit, PoolAdmission } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/engines/index.ts'
+import { identityOf } from '../../platform/frameworks/index.ts'
 import type { Method, Orm } from '../../platform/orm/internal.ts'
 import { txError } from '../errors.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
@@ -25,7 +26,7 @@ export class ApplicationPool {
   /** `checkout` is the method by which the client takes a connection. `occupy` is used if the pool's size cannot be read. */
   static of(client: object, checkout: Method | undefined, occupy: Occupy): ApplicationPool {
     const pool = checkout ? driverPoolOf(checkout[0]) : client
-    const known = pools.get(pool)
+    const known = pools.get(identityOf(pool))
     if (known) return known
 
     const settings = settingsOf(pool)
@@ -33,7 +34,7 @@ export class ApplicationPool {
     const created = new ApplicationPool(share ? { ...settings, size: share.size } : settings, occupy)
     // The other user of a shared pool needs no margin, because the share leaves room for it.
     if (share) created.admission.seesOtherWork = true
-    pools.set(pool, created)
+    pools.set(identityOf(pool), created)
     return created
   }
 

@@ -1,4 +1,5 @@
 import { invalidOption, isFenbuError, shownError, withoutCredentials } from '../../platform/base/index.ts'
+import { valueFor } from '../../platform/frameworks/index.ts'
 import {
   corePoolOf,
   hasMethods,
@@ -65,7 +66,7 @@ export function databasesOf(
 ): ReadonlyMap<DatabaseHandle, ResourceManager> {
   const databases = new Map<DatabaseHandle, ResourceManager>()
   for (const [name, handle] of Object.entries(handles)) {
-    if (databases.has(handle))
+    if (valueFor(databases, handle))
       throw invalidOption(
         'transaction connect',
         `databases.${name}`,

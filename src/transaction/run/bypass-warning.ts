@@ -1,3 +1,4 @@
+import { identityOf, isSameObject } from '../../platform/frameworks/index.ts'
 import { type Method, type Orm, replaceMethod } from '../../platform/orm/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { ApplicationPool } from '../resource/application-pool.ts'
@@ -82,7 +83,7 @@ export class HandlerBypassWarning {
 /** True if the running code is a handler that holds a transaction of this client. */
 export function isInHandlerOf(client: unknown): boolean {
   const { handler }: HandlerContext = currentContext()
-  return handler?.isWorking === true && handler.owner.client === client
+  return handler?.isWorking === true && isSameObject(Object(handler.owner.client), client)
 }
 
 /**
@@ -94,12 +95,13 @@ function observe(
   pool: ApplicationPool | undefined,
   listener: () => void,
 ): () => void {
-  const entry = observed.get(target) ?? wrap([target, name], pool)
-  observed.set(target, entry)
+  const key = identityOf(target)
+  const entry = observed.get(key) ?? wrap([target, name], pool)
+  observed.set(key, entry)
   entry.listeners.add(listener)
   return () => {
     if (!entry.listeners.delete(listener) || entry.listeners.size > 0) return
-    observed.delete(target)
+    observed.delete(key)
     entry.restore()
   }
 }

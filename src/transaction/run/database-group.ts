@@ -1,4 +1,5 @@
 import { invalidOption } from '../../platform/base/index.ts'
+import { identityOf } from '../../platform/frameworks/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
 import type { Transaction } from './transaction.ts'
@@ -26,7 +27,7 @@ export function groupOf(handle: unknown): DatabaseGroup | undefined {
 
 /** The database that keeps the idempotency keys and barrier rows of a group; any other handle itself. */
 export function firstMemberOf(handle: DatabaseHandle): DatabaseHandle {
-  return firstMembers.get(handle) ?? handle
+  return (groupOf(handle) && firstMembers.get(identityOf(handle))) ?? handle
 }
 
 /** Replaces each group among the databases by its members, named `<group>-<member>`. */
@@ -35,7 +36,7 @@ export async function withMembers(options: TransactionsOptions): Promise<Transac
   const databases = new Map<string, DatabaseHandle>()
   for (const [name, handle] of Object.entries(options.databases)) {
     const members = await groupOf(handle)?.members()
-    if (members) firstMembers.set(handle, members[0]![1])
+    if (members) firstMembers.set(identityOf(handle), members[0]![1])
     for (const [suffix, member] of members ?? [['', handle] as const]) {
       const full = suffix === '' ? name : `${name}-${suffix}`
       if (databases.has(full))

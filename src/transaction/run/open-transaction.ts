@@ -1,4 +1,5 @@
 import { invalidOption, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
@@ -94,7 +95,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   }
 
   use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
-    const database = this.#databases.get(handle)
+    const database = valueFor(this.#databases, handle)
     if (database) return this.#ofBranch(database, (branch) => branch.handle as SessionOf<Handle>)
 
     const group = groupOf(handle)
@@ -105,7 +106,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
 
     // A group of databases joins once, and each `use` returns the same result.
     this.#groups ??= new Map()
-    let joined = this.#groups.get(handle)
+    let joined = valueFor(this.#groups, handle)
     if (joined === undefined) {
       joined = group.join(this, (listener) => this.commitListeners.push(listener))
       this.#groups.set(handle, joined)
@@ -114,7 +115,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   }
 
   async publish<Event>(topic: EventTopic<Event>, event: Event, options: PublishOptions = {}): Promise<void> {
-    if (this.#topics.get(topic.name) !== topic)
+    if (!isSameObject(this.#topics.get(topic.name), topic))
       throw invalidOption(
         'tx.publish',
         'topic',

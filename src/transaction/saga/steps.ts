@@ -9,6 +9,7 @@ import {
   shownError,
   withTimeout,
 } from '../../platform/base/index.ts'
+import { isSameObject } from '../../platform/frameworks/index.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
 import {
   type Decision,
@@ -122,7 +123,7 @@ export class Steps {
   }
 
   knows(step: AnyStep): boolean {
-    return this.#known.get(step.name) === step
+    return isSameObject(this.#known.get(step.name), step)
   }
 
   /** Whether this process can settle a logged step of this name. */

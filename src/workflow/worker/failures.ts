@@ -1,4 +1,5 @@
-import { isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import { nestAnswerOf } from '../../platform/frameworks/index.ts'
 import { dataOf } from '../values.ts'
 
 /** The areas of fenbu's own error codes. A remote error of `defineError` differs from those only in its code. */
@@ -9,7 +10,10 @@ const RETRIED_STATUSES: readonly unknown[] = [408, 429]
 
 /** True for an error that is the application's answer, such as "out of stock", which a retry would not change. */
 export function isAnswer(error: unknown): boolean {
-  if (isHttpAnswer(error) || isFenbuError(error, 'RPC_HTTP_EXCEPTION'))
-    return !RETRIED_STATUSES.includes(Object(dataOf(error)).status)
+  if (nestAnswerOf(error) || isFenbuError(error, 'RPC_HTTP_EXCEPTION')) {
+    // An `RpcException` may name a status from 500 on.
+    const { status } = Object(dataOf(error))
+    return !(status >= 500 || RETRIED_STATUSES.includes(status))
+  }
   return isFenbuError(error) && ('definition' in error || !OWN_CODE.test(error.code))
 }

@@ -1,7 +1,7 @@
 import { type INestApplication, ValidationPipe } from '@nestjs/common'
 import session from 'express-session'
 import type { App } from 'fenbu'
-import { FENBU_APP } from 'fenbu/nestjs'
+import { FENBU_APP, RemoteErrorFilter } from 'fenbu/nestjs'
 import { FenbuErrorsFilter } from './fenbu-errors.filter'
 
 /** Sets up HTTP, for `main.ts` and for the test. All instances share the login sessions. */
@@ -10,5 +10,8 @@ export async function configure(app: INestApplication): Promise<void> {
   const secret = process.env.SESSION_SECRET!
   app.use(session({ store: sessions.store(), secret, resave: false, saveUninitialized: false }))
   app.useGlobalPipes(new ValidationPipe())
-  app.useGlobalFilters(new FenbuErrorsFilter(app.getHttpAdapter()))
+
+  // Nest uses the last filter that matches. This one passes on the exceptions of other services.
+  const adapter = app.getHttpAdapter()
+  app.useGlobalFilters(new FenbuErrorsFilter(adapter), new RemoteErrorFilter(adapter))
 }

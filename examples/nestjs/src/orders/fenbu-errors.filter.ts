@@ -8,9 +8,8 @@ import {
 } from '@nestjs/common'
 import { BaseExceptionFilter } from '@nestjs/core'
 import { FenbuError } from 'fenbu'
-import { RemoteError } from 'fenbu/rpc'
 
-/** Passes on the errors that the client has caused, such as the `NotFoundException` of another service. Others give 500. */
+/** Answers the errors of transactions and workflows that the client has caused. Others give 500. */
 @Catch(FenbuError)
 export class FenbuErrorsFilter extends BaseExceptionFilter {
   override catch(error: FenbuError, host: ArgumentsHost): void {
@@ -25,8 +24,4 @@ function asHttpException(error: FenbuError): HttpException | undefined {
   // A run is deleted a week after its end.
   if (error.code === 'WORKFLOW_TOO_LATE' || error.code === 'WORKFLOW_NOT_FOUND')
     return new GoneException('the payment is refused, because the time to pay for this order is over')
-  if (error instanceof RemoteError && error.code === 'RPC_HTTP_EXCEPTION') {
-    const { response, status } = error.details as { response: object; status: number }
-    return new HttpException(response, status)
-  }
 }

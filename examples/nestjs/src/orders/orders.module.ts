@@ -34,7 +34,8 @@ import { ReportsService } from './reports.service'
         {
           service: 'stock',
           timeoutMs: 10_000,
-          metadata: { authorization: `Bearer ${process.env.STOCK_TOKEN}` },
+          // A factory runs at start-up, so it also sees variables that are loaded after this file.
+          useFactory: () => ({ metadata: { authorization: `Bearer ${process.env.STOCK_TOKEN}` } }),
         },
         { service: 'delivery', timeoutMs: 10_000 },
       ],

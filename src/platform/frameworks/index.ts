@@ -1,0 +1,2 @@
+export { identityOf, isSameObject, valueFor } from './identity.ts'
+export { nestAnswerOf } from './nest-answer.ts'
