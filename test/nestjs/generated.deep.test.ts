@@ -91,7 +91,7 @@ describe.each(PROJECTS)(
 
     it('passes its own test and those of the shop in the generated test setup', async () => {
       expect(await run(`npm run test:e2e -- --testTimeout=60000 ${testFlags}`, project)).toMatch(
-        /Tests:? +3 passed/,
+        /Tests:? +4 passed/,
       )
     })
 

@@ -1,5 +1,4 @@
 import { invalidOption, isFenbuError, shownError, withoutCredentials } from '../../platform/base/index.ts'
-import { valueFor } from '../../platform/frameworks/index.ts'
 import {
   corePoolOf,
   hasMethods,
@@ -66,7 +65,7 @@ export function databasesOf(
 ): ReadonlyMap<DatabaseHandle, ResourceManager> {
   const databases = new Map<DatabaseHandle, ResourceManager>()
   for (const [name, handle] of Object.entries(handles)) {
-    if (valueFor(databases, handle))
+    if (databases.has(handle))
       throw invalidOption(
         'transaction connect',
         `databases.${name}`,

@@ -39,3 +39,7 @@ it('publishes from the outbox to the mock of a topic', async () => {
     await app.close()
   }
 })
+
+it('refuses the mock of a topic without a name, and lets the test runner exit', async () => {
+  await expect(withTopic({ publish: async () => {} })).rejects.toThrow('the name of a topic')
+})
