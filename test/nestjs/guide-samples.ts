@@ -42,6 +42,9 @@ export function expectDocumentedOutput(programs: readonly Sample[], folder: stri
   run(resolve('node_modules/.bin/tsc'), [...flags, ...files], folder)
 
   // A program does not await its `main`, so only the end of its own process shows that its output is complete.
-  for (const [at, { title, output }] of programs.entries())
-    expect(run('node', [`guide-${at}.js`], folder), title).toBe(output)
+  for (const [at, { title, output }] of programs.entries()) {
+    // On a busy machine, Nest 10 warns that it took more than 10 ms to hash a module.
+    const printed = run('node', [`guide-${at}.js`], folder).replace(/^.*\[ModuleTokenFactory\].*\n/gm, '')
+    expect(printed, title).toBe(output)
+  }
 }
