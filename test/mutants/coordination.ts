@@ -161,7 +161,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: '    this.#coordinator.events.deliverTo(this)\n    const reader = this.#reader',
     replace: '    const reader = this.#reader',
     why: 'A client that sends a request during a large delivery would read changes before their events.',
-    tests: ['test/server/coordination/events.hostile.test.ts'],
+    tests: ['test/server/coordination/events.hostile.long.test.ts'],
     title: 'reaches each watcher before any other packet, even if it sends a request during the delivery',
   },
   {
@@ -170,7 +170,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'const AT_ONCE_MAX = 10_000',
     replace: 'const AT_ONCE_MAX = 1_000_000_000',
     why: 'One client with many connections could stop the server for seconds, and end the sessions of all others.',
-    tests: ['test/server/coordination/events.hostile.test.ts'],
+    tests: ['test/server/coordination/events.hostile.long.test.ts'],
     title: 'lets other requests run in between, and every watcher receives all of it',
   },
   {
@@ -179,7 +179,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'else if (this.#pending.count > 0) this.#wait(',
     replace: 'else if (this.#pending.count > 1_000_000) this.#wait(',
     why: 'A client would not see what it has just written, and take the reply of one request for that of another.',
-    tests: ['test/server/coordination/requests.test.ts'],
+    tests: ['test/server/coordination/requests.long.test.ts'],
     title: 'wait for the disk',
   },
   {
@@ -188,7 +188,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'waiting.reply = { zxid: undefined, error',
     replace: 'waiting.reply = { zxid: this.#coordinator.machine.zxid, error',
     why: 'The zxid that a client remembers would go back, and so would what it may read after a reconnection.',
-    tests: ['test/server/coordination/requests.test.ts'],
+    tests: ['test/server/coordination/requests.long.test.ts'],
     title: 'never show an older zxid',
   },
   {
@@ -197,7 +197,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'this.#urgentReads = this.#reads',
     replace: '',
     why: 'Who reads a node and deletes it without waiting in between never gets its data.',
-    tests: ['test/server/coordination/requests.test.ts'],
+    tests: ['test/server/coordination/requests.long.test.ts'],
     title: 'do not show a later write',
   },
   {
@@ -233,7 +233,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'if (outstanding.stalls(this, this.#pending) || full) this.#pause()',
     replace: 'if (this.#paused && full) this.#pause()',
     why: 'One client could make the server hold as many requests as it likes to send.',
-    tests: ['test/server/coordination/requests.test.ts'],
+    tests: ['test/server/coordination/requests.long.test.ts'],
     title: 'no faster than they can be answered',
   },
   {
@@ -448,7 +448,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'return this.#urgentReads > 0 ||',
     replace: 'return (this.#urgentReads > 0 && !this.#isAnsweringLater) ||',
     why: 'On a busy machine a client would read what it wrote only after it asked.',
-    tests: ['test/server/coordination/requests.test.ts'],
+    tests: ['test/server/coordination/requests.long.test.ts'],
     title: 'on a machine however slow',
   },
   {

@@ -34,7 +34,7 @@ export const DUBBO_MUTANTS: readonly Mutant[] = [
     find: 'target.payloadBytesMax > 0',
     replace: 'false',
     why: 'Java would fail the other calls of the connection.',
-    tests: ['test/dubbo/transport.test.ts'],
+    tests: ['test/dubbo/transport.long.test.ts'],
     title: 'fails only the dubbo',
   },
 ]

@@ -131,7 +131,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     find: 'this.#problem = problem\n',
     replace: 'this.#problem = problem\n    this.#current = undefined\n',
     why: 'A typo would switch all protection off.',
-    tests: ['test/governance/rule-sources.test.ts'],
+    tests: ['test/governance/rule-sources.long.test.ts'],
   },
   {
     id: 'last instance ejected',

@@ -79,7 +79,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     find: 'const WATCHED_UNSEEN_MAX = 1_000',
     replace: 'const WATCHED_UNSEEN_MAX = 1_000_000',
     why: 'A client with write access could block the discovery of a service with bogus znodes.',
-    tests: ['test/registry/service-subscription.test.ts'],
+    tests: ['test/registry/service-subscription.long.test.ts'],
     title: 'more invalid records',
     hangs: true,
   },

@@ -106,7 +106,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'this.isAdmitted && !logins.begin(this.#remoteHost)',
     replace: 'false',
     why: 'One user could find the password of another.',
-    tests: ['test/server/coordination/logins.test.ts'],
+    tests: ['test/server/coordination/logins.long.test.ts'],
     title: 'an authenticated client can try',
   },
   {

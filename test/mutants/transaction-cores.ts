@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const CORE = 'src/transaction/core'
-const tests = ['test/transaction/cores.sim.test.ts']
+const tests = ['test/transaction/cores.sim.long.test.ts']
 const FILES = { tests, title: 'files commit' }
 const EVENTS = { tests, title: 'events of commits' }
 const BARRIER = { tests, title: 'a barrier lets' }

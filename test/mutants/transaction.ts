@@ -1,13 +1,13 @@
 import type { Mutant } from './mutant.ts'
 
 const TESTS = ['test/transaction/transactions.test.ts']
-const FILE_TESTS = ['test/transaction/sqlite.test.ts']
+const FILE_TESTS = ['test/transaction/sqlite.long.test.ts']
 const DISK_TESTS = ['test/transaction/sqlite-prepared.test.ts']
 const REDO_TESTS = ['test/transaction/sqlite-redo.long.test.ts']
 const PIVOT_TESTS = ['test/transaction/pivot.long.test.ts']
 const STEPS = { tests: ['test/transaction/steps.test.ts'] }
 const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
-const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
+const SAGAS = { tests: ['test/transaction/cores.sim.long.test.ts'], title: 'steps' }
 const FORGETTING = { tests: ['test/transaction/sqlite-losses.long.test.ts'], title: 'distinguishes ' }
 const PREPARED_TESTS = ['test/transaction/prepared-statements.interop.test.ts']
 const CORE = 'src/transaction/core'
