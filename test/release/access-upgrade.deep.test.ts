@@ -55,6 +55,11 @@ it('a cluster with a member of 0.3.0 deletes removed users, and enforces topic p
   await expect.poll(() => deleted).toMatchObject([{ user: 'shop' }])
   expect((await api('POST definitions', definitions)).body.warnings).toEqual(ignored)
 
+  const vhosts = [{ name: '/', default_queue_type: 'quorum' }]
+  expect((await api('POST definitions', { vhosts })).body.warnings).toEqual([
+    expect.stringContaining('default queue types need every member'),
+  ])
+
   // The member of 0.3.0 has applied all that the upgraded leader has logged.
   await leadOnRelease()
   expect((await apiAt(cluster.port, 'shop:old')('GET whoami')).status).toBe(401)

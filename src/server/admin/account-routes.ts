@@ -96,13 +96,13 @@ export async function deleteRemovedUsers(call: Call, names: readonly string[]): 
   return NO_CONTENT
 }
 
-function hostRecord({ server }: Call, host: VirtualHost): Fields {
+function hostRecord({ server, broker }: Call, host: VirtualHost): Fields {
   return {
     name: host.name,
     description: '',
     tags: [],
     tracing: false,
-    default_queue_type: 'classic',
+    default_queue_type: broker.state.accounts.defaultQueueType(host.name),
     cluster_state: { [NODE]: 'running' },
     ...messageCounts(listQueues([host])),
     message_stats: hostStats(server, [host]),

@@ -4,6 +4,7 @@ import {
   exchangeTypeOf,
   type Permissions,
   type QueueDeclaration,
+  type QueueType,
   readQueueSettings,
   type TopicPermissions,
 } from '../broker/core/index.ts'
@@ -35,6 +36,15 @@ export function importedExchange(entry: Fields): ExchangeDeclaration {
     throw isOfPlugin ? unsupported((error as Error).message) : error
   }
   return exchange
+}
+
+/** The default queue type in the entry of a virtual host. RabbitMQ exports the text `undefined` where none is set. */
+export function importedDefaultQueueType(entry: Fields | null): QueueType | 'stream' | undefined {
+  const given = [
+    entry?.['default_queue_type'],
+    (entry?.['metadata'] as Fields | null)?.['default_queue_type'],
+  ]
+  return given.find((type) => type === 'classic' || type === 'quorum' || type === 'stream')
 }
 
 /** The caller checks the arguments of a new queue with `checkNewQueue`. */

@@ -8,14 +8,18 @@ import {
   exchangeTypeOf,
   Queue,
   type QueueDeclaration,
+  type QueueType,
   type StoredUser,
   settingOf,
   VirtualHost,
+  withDefaultQueueType,
 } from '../broker/core/index.ts'
 import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
 import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
+import { capabilityProblem } from './capabilities.ts'
 import {
   checkNewQueue,
+  importedDefaultQueueType,
   importedExchange,
   importedPermissions,
   importedQueue,
@@ -44,7 +48,7 @@ import {
   queuesOf,
 } from './records.ts'
 import { RABBITMQ_VERSION } from './status-routes.ts'
-import { topicPermissionRecords, topicPermissionsProblem } from './topic-permission-routes.ts'
+import { topicPermissionRecords } from './topic-permission-routes.ts'
 
 /** Sections that have no effect in this broker. */
 const UNSUPPORTED = ['policies', 'operator_policies', 'parameters']
@@ -72,14 +76,17 @@ function exportDefinitions(call: Call): ManagementResponse {
     product_version: call.broker.version,
     ...(isWhole && {
       users: call.broker.users.names().map((name) => ({ name, tags: call.broker.users.tags(name) })),
-      vhosts: hosts.map(({ name }) => ({ name })),
+      vhosts: hosts.map(({ name }) => hostDefinition(call, name)),
       permissions: permissionRecords(call),
       topic_permissions: topicPermissionRecords(call),
       global_parameters: [],
     }),
     parameters: [],
     policies: [],
-    queues: queuesOf(hosts).filter(isExported).map(queueDefinition).map(scoped),
+    queues: queuesOf(hosts)
+      .filter(isExported)
+      .map((queue) => exportedQueue(call, queue))
+      .map(scoped),
     exchanges: exchangesOf(hosts)
       .filter(({ exchange }) => !VirtualHost.isPredeclared(exchange.name))
       .map(exchangeDefinition)
@@ -92,12 +99,25 @@ function exportDefinitions(call: Call): ManagementResponse {
   return { status: 200, body }
 }
 
+function hostDefinition({ broker }: Call, name: string): Fields {
+  const type = broker.state.accounts.defaultQueueType(name)
+  return type === 'classic' ? { name } : { name, metadata: { default_queue_type: type } }
+}
+
+/** A queue that is older than the default type of its virtual host names its own type, or an import would change it. */
+function exportedQueue({ broker }: Call, queue: Queue): Fields {
+  const definition = queueDefinition(queue)
+  if (broker.state.accounts.defaultQueueType(queue.virtualHost) === 'classic') return definition
+  return { ...definition, arguments: new Map([...queue.args, ['x-queue-type', queue.settings.type]]) }
+}
+
 /** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
 export async function importDefinitions(call: Call): Promise<ManagementResponse> {
   const document = call.fields()
   const topicProblem = await whyTopicPermissionsAreIgnored(call, document['topic_permissions'])
+  const queueTypeProblem = await whyQuorumDefaultIsIgnored(call, document['vhosts'])
   const plan = await call.change((track) => {
-    const checked = new ImportPlan(call, document, topicProblem)
+    const checked = new ImportPlan(call, document, topicProblem, queueTypeProblem)
     for (const change of checked.accounts) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -112,8 +132,13 @@ export async function importDefinitions(call: Call): Promise<ManagementResponse>
 
 async function whyTopicPermissionsAreIgnored(call: Call, entries: unknown): Promise<string | undefined> {
   if (!Array.isArray(entries) || entries.length === 0) return undefined
-  if (call.path.vhost === undefined) return await topicPermissionsProblem(call)
+  if (call.path.vhost === undefined) return await capabilityProblem(call, 'topic-permissions')
   return 'an import into one virtual host sets no permissions; use POST /api/definitions'
+}
+
+async function whyQuorumDefaultIsIgnored(call: Call, hosts: unknown): Promise<string | undefined> {
+  const isWanted = Array.isArray(hosts) && hosts.some((host) => importedDefaultQueueType(host) === 'quorum')
+  return isWanted ? await capabilityProblem(call, 'default-queue-type') : undefined
 }
 
 interface PlannedBinding {
@@ -128,6 +153,7 @@ interface PlannedBinding {
 interface HostPlan {
   /** The present state, or that of a new virtual host. */
   readonly host: VirtualHost
+  defaultQueueType: QueueType
   readonly exchanges: Map<string, ExchangeDeclaration>
   readonly queues: Map<string, QueueDeclaration>
   readonly bindings: PlannedBinding[]
@@ -146,13 +172,18 @@ class ImportPlan {
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
-  constructor(call: Call, document: Fields, topicProblem: string | undefined) {
+  constructor(
+    call: Call,
+    document: Fields,
+    topicProblem: string | undefined,
+    queueTypeProblem: string | undefined,
+  ) {
     this.#call = call
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
       this.#each(section, document[section] ?? [], read)
     for (const host of call.hosts()) this.#addHost(host)
     if (call.path.vhost === undefined) {
-      each('vhosts', (entry, label) => this.#host(entry, label))
+      each('vhosts', (entry, label) => this.#host(entry, label, queueTypeProblem))
       each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
       // The restrictions come first, so that an interrupted import grants no access without them.
       if (topicProblem === undefined)
@@ -231,7 +262,14 @@ class ImportPlan {
   }
 
   #addHost(host: VirtualHost): void {
-    this.#hosts.set(host.name, { host, exchanges: new Map(), queues: new Map(), bindings: [] })
+    const defaultQueueType = this.#call.broker.state.accounts.defaultQueueType(host.name)
+    this.#hosts.set(host.name, {
+      host,
+      defaultQueueType,
+      exchanges: new Map(),
+      queues: new Map(),
+      bindings: [],
+    })
   }
 
   #hostOf(entry: Fields): HostPlan {
@@ -249,18 +287,23 @@ class ImportPlan {
       )
   }
 
-  #host(entry: Fields, label: string): void {
+  #host(entry: Fields, label: string, quorumProblem: string | undefined): void {
     const host = nameIn(entry, 'name')
-    const queueType =
-      entry['default_queue_type'] ?? (entry['metadata'] as Fields | null)?.['default_queue_type']
-    if (queueType === 'quorum' || queueType === 'stream')
-      this.warnings.push(
-        `${label}: the default queue type ${queueType} was ignored; declare queues with x-queue-type`,
-      )
     if (this.#hosts.has(host)) this.accounts.push({ type: 'put-host', host })
     else {
       this.accounts.push(...hostChanges(this.#call, host))
       this.#addHost(new VirtualHost(host))
+    }
+
+    const plan = this.#hosts.get(host)!
+    const queueType = importedDefaultQueueType(entry) ?? plan.defaultQueueType
+    if (queueType === plan.defaultQueueType) return
+    const ignored = `${label}: the default queue type ${queueType} was ignored`
+    if (queueType === 'stream') this.warnings.push(`${ignored}; streams are not supported`)
+    else if (queueType === 'quorum' && quorumProblem) this.warnings.push(`${ignored}; ${quorumProblem}`)
+    else {
+      plan.defaultQueueType = queueType
+      this.accounts.push({ type: 'put-default-queue-type', host, queueType })
     }
   }
 
@@ -336,12 +379,13 @@ class ImportPlan {
 
   #queue(entry: Fields, label: string): void {
     const plan = this.#hostOf(entry)
-    const queue = importedQueue(entry)
+    const given = importedQueue(entry)
+    const queue = entry['type'] === 'classic' ? given : withDefaultQueueType(given, plan.defaultQueueType)
     const present = plan.host.queues.get(queue.name) ?? plan.queues.get(queue.name)
     if (present === undefined) {
       checkNewQueue(queue)
       plan.queues.set(queue.name, queue)
-    } else if (differs(present, queue)) this.#kept(label)
+    } else if (differs(present, queue) && differs(present, given)) this.#kept(label)
     this.#checkObjectLimit(plan)
   }
 

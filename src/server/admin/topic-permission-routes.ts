@@ -1,6 +1,7 @@
 // Topic permissions, which restrict the routing keys of a user on a topic exchange.
 import type { TopicPermissions } from '../broker/core/index.ts'
 import { type Call, CREATED, found, type ManagementResponse, NO_CONTENT, ok, type Route } from './call.ts'
+import { capabilityProblem } from './capabilities.ts'
 import { readTopicPermissions } from './entries.ts'
 import { type Fields, invalid } from './json.ts'
 import { list } from './listing.ts'
@@ -17,13 +18,6 @@ export const TOPIC_PERMISSION_ROUTES: readonly Route[] = [
 
 export function topicPermissionRecords(call: Call): Fields[] {
   return entriesAt(call).map(recordOf)
-}
-
-/** Resolves with the reason why topic permissions cannot be stored now. A member of 0.3.0 would stop at their log entry. */
-export async function topicPermissionsProblem({ server }: Call): Promise<string | undefined> {
-  const members = await server.membersWithoutTopicPermissions()
-  if (members.length === 0) return undefined
-  return `topic permissions need every member to be up and to run fenbu 0.4.0 or later; start or upgrade ${members.join(', ')}, and try again`
 }
 
 /** Returns the entries that match the path's parameters. Only an administrator sees those of other users. */
@@ -47,7 +41,7 @@ function recordOf({ user, host, exchange, given }: TopicPermissions): Fields {
 
 async function putEntry(call: Call): Promise<ManagementResponse> {
   const entry = readTopicPermissions(call.fields())
-  const problem = await topicPermissionsProblem(call)
+  const problem = await capabilityProblem(call, 'topic-permissions')
   if (problem !== undefined) throw invalid(problem)
 
   const { users, state, changes } = call.broker

@@ -1,6 +1,6 @@
 export type { BrokerStatistics } from './broker-statistics.ts'
 export { MQ_STREAM } from './broker-store.ts'
-export { ClusterBroker, TOPIC_PERMISSIONS } from './cluster/cluster-broker.ts'
+export { ClusterBroker } from './cluster/cluster-broker.ts'
 export { checkRestoredBroker, restoreBrokerGroup } from './cluster/restore-broker.ts'
 export type { UserOverview } from './core/index.ts'
-export { removedUser, resolveBrokerOptions } from './core/index.ts'
+export { BROKER_CAPABILITIES, removedUser, resolveBrokerOptions } from './core/index.ts'

@@ -173,12 +173,12 @@ it('imports its own export into another server, and names policies in a warning'
   expect(await (await channelAt(first.server.port, APP)).count('orders')).toBe(0)
 })
 
-it('says that it does not support policies and default queue types', async () => {
+it('says that it does not support policies and streams as the default queue type', async () => {
   const { api } = await startManaged()
   expect((await api('PUT policies/%2F/ha', {})).body.reason).toBe('fenbu does not support policies')
-  const vhosts = [{ name: 'shop', metadata: { default_queue_type: 'quorum' } }]
+  const vhosts = [{ name: 'shop', metadata: { default_queue_type: 'stream' } }]
   expect((await api('POST definitions', { vhosts })).body.warnings).toEqual([
-    expect.stringContaining('vhosts[0] "shop": the default queue type quorum was ignored'),
+    expect.stringContaining('vhosts[0] "shop": the default queue type stream was ignored'),
   ])
 })
 

@@ -22,9 +22,6 @@ import { forced } from './relay.ts'
 import { RoutedClient } from './routed-client.ts'
 import { amqpTunnel, decodeTunnelHeader } from './tunnel-header.ts'
 
-/** The capability of a member that stores and enforces topic permissions. The name is wire format. */
-export const TOPIC_PERMISSIONS = 'topic-permissions'
-
 /** Time for which a client waits for a leader. It covers an election, and is shorter than the handshake timeout. */
 const WAIT_MS_MAX = 3_000
 const POLL_MS = 50
@@ -119,7 +116,7 @@ export class ClusterBroker {
         ...this.#setup,
         network: node.peers,
         agreement: agreementOf(firstMembers, LOG_OPTIONS),
-        membersWithoutTopicPermissions: () => node.membersWithout(TOPIC_PERMISSIONS),
+        membersWithout: (capability) => node.membersWithout(capability),
         onTick: () => this.#routeAll(),
       })
       this.#member.store.setUsers(this.#options)
@@ -168,7 +165,7 @@ export class ClusterBroker {
 
   /** The capabilities without which a member cannot apply the broker's log. */
   get capabilitiesInUse(): readonly string[] {
-    return this.#member?.store.current.broker.state.accounts.hasHadTopicPermissions ? [TOPIC_PERMISSIONS] : []
+    return [...(this.#member?.store.current.broker.state.accounts.usedCapabilities ?? [])]
   }
 
   /** The stored state, for a backup. Undefined until the group is open. */

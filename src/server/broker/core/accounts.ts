@@ -57,7 +57,14 @@ export type AccountChange =
   | ({ readonly type: 'put-topic-permissions' } & TopicPermissions)
   | ({ readonly type: 'delete-topic-permissions' } & Pick<TopicPermissions, 'user' | 'host' | 'exchange'>)
   | { readonly type: 'put-host'; readonly host: string }
+  | { readonly type: 'put-default-queue-type'; readonly host: string; readonly queueType: QueueType }
   | { readonly type: 'delete-host'; readonly host: string }
+
+export type QueueType = 'classic' | 'quorum'
+
+/** What a member must support to read the account changes that release 0.3.0 lacks. The names are wire format. */
+export const BROKER_CAPABILITIES = ['topic-permissions', 'default-queue-type'] as const
+export type BrokerCapability = (typeof BROKER_CAPABILITIES)[number]
 
 /** The users, permissions and virtual hosts in the broker's log. `UserTable` combines them with the configured ones. */
 export class Accounts {
@@ -66,11 +73,13 @@ export class Accounts {
   readonly permissions: Map<string, Map<string, Permissions>> = new Map([
     [INITIAL_USER.name, new Map([['/', ALL_PERMISSIONS]])],
   ])
-  /** True once topic permissions were applied. The log may then have entries that release 0.3.0 cannot read. */
-  hasHadTopicPermissions = false
+  /** A capability stays here when its changes are undone, because the log may still have their entries. */
+  readonly usedCapabilities: Set<BrokerCapability> = new Set()
   /** By user, then by virtual host, then by exchange. */
   readonly #topics = new Map<string, Map<string, Map<string, TopicPermissions>>>()
   readonly #hosts = new Set<string>()
+  /** The virtual hosts whose default queue type is quorum. */
+  readonly #quorumHosts = new Set<string>()
   #isChanged = false
 
   apply(change: AccountChange): void {
@@ -88,11 +97,20 @@ export class Accounts {
     else if (change.type === 'delete-topic-permissions')
       this.#topics.get(change.user)?.get(change.host)?.delete(change.exchange)
     else if (change.type === 'put-host') this.#hosts.add(change.host)
-    else {
+    else if (change.type === 'put-default-queue-type') {
+      if (change.queueType === 'quorum') this.#quorumHosts.add(change.host)
+      else this.#quorumHosts.delete(change.host)
+      this.usedCapabilities.add('default-queue-type')
+    } else {
       this.#hosts.delete(change.host)
+      this.#quorumHosts.delete(change.host)
       for (const ofUser of this.permissions.values()) ofUser.delete(change.host)
       for (const ofUser of this.#topics.values()) ofUser.delete(change.host)
     }
+  }
+
+  defaultQueueType(host: string): QueueType {
+    return this.#quorumHosts.has(host) ? 'quorum' : 'classic'
   }
 
   topicPermissions(user: string, host: string, exchange: string): TopicPermissions | undefined {
@@ -110,6 +128,8 @@ export class Accounts {
     if (!this.#isChanged) return []
     const changes: AccountChange[] = [{ type: 'delete-user', user: INITIAL_USER.name }]
     for (const host of this.#hosts) changes.push({ type: 'put-host', host })
+    for (const host of this.#quorumHosts)
+      changes.push({ type: 'put-default-queue-type', host, queueType: 'quorum' })
     for (const user of this.users.values()) changes.push({ type: 'put-user', user })
     for (const [user, ofUser] of this.permissions)
       for (const [host, permissions] of ofUser)
@@ -125,7 +145,7 @@ export class Accounts {
     const ofHost = ofUser.get(host) ?? new Map<string, TopicPermissions>()
     ofHost.set(exchange, { user, host, exchange, given, patterns })
     this.#topics.set(user, ofUser.set(host, ofHost))
-    this.hasHadTopicPermissions = true
+    this.usedCapabilities.add('topic-permissions')
   }
 }
 
@@ -162,6 +182,8 @@ export function readAccountChange(reader: ByteReader): AccountChange {
     }
     case 'delete-topic-permissions':
       return { type, user: name, host: second, exchange: rest[0] ?? '' }
+    case 'put-default-queue-type':
+      return { type, host: name, queueType: second as QueueType }
     case 'put-host':
     case 'delete-host':
       return { type, host: name }
@@ -188,6 +210,8 @@ function fieldsOf(change: AccountChange): string[] {
     }
     case 'delete-topic-permissions':
       return [change.user, change.host, change.exchange]
+    case 'put-default-queue-type':
+      return [change.host, change.queueType]
     default:
       return [change.host]
   }

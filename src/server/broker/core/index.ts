@@ -1,9 +1,12 @@
 export {
   type AccountChange,
   ALL_PERMISSIONS,
+  BROKER_CAPABILITIES,
+  type BrokerCapability,
   INITIAL_USER,
   type PasswordHash,
   type Permissions,
+  type QueueType,
   type StoredUser,
   type TopicPermissions,
 } from './accounts.ts'
@@ -30,6 +33,7 @@ export {
   type BrokerOptionsInput,
   resolveBrokerOptions,
 } from './options.ts'
+export { withDefaultQueueType } from './queue/default-queue-type.ts'
 export { Queue } from './queue/queue.ts'
 export { readQueueSettings } from './queue/queue-arguments.ts'
 export type { QueueDeclaration } from './queue/queue-declaration.ts'

@@ -1,5 +1,6 @@
 import type { FieldTable } from '../../../../protocols/amqp/index.ts'
 import { mqError } from '../../../../protocols/amqp/index.ts'
+import { withDefaultQueueType } from '../queue/default-queue-type.ts'
 import type { Queue } from '../queue/queue.ts'
 import { QUEUE_ARGUMENTS, readQueueSettings } from '../queue/queue-arguments.ts'
 import type { QueueDeclaration } from '../queue/queue-declaration.ts'
@@ -52,17 +53,20 @@ export const queueMethods: MethodHandlers = {
         reply()
         return
       }
+
+      const defaultType = channel.broker.state.accounts.defaultQueueType(channel.host.name)
+      const typed = withDefaultQueueType(declaration, defaultType)
       if (present) {
         checkOwner(channel, present, declaration.isExclusive)
         channel.connection.checkPermission('configure', name, 'queue')
-        checkEquivalence(channel, present, declaration)
+        // A classic queue may be older than the default type, and the declaration that created it must keep working.
+        checkEquivalence(channel, present, present.settings.type === 'classic' ? declaration : typed)
         reply()
         return
       }
-      checkNew(channel, declaration, isNameless)
+      checkNew(channel, typed, isNameless)
       channel.change(
-        (changed) =>
-          channel.broker.changes.declareQueue(channel.host, declaration, channel.connection, changed),
+        (changed) => channel.broker.changes.declareQueue(channel.host, typed, channel.connection, changed),
         reply,
       )
     })

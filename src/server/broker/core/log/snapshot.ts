@@ -37,7 +37,7 @@ import {
 //
 // Pages that share their content have the same share number, from 1; other pages have 0. Version 1 lacks expires and share.
 // Version 3 adds account, delays, and the exchange types beyond AMQP's. A state that uses none of them is written as version 2.
-// Version 4 adds the accounts' topic permissions, and is written only for a state that has some.
+// Version 4 adds topic permissions and default queue types, and is written only for a state that has some.
 
 export const RECORD = {
   START: 1,
@@ -316,7 +316,8 @@ export function readNumbers(reader: ByteReader): number[] {
 
 /** Members of an older release can load a snapshot that uses nothing newer. */
 function oldestVersionFor(accounts: readonly AccountChange[], hosts: readonly VirtualHost[]): number {
-  if (accounts.some(({ type }) => type === 'put-topic-permissions')) return 4
+  if (accounts.some(({ type }) => type === 'put-topic-permissions' || type === 'put-default-queue-type'))
+    return 4
   const isExtended = ({ exchanges }: VirtualHost): boolean =>
     [...exchanges.values()].some(({ isDurable, type }) => isDurable && !STANDARD_TYPES.has(type))
   return accounts.length > 0 || hosts.some(isExtended) ? 3 : 2
