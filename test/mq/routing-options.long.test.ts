@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
 
 async function openApp() {
@@ -40,6 +40,27 @@ it('refuses malformed bindings, and parts of one that its exchange would ignore'
   ]) {
     expect(() => app.queue('q', { bindings }), text).toThrow(expect.objectContaining(invalid(text)))
     await expect(app.topic('t').subscribe('s', () => {}, { bindings })).rejects.toMatchObject(invalid(text))
+  }
+})
+
+it('warns of bindings that the broker matches otherwise than they are written', async () => {
+  const app = await openApp()
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  for (const [binding, ...texts] of [
+    [{ exchange: 'x', exchangeType: 'direct', routingKey: 'order.*' }, 'a direct exchange has no wildcards'],
+    [{ exchange: 'amq.direct', routingKey: '#' }, 'a direct exchange has no wildcards'],
+    [{ ...HEADERS, arguments: { 'x-tenant': 'acme' } }, "set x-match to 'all-with-x'"],
+    [{ exchange: 'x', arguments: { 'x-match': 'any', 'x-tenant': 'acme' } }, "set x-match to 'any-with-x'"],
+    [{ ...HEADERS, arguments: { BCC: 'a' } }, 'removes or rewrites the header "BCC"'],
+    [{ ...HEADERS, arguments: { 'x-match': 'all-with-x', 'x-tenant': 'acme' } }],
+    [{ ...HEADERS, arguments: { 'x-match': 'any', tenant: 'acme' } }],
+    [{ exchange: 'amq.direct', routingKey: 'c#' }],
+    [{ exchange: 'x', routingKey: 'order.*' }],
+  ]) {
+    warn.mockClear()
+    app.queue('q', { bindings: [binding] })
+    expect(warn.mock.calls.map(([text]) => text)).toEqual(texts.map((text) => expect.stringContaining(text)))
   }
 })
 

@@ -6,7 +6,9 @@ import {
   isFenbuError,
   oneOfOption,
 } from '../../platform/base/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import type { FieldTable, FieldValue } from '../../protocols/amqp/index.ts'
+import { isDeliveryHeader, ROUTE_HEADERS } from './message-headers.ts'
 import { shortText } from './options.ts'
 import { tableOption } from './table-option.ts'
 import { durableExchange, type Step } from './topology.ts'
@@ -32,6 +34,9 @@ export interface Binding {
   /** Declare the exchange, or check that it exists. */
   readonly steps: readonly Step[]
 }
+
+/** Matches a routing key that has `*` or `#` as a word. */
+export const WILDCARD: RegExp = /(?:^|\.)[*#](?:\.|$)/
 
 const EXCHANGE_TYPES: readonly ExchangeType[] = ['topic', 'direct', 'fanout', 'headers']
 const PREDECLARED: ReadonlyMap<string, ExchangeType> = new Map([
@@ -110,6 +115,30 @@ function resolveBinding(where: string, binding: QueueBinding): Binding {
   if (args.size > 0 && type !== undefined && type !== 'headers')
     throw invalidOption(where, 'arguments', given, `none, because a ${type} exchange ignores them`)
 
+  // These only warn, because released programs may have them.
+  const mistake = mistakeOf(type, routingKey, args)
+  if (mistake) warn(`${where}: ${mistake}`, { type: 'FenbuBinding' })
+
   const steps = exchangeSteps(exchange, declaredType, 'omit exchangeType from the binding')
   return { exchange, routingKey, arguments: args, steps }
+}
+
+/** Describes a binding that the broker accepts, but matches otherwise than it is written. */
+function mistakeOf(type: ExchangeType | undefined, routingKey: string, args: FieldTable): string | undefined {
+  if (type === 'direct' && WILDCARD.test(routingKey))
+    return `a direct exchange has no wildcards, so ${JSON.stringify(routingKey)} matches only that exact key; bind each key, or use a topic exchange`
+
+  // An exchange of an unknown type may be a plugin's, whose own arguments begin with `x-`.
+  if (type !== 'headers' && !args.has('x-match')) return undefined
+  const match = args.get('x-match') ?? 'all'
+  const names = [...args.keys()].filter((name) => name !== 'x-match')
+  const skipped = names.find((name) => name.startsWith('x-'))
+  if (skipped !== undefined && (match === 'all' || match === 'any'))
+    return `a headers exchange does not compare ${JSON.stringify(skipped)}, because the name begins with x-; set x-match to '${match}-with-x', or rename the header`
+
+  const reserved = names.find((name) => ROUTE_HEADERS.includes(name) || isDeliveryHeader(name))
+  return (
+    reserved &&
+    `fenbu or the broker removes or rewrites the header ${JSON.stringify(reserved)}; match a header of your own`
+  )
 }

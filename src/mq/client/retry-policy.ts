@@ -6,6 +6,7 @@ import {
   type MessageProperties,
   withWireTypes,
 } from '../../protocols/amqp/index.ts'
+import { advancingWallClock } from './advancing-clock.ts'
 import type { Delivery } from './delivery.ts'
 import { expiresAtMs } from './expiry.ts'
 import {
@@ -54,6 +55,7 @@ export class RetryPolicy {
   readonly #queue: string
   readonly #delaysMs: readonly number[]
   readonly #clock: Clock
+  readonly #nowMs: () => number
   readonly #retryQueues: readonly Destination[]
   readonly #dead: Destination
   readonly #lifetime: Lifetime | undefined
@@ -69,6 +71,7 @@ export class RetryPolicy {
     this.#queue = queue
     this.#delaysMs = retryDelaysMs
     this.#clock = clock
+    this.#nowMs = advancingWallClock(clock)
     this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, lifetime))
     this.#dead = temporaryDeadQueue(queue, lifetime) ?? plainQueue(`${queue}.dead`, deadArguments)
   }
@@ -81,7 +84,7 @@ export class RetryPolicy {
     const { headers } = properties
     if (headers === undefined || (isOrdered && key !== undefined)) return 0
     const dueMs = Math.max(timeOf(headers.get(HEADER.RETRY_AT)), timeOf(headers.get(HEADER.DUE_AT)))
-    return dueMs > 0 ? dueMs - this.#clock.wallMs() : 0
+    return dueMs > 0 ? dueMs - this.#nowMs() : 0
   }
 
   /** A copy that waits for the largest power of two of seconds within `earlyMs`, so that few queues serve all delays. */
@@ -123,7 +126,7 @@ export class RetryPolicy {
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
       [HEADER.ERROR, errorText(failure.error)],
       [HEADER.ATTEMPT, attempt],
-      [HEADER.RETRY_AT, Math.floor(this.#clock.wallMs()) + delayMs],
+      [HEADER.RETRY_AT, Math.floor(this.#nowMs()) + delayMs],
       ...this.#expiryHeader(delivery),
     ])
     return { destination: this.#retryQueue(delayMs), properties }

@@ -7,6 +7,7 @@ import {
   exchangeSteps,
   exchangeTypeOption,
   routingKeyOption,
+  WILDCARD,
 } from './exchanges.ts'
 import { isDeliveryHeader, ROUTE_HEADERS, TOPIC_EXCHANGE_DEFAULT } from './message-headers.ts'
 import type { SendOptions } from './message-options.ts'
@@ -41,8 +42,6 @@ export const ROUTE_OPTIONS: readonly string[] = [
   'routingKey',
   'routingHeaders',
 ]
-
-const WILDCARD = /(?:^|\.)[*#](?:\.|$)/
 
 /** The exchange, routing key and headers with which a topic publishes. It is also the binding of the topic's subscriptions. */
 export class TopicRoute implements Binding {
