@@ -6,7 +6,7 @@ import type { BaseEngine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { isOutage } from '../runtime/server-health.ts'
-import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
+import { createOwnTable, isEmptyTable, run, runUnindexed, tableExists } from './own-tables.ts'
 
 const { raw, value } = ast
 
@@ -85,6 +85,7 @@ export class LayoutGuard {
   readonly #version: number
   readonly #checkNew: (table: string) => Promise<void>
   #id: string | undefined
+  #recordingAgain: Promise<void> | undefined
 
   /** `checkNew` runs before a table is recorded. By default it refuses a table that exists without suffixes. */
   constructor(cluster: Cluster<BaseEngine>, layout: Layout, checkNew?: (table: string) => Promise<void>) {
@@ -132,8 +133,31 @@ export class LayoutGuard {
 
   async #read(source: number): Promise<void> {
     const startMs = performance.now()
-    await this.#cluster.sources[source]!.check((session) => this.checkSession(source, session))
+    const check = () => this.#cluster.sources[source]!.check((session) => this.checkSession(source, session))
+    try {
+      await check()
+    } catch (error) {
+      if (!isFenbuError(error, 'DAL_LAYOUT_MISMATCH')) throw error
+      this.#recordingAgain ??= this.#recordIfEmptied().finally(() => {
+        this.#recordingAgain = undefined
+      })
+      await this.#recordingAgain
+      await check()
+    }
     this.#checkedAtMs[source] = startMs
+  }
+
+  /** A test suite empties the tables of all sources. If only some lack their record, those have lost their data and stay refused. */
+  async #recordIfEmptied(): Promise<void> {
+    // A source that cannot be read may have its record, and the caller's next check reports the mismatch.
+    if (await this.#isEmptyEverywhere('fenbu_layout').catch(() => false)) await this.#write(this.#id!)
+  }
+
+  async #isEmptyEverywhere(table: string): Promise<boolean> {
+    const answers = await Promise.all(
+      this.#cluster.sources.map(({ control }) => control.use((session) => isEmptyTable(session, table))),
+    )
+    return answers.every(Boolean)
   }
 
   /** Compares the records that were read. True if there is one, and all have the whole layout. */
@@ -153,26 +177,32 @@ export class LayoutGuard {
     return state === 'ready' && Object.keys(this.#wanted.tables).every((name) => Object.hasOwn(tables, name))
   }
 
-  /** The first source is written first and becomes ready last, so that a start after a crash can distinguish new sources from lost ones. */
   async #record(): Promise<void> {
     const { sources } = this.#cluster
     const records = await Promise.all(sources.map(({ control }) => control.use(readRecord)))
-    const read = (source: number) => sources[source]!.control.use(readRecord)
     // Another process may have started meanwhile.
-    if (!records[0] && records.some(Boolean) && !(await read(0))) this.#refuseEmpty(0)
+    if (!records[0] && records.some(Boolean) && !(await sources[0]!.control.use(readRecord)))
+      this.#refuseEmpty(0)
 
     for (const name of Object.keys(this.#wanted.tables))
       if (!records.some((record) => record?.tables[name])) await this.#checkNew(name)
 
+    await this.#write(randomUUID())
+  }
+
+  /** The first source is written first and becomes ready last, so that a start after a crash can distinguish new sources from lost ones. */
+  async #write(id: string): Promise<void> {
+    const { sources } = this.#cluster
     const first = await this.#ensure(0, {
       version: this.#version,
-      id: randomUUID(),
+      id,
       source: sources[0]!.name,
       state: 'creating',
       ...this.#wanted,
     })
     for (let source = 1; source < sources.length; source++) {
-      if (first.state === 'ready' && !(await read(source))) this.#refuseEmpty(source)
+      if (first.state === 'ready' && !(await sources[source]!.control.use(readRecord)))
+        this.#refuseEmpty(source)
       await this.#ensure(source, { ...first, source: sources[source]!.name, state: 'ready' })
     }
     await this.#ensure(0, first, 'ready')
@@ -197,6 +227,9 @@ export class LayoutGuard {
   /** A table that was unsharded until now is in the first source, where the new placement would hide its rows. */
   async #checkUnused(name: string): Promise<void> {
     const spec = this.#wanted.tables[name]!
+    // A dump of the schema alone has the copies of a broadcast table, and no record.
+    if (spec.type === 'broadcast' && (await this.#isEmptyEverywhere(name))) return
+
     for (const [source, { control }] of this.#cluster.sources.entries()) {
       const isInPlace =
         spec.type === 'unsharded'

@@ -4,7 +4,7 @@ import { missingTable } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { createOwnTableSql, OWN_TABLES, type OwnTable, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
-import type { Session } from '../engines/session.ts'
+import { quoted, type Session } from '../engines/session.ts'
 
 /** Runs the result of `ast.raw`, whose parameters must all be values. */
 export function run(session: Session, { sqlFragments, parameters }: RawNode): Promise<RawResult> {
@@ -31,6 +31,12 @@ export async function runUnindexed(session: Session, node: RawNode): Promise<voi
 
 export async function tableExists(session: Session, table: string): Promise<boolean> {
   return (await session.scalar(rulesOf(session.engine.name).tableExistsSql, table)) !== undefined
+}
+
+/** False for a missing table. */
+export async function isEmptyTable(session: Session, table: string): Promise<boolean> {
+  if (!(await tableExists(session, table))) return false
+  return (await session.scalar(`select 1 from ${quoted(session.engine.name, table)} limit 1`)) === undefined
 }
 
 /** Fails with `ENGINE_TABLE_MISSING` unless the source has all of these tables, so that none will be created. */

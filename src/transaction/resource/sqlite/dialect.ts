@@ -41,15 +41,19 @@ export class SqliteDialect implements Dialect {
   }
 
   async identity(session: Session): Promise<string | undefined> {
-    const tables = await session.query(`select 1 from sqlite_schema where name = 'fenbu_identity'`)
-    if (tables.length === 0) return undefined
+    if (!(await sqliteTables.exists(session, IDENTITY_TABLE.name))) return undefined
     return (await session.query<{ id: string }>('select id from fenbu_identity'))[0]?.id
   }
 
   async createIdentity(session: Session, createsTable = true): Promise<void> {
-    if (!createsTable && (await this.identity(session)) === undefined)
+    if (!createsTable && !(await sqliteTables.exists(session, IDENTITY_TABLE.name)))
       throw missingTable(IDENTITY_TABLE.name, 'transaction')
     await this.#file.make(IDENTITY_TABLE.create[0]!)
+    // The table may have been emptied, or created from a dump of the schema alone.
+    if ((await this.identity(session)) === undefined)
+      await this.#file.query(
+        'insert into fenbu_identity select hex(randomblob(16)) where not exists (select 1 from fenbu_identity)',
+      )
     await this.#file.sync()
   }
 
