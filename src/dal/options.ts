@@ -25,7 +25,7 @@ export type SourceOption = string | URL | ReplicatedSource
 export interface DialectOptions {
   /** Types of result columns by name, for values whose type the driver does not report, such as `count(*)` on SQLite. */
   readonly columns?: Readonly<Record<string, ColumnType>>
-  /** Connections to each database for statements and transactions; checks take up to two more. Default 10. Too small: callers wait. */
+  /** Connections to each database for statements and transactions; a coordinator takes as many again, and checks two more. Default 10. Too small: callers wait. */
   readonly poolSize?: number
   /** Longest wait for a connection, new or from the pool, in ms. Default 10 000. */
   readonly connectTimeoutMs?: number

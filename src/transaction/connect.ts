@@ -58,6 +58,11 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
   const setup = { lastAgent, createTables, schema }
   const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, setup)
+
+  // The sources of a sharded database need no reserve for the DAL's own transactions, but those of the application may nest.
+  if (Object.values(options.databases).some(groupOf))
+    for (const { pool } of all) pool?.admission.keepInReserve(1)
+
   const transactions = new Transactions(decisionLog, databases, resolved, NODE_WORLD)
   try {
     const coordinators = await decisionLog.coordinators(identities)

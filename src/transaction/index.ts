@@ -25,6 +25,7 @@ export { PARTICIPANT_METHODS } from './remote/definition.ts'
 export type { ParticipantMethods, ParticipantOf } from './remote/participant.ts'
 export type { Participant } from './remote/protocol.ts'
 export type { ParticipatingService } from './remote/remote-service.ts'
+export { declarePoolSize } from './resource/application-pool.ts'
 export type {
   DatabaseHandle,
   KyselyInstance,

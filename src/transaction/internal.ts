@@ -1,9 +1,9 @@
 export { isConflict, txError } from './errors.ts'
+export { HandlerTransactions } from './local/handler-transactions.ts'
 export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local/local-database.ts'
 export { checkReadsEvents } from './local/read-check.ts'
 export { PollDelay } from './outbox/poll-delay.ts'
 export { type WaitingEvent, WaitingEvents } from './outbox/waiting-events.ts'
-export { ApplicationPool } from './resource/application-pool.ts'
 export { databaseOf } from './resource/databases.ts'
 export {
   INBOX_TABLES,
@@ -21,6 +21,5 @@ export { type SharedPool, sharePool } from './resource/shared-pool.ts'
 export { KEY_BYTES_MAX } from './resource/tables.ts'
 export { HandlerBypassWarning, isInHandlerOf } from './run/bypass-warning.ts'
 export { type Context, currentContext, inContext } from './run/context.ts'
-export { admitted } from './run/holders.ts'
 export { runStep } from './saga/running-step.ts'
 export { closeTask, RUN_TIMEOUT_MS } from './tasks.ts'

@@ -43,7 +43,7 @@ import { Barrier } from './saga/barrier.ts'
 import { oncePerDatabase } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
-import type { Step, StepFunctions } from './saga/step.ts'
+import { type Step, type StepFunctions, signalOf } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
 import { stuckWorkTask } from './stuck-work-logger.ts'
 import type { TransactionWorld } from './world.ts'
@@ -266,11 +266,13 @@ export class Transactions implements AsyncClosable {
     throw invalidOption(where, 'database', handle, 'one of the databases passed to connect()')
   }
 
-  #start<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
+  #start<Result>(work: (tx: OpenTransaction) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
     let running: Promise<Result>
     if (this.#closing)
       running = Promise.reject(txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called'))
-    else running = this.#pivots.opening?.then(() => this.#runner.run(work)) ?? this.#runner.run(work)
+    else
+      running =
+        this.#pivots.opening?.then(() => this.#runner.run(work, signal)) ?? this.#runner.run(work, signal)
 
     // `close` waits for the transactions in this map.
     const number = ++this.#runs
@@ -288,6 +290,7 @@ export class Transactions implements AsyncClosable {
     barrier: Barrier<ResourceManager>,
     pass: (branch: Branch, perform: () => Promise<Result>) => Promise<Result | undefined>,
     work: Work<Result>,
+    signal: AbortSignal | undefined,
   ): Promise<Result | undefined> {
     let hasStarted = false
     const attempt = async (tx: OpenTransaction) =>
@@ -297,7 +300,7 @@ export class Transactions implements AsyncClosable {
       })
     for (let attempts = 1; ; attempts++) {
       try {
-        return await this.#start(attempt)
+        return await this.#start(attempt, signal)
       } catch (error) {
         const isStale = error instanceof TxAborted && isSerializationFailure(error.cause)
         if (hasStarted || !isStale || attempts === BARRIER_ATTEMPTS_MAX) throw error
@@ -308,7 +311,8 @@ export class Transactions implements AsyncClosable {
   /**
    * Creates an idempotent message handler. The message id is recorded in `database`, in the same transaction as the
    * handler's changes, so redeliveries are skipped. `name` identifies the consumer; each consumer has its own records.
-   * An id is kept for 30 days, and a different message with the same id fails with `TX_KEY_REUSED`.
+   * An id is kept for 30 days, and a different message with the same id fails with `TX_KEY_REUSED`. When `context.signal`
+   * aborts, the transaction is rolled back without waiting for the handler.
    *
    * ```ts
    * await created.subscribe('delivery', transactions.idempotent('delivery', orderPool, async ({ orderId }, tx) => {
@@ -337,6 +341,7 @@ export class Transactions implements AsyncClosable {
         barrier,
         (branch, handle) => barrier.message(branch, messageId, name, message, handle),
         (tx) => handle(message, tx, context),
+        signalOf(context),
       )
     }
   }
@@ -383,6 +388,7 @@ export class Transactions implements AsyncClosable {
           barrier,
           (branch, perform) => barrier.step(branch, step, perform),
           (tx) => work(tx, ...values),
+          signalOf(step.attempt),
         ),
       )
       // Only `confirm` and `cancel` are skipped, and their results are not used.

@@ -34,7 +34,6 @@ const REPEATING_TIMERS = {
     'rpc/server/connection/keepalive.ts',
   ],
   'a deadline or batching delay that is set again, and runs no asynchronous work': [
-    'dal/runtime/connection-limit.ts',
     'dubbo/provider/triple-call.ts',
     'platform/engines/time-limit.ts',
     'governance/guard/loop-delay.ts',

@@ -37,7 +37,7 @@ describe('the pools of sharded()', () => {
     const startMs = performance.now()
     const hold = (key) => inTransaction((tx) => read(tx, key).then(allHold))
     await Promise.all([IN_DS0, IN_DS0, IN_DS1].map(hold))
-    // The admission would give up a reserve only after 3 s.
+    // The admission would give up a reserve only shortly before connectTimeoutMs.
     expect(performance.now() - startMs).toBeLessThan(3_000)
   })
 
@@ -62,16 +62,27 @@ describe('the pools of sharded()', () => {
     expect(await Promise.all(keys.map(nesting))).toEqual(keys.map(() => ({ one: 1 })))
   })
 
-  it('are shared by statements and a coordinator', async () => {
+  it('give poolSize connections to statements, and as many to a coordinator', async () => {
     const named = withParameter('application_name', 'counted')
     const { db, inTransaction } = await openShop(made, named, 'log', { poolSize: 4 })
+
+    // Four statements wait for a row lock while four transactions hold their connections.
+    const plain = made.plain(sources.ds1)
+    const waiters = sql`select pid from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()`
+    const held = await Promise.all([1, 2, 3, 4].map(() => db.startTransaction().execute()))
+    await Promise.all(held.map((tx) => read(tx, IN_DS1)))
+    await touch(held[0], IN_DS1)
+    const statements = held.map(() => touch(db, IN_DS1))
+    await expect.poll(async () => (await waiters.execute(plain)).rows).toHaveLength(4)
+    await Promise.all([...held.map((tx) => tx.rollback().execute()), ...statements])
+
     await Promise.all(
       Array.from({ length: 20 }, () => [read(db, IN_DS1), inTransaction((tx) => read(tx, IN_DS1))]).flat(),
     )
     const { rows } = await sql`select pid from pg_stat_activity
-      where application_name = 'counted' and datname = current_database()`.execute(made.plain(sources.ds1))
-    expect(rows.length).toBeGreaterThanOrEqual(4)
-    expect(rows.length).toBeLessThanOrEqual(4 + 2)
+      where application_name = 'counted' and datname = current_database()`.execute(plain)
+    expect(rows.length).toBeGreaterThanOrEqual(2 * 4)
+    expect(rows.length).toBeLessThanOrEqual(2 * 4 + 2)
   })
 
   it('let a transaction of a coordinator wait for a statement outside of it, and a stream for a transaction', async () => {
@@ -183,8 +194,8 @@ describe('the pools of sharded()', () => {
       )
     }
 
-    it('serve two clients that have poolSize + 2 server connections each', async () => {
-      const pooled = await behind(2 * (2 + 2))
+    it('serve two clients that have a server connection for each of theirs', async () => {
+      const pooled = await behind(2 * 2 + 2 + (2 + 2))
       const shops = [
         await openShop(made, pooled, 'log', { poolSize: 2 }),
         await openShop(made, pooled, 'best-effort', { poolSize: 2 }),

@@ -77,10 +77,10 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     hangs: true,
   },
   {
-    id: 'admission: pool keeps no margin',
+    id: 'admission: pool keeps no reserve',
     file: 'src/platform/base/admission/safety.ts',
-    find: 'depth < marginBelow ? depth + 1 : depth',
-    replace: 'depth',
+    find: 'Math.max(pool.depth, claimMax)',
+    replace: 'pool.depth',
     why: 'The first transactions that nest would deadlock.',
     tests: ['test/platform/base/pool-admission.test.ts'],
     title: 'completes random chains',

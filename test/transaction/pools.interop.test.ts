@@ -1,10 +1,15 @@
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { connect, openInbox } from '../../src/transaction/index.ts'
+import { connect, declarePoolSize, openInbox } from '../../src/transaction/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { openClient } from '../platform/orm/clients.mjs'
+import { closing } from '../platform/orm/databases.ts'
+import { gate } from './manual-timeout.ts'
 import { failuresOf, KINDS, openShop, provideHere } from './pool-load.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
 import { read } from './services-contract.ts'
@@ -52,6 +57,7 @@ describe('with ten times as many callers as connections', () => {
     { ...each, engine: 'MariaDB' },
   ])
   const keyed = others.filter(({ kind }) => kind === 'a keyed saga')
+  keyed.push({ ...keyed[0], size: 3 })
 
   it.each([...smallest, ...keyed, ...repeatsInDeepRun(...others.filter((each) => !keyed.includes(each)))])(
     'completes $kind on $engine pools of $size',
@@ -107,12 +113,12 @@ describe('a pool of one connection', () => {
   it.each(KINDS.filter(({ kind }) => /^(a keyed saga$|an independent transaction$|a call)/.test(kind)))(
     'refuses $kind, and names the pool',
     async ({ prepare }) => {
-      const shop = await shopOn('PostgreSQL', 1)
+      const shop = await shopOn('PostgreSQL', 1, { timeoutMs: 3_000 })
       const refusal = {
         code: 'TX_POOL_EXHAUSTED',
         message: expect.stringContaining('the pool of first (size 1)'),
       }
-      expect(await failuresOf(3, await prepare(shop))).toMatchObject([refusal, refusal, refusal])
+      expect(await failuresOf(1, await prepare(shop))).toMatchObject([refusal])
       expect(await itemsIn(shop.first)).toBe(0)
     },
   )
@@ -202,27 +208,129 @@ describe('a pool of one connection', () => {
 
 it('gives the whole pool to plain transactions that wait for each other', async () => {
   const { url } = await sharedPostgres()
-  const pool = await openPgPool({ connectionString: url, max: 3 })
+  const pool = await openPgPool({ connectionString: url, max: 10 })
   const transactions = await connect({ log: url, databases: { pool } })
   onTestFinished(() => transactions.close())
-  const meet = meetingOf(3)
+  const meet = meetingOf(10)
 
-  expect(await failuresOf(3, () => transactions.run((tx) => tx.use(pool).then(meet)))).toEqual([])
+  expect(await failuresOf(10, () => transactions.run((tx) => tx.use(pool).then(meet)))).toEqual([])
 })
 
-it('gives a small pool wholly to transactions that turn out not to nest, although a step is defined', async () => {
-  const { transactions, write, step, first } = await shopOn('PostgreSQL', 3)
-  step(async () => {})
-  let [running, most] = [0, 0]
-  const work = async (tx) => {
-    await write(tx)
-    most = Math.max(most, ++running)
-    await (await tx.use(first)).query('select pg_sleep(0.02)')
-    running--
-  }
+it('gives the whole pool to inbox handlers that wait for each other', async () => {
+  const inbox = await closing(
+    openInbox(await openPgPool({ connectionString: (await sharedPostgres()).url, max: 3 })),
+  )
+  const handle = inbox.idempotent('consumer', meetingOf(3))
+  expect(await failuresOf(3, (at) => handle(at, { messageId: `${at}` }))).toEqual([])
+})
 
-  expect(await failuresOf(30, () => transactions.run(work))).toEqual([])
-  expect(most).toBe(3)
+it('lends the reserve to transactions that wait for each other although a step is defined', async () => {
+  const { transactions, write, step } = await shopOn('PostgreSQL', 3, { timeoutMs: 4_500 })
+  step(async () => {})
+  const meet = meetingOf(3)
+  expect(await failuresOf(3, () => transactions.run((tx) => write(tx).then(meet)))).toEqual([])
+})
+
+it('completes a burst that nests four deep, once a transaction has nested three deep', async () => {
+  const { transactions, write } = await shopOn('PostgreSQL', 6)
+  const nest = (depth) =>
+    transactions.run({ independent: true }, (tx) => write(tx).then(() => depth > 1 && nest(depth - 1)))
+  await nest(3)
+  expect(await failuresOf(60, () => nest(4))).toEqual([])
+})
+
+it.each([2, ...repeatsInDeepRun(3, 10)])(
+  'completes the transactions of two processes that call each other, on pools of %i',
+  async (size) => {
+    const { url } = await sharedPostgres()
+    const peers = [0, 1].map(() => fork(new URL('./calling-peer.mjs', import.meta.url), [url, `${size}`]))
+    for (const peer of peers) onTestFinished(() => void peer.kill('SIGKILL'))
+    const answers = () => Promise.all(peers.map(async (peer) => (await once(peer, 'message'))[0]))
+
+    for (const [at, address] of (await answers()).entries()) peers[1 - at].send(address)
+    expect(await answers()).toEqual([[], []])
+  },
+)
+
+// The pause is the input here. The tests of the admission cover longer ones, on virtual time.
+describe.each([1_200, ...repeatsInDeepRun(8_000)])('a pause of %i ms', (pauseMs) => {
+  it('refuses none of the independent transactions that those which fill the pool do not await', async () => {
+    const { transactions, write, first } = await shopOn('PostgreSQL', 3)
+    const meet = meetingOf(3)
+    const audits = []
+    const work = async (tx) => {
+      await write(tx).then(meet)
+      audits.push(transactions.run({ independent: true }, (inner) => write(inner)))
+      await sleep(pauseMs)
+    }
+    expect(await failuresOf(3, () => transactions.run(work))).toEqual([])
+    await Promise.all(audits)
+    expect(await itemsIn(first)).toBe(6)
+  })
+
+  it('in a step of every saga fails none', async () => {
+    const { transactions, step, guarded } = await shopOn('PostgreSQL', 4)
+    const pause = sleep(pauseMs)
+    const reserve = step(() => pause.then(guarded()))
+    expect(
+      await failuresOf(12, (at) => transactions.run({ key: `${at}` }, (tx) => tx.call(reserve, null))),
+    ).toEqual([])
+  })
+
+  it('does not deadlock inbox handlers that also query the pool', async () => {
+    const pool = await openPgPool({ connectionString: (await sharedPostgres()).url, max: 4 })
+    const inbox = await closing(openInbox(pool))
+    let pause = Promise.resolve()
+    const handle = inbox.idempotent('consumer', () => pause.then(() => pool.query('select 1')))
+    await handle(0, { messageId: 'before' })
+
+    pause = sleep(pauseMs)
+    expect(await failuresOf(4, (at) => handle(at, { messageId: `${at}` }))).toEqual([])
+  })
+})
+
+describe('declarePoolSize', () => {
+  const INVALID = expect.objectContaining({ code: 'OPTION_INVALID' })
+
+  it.each(['kysely', 'drizzlePostgresJs', ...repeatsInDeepRun('prisma')])(
+    'replaces the measured size of %s',
+    async (name) => {
+      await thirdPartyPackage('kysely')
+      const { client } = await closing(openClient(name, (await sharedPostgres()).url))
+      for (const size of [0, 1.5, '5', undefined])
+        expect(() => declarePoolSize(client, size)).toThrow(INVALID)
+      declarePoolSize(client, 5)
+      const inbox = await closing(openInbox(client))
+      expect(() => declarePoolSize(client, 6)).toThrow(INVALID)
+
+      // The real pool has ten connections. Nested work keeps the reserve at two.
+      const inner = inbox.idempotent('inner', async () => {})
+      await inbox.idempotent('outer', (message, _, context) => inner(message, context))(0, {
+        messageId: 'first',
+      })
+      let running = 0
+      let most = 0
+      const three = gate()
+      const handle = inbox.idempotent('consumer', async () => {
+        most = Math.max(most, ++running)
+        if (running === 3) three.open()
+        await three.opened
+        await sleep(20)
+        running--
+      })
+      expect(await failuresOf(30, (at) => handle(at, { messageId: `${at}` }))).toEqual([])
+      expect(most).toBe(3)
+    },
+  )
+
+  it('refuses a pool that shows its size, and a client that is in use', async () => {
+    await thirdPartyPackage('kysely')
+    const { url } = await sharedPostgres()
+    const { client } = await closing(openClient('kysely', url))
+    await closing(openInbox(client))
+    for (const given of [client, await openPgPool({ connectionString: url }), url, undefined])
+      expect(() => declarePoolSize(given, 5)).toThrow(INVALID)
+  })
 })
 
 it('refuses a second database in a remote branch, whose connection would never be returned', async () => {

@@ -46,8 +46,6 @@ export abstract class Session {
   isLost = false
   /** Each transaction, and each statement outside one, may run on another server connection. */
   isBehindPooler = false
-  /** Counts the statements in flight on all sessions of the pool. */
-  load: { busy: number } | undefined
   /** Called once, after the connection has returned to its pool. */
   onRelease: (() => void) | undefined
   /** The transaction over several sessions that this one belongs to. */
@@ -80,8 +78,6 @@ export abstract class Session {
   async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {
     if (this.#abandonedWith) throw this.#abandonedWith
 
-    const { load } = this
-    if (load) load.busy++
     try {
       const result = await this.run(statement, schemaVersion)
       // Such an engine accepts a statement again only after a rollback to a savepoint.
@@ -89,8 +85,6 @@ export abstract class Session {
       return result
     } catch (error) {
       throw this.failure(error)
-    } finally {
-      if (load) load.busy--
     }
   }
 

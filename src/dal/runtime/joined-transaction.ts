@@ -62,7 +62,7 @@ export class JoinedTransaction extends Transaction {
 
   protected async join(source: number): Promise<Session> {
     const { cluster } = this
-    const { name, control, connections } = cluster.sources[source]!
+    const { name, control } = cluster.sources[source]!
     await cluster.checkLayout(source)
 
     const handle = await cluster.handleOf(source, this.#manager)
@@ -70,7 +70,6 @@ export class JoinedTransaction extends Transaction {
 
     const session = cluster.engine.sharding!.adopt(lent, name, await control.open())
     session.isInTransaction = true
-    if (!cluster.coordinator?.usesApplicationPools) connections.observe(session)
     return session
   }
 

@@ -107,7 +107,7 @@ export class LocalTransaction extends Transaction {
     return withTimeout(nodeTimers, connections.waitMs, begun, () => {
       const error = dalError(
         'DAL_UNAVAILABLE',
-        `the pooler in front of ${name} had no free server connection within connectTimeoutMs, ${connections.waitMs} ms; in PgBouncer, pool_size must cover poolSize + 2 connections of each process`,
+        `the pooler in front of ${name} had no free server connection within connectTimeoutMs, ${connections.waitMs} ms; in PgBouncer, pool_size must cover poolSize + 2 connections of each process, and poolSize more with a coordinator`,
       )
       session.abandon(error)
       throw error

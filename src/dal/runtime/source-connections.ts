@@ -2,26 +2,31 @@ import {
   type ConnectionHolder,
   type Permit,
   PoolAdmission,
+  Semaphore,
   type Timer,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { nodeTimers, nodeUnrefTimers } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import type { SharedPool } from '../../transaction/internal.ts'
 import { dalError } from '../core/index.ts'
 import type { Pool } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
-import { ConnectionLimit, STALL_MS, type User } from './connection-limit.ts'
 import type { ServerHealth } from './server-health.ts'
 
 /** Interval at which a pool reports that half of its connections are in use, in ms. */
 const CROWDED_MS = 1_000
+/** Smallest pool that keeps a connection for the statements that the callback of a transaction runs outside of it. */
+const RESERVING_SIZE_MIN = 4
+
+/** `coordinator`: the branches and the recovery of `fenbu/transaction`. `local`: all other statements and transactions. */
+type User = 'local' | 'coordinator'
 
 /**
- * Gives out the `poolSize` connections of a source: docs/internals/connection-pools.md.
+ * Gives out the connections of a source: docs/internals/connection-pools.md.
  *
  * Work that may need another source while it holds a connection of this one first gets a permit from the admission, so that
- * such holders do not deadlock. A single statement needs no permit. Both then take a connection within the limit that they
- * share with the coordinator, which has an admission of its own.
+ * such holders do not deadlock. A single statement needs no permit. Both then take one of `poolSize` connections.
+ * A coordinator has as many again, and an admission of its own, so neither waits for the connections of the other.
  */
 export class SourceConnections {
   /** The longest wait for a connection, in ms. */
@@ -31,7 +36,8 @@ export class SourceConnections {
   readonly #pool: Pick<Pool, 'acquire'>
   readonly #health: ServerHealth
   readonly #label: string
-  readonly #limit: ConnectionLimit
+  readonly #size: number
+  readonly #limits: Readonly<Record<User, Semaphore>>
   readonly #admission: PoolAdmission
   #connecting = 0
   #crowdedTimer: Timer | undefined
@@ -42,9 +48,15 @@ export class SourceConnections {
     this.#health = health
     this.#label = label
     this.waitMs = connectTimeoutMs
-    // A stall must be noticed while its callers still wait.
-    this.#limit = new ConnectionLimit(nodeUnrefTimers, size, Math.min(STALL_MS, connectTimeoutMs / 2))
-    this.#admission = new PoolAdmission(nodeTimers, { size, refusal: deadlock, skipsCostlyMargin: true })
+    this.#size = size
+    this.#limits = { local: new Semaphore(nodeTimers, size), coordinator: new Semaphore(nodeTimers, size) }
+
+    const reserve = size >= RESERVING_SIZE_MIN ? 1 : 0
+    this.#admission = new PoolAdmission(
+      { timers: nodeTimers, clock: nodeClock },
+      { size, reserve, refusal: () => this.#timedOut() },
+    )
+    this.#admission.seesOtherWork = true
   }
 
   /** Declares that one holder may use both sources. */
@@ -52,29 +64,29 @@ export class SourceConnections {
     this.#admission.link(other.#admission)
   }
 
-  /** The coordinator's part of the limit. */
+  /** The coordinator's part of the pool. */
   get share(): SharedPool {
     return {
-      size: this.#limit.size,
-      take: () => (this.#limit.tryTake('coordinator') ? undefined : this.#wait('coordinator', this.waitMs)),
+      size: this.#size,
+      take: () =>
+        this.#limits.coordinator.tryAcquire() ? undefined : this.#wait('coordinator', this.waitMs),
       open: (open) => {
         this.#beginCheckout()
         return this.#health.unlessSilent(open(), (late) => late.release(false))
       },
-      release: () => this.#limit.release('coordinator'),
+      release: () => this.#limits.coordinator.release(),
     }
-  }
-
-  /** Lets the limit see when a session of the coordinator is running a statement. */
-  observe(session: Session): void {
-    session.load = this.#limit
   }
 
   /** Fails with `DAL_UNAVAILABLE`. `holder` is given if the caller may use other sources before it releases the session. */
   acquire(holder?: ConnectionHolder): Promise<Session> {
+    // A local transaction has no time limit, but each of its waits has one, which ends a deadlock just as well.
+    if (holder) holder.timeLimit = { startMs: nodeClock.monotonicMs(), timeoutMs: this.waitMs }
+    else this.#admission.noteOtherWork()
+
     const permit = holder && this.#admission.request(holder, this.#label)
     const isFirst = holder === undefined || holder.permits.length === 1
-    if (isFirst && !permit?.granted && this.#limit.tryTake('local')) return this.#connect(permit)
+    if (isFirst && !permit?.granted && this.#limits.local.tryAcquire()) return this.#connect(permit)
     return this.#acquireInTime(permit)
   }
 
@@ -83,7 +95,7 @@ export class SourceConnections {
     let deadlineMs = performance.now() + this.waitMs
     if (permit?.granted) deadlineMs = await this.#admitted(permit, permit.granted, deadlineMs)
 
-    if (!this.#limit.tryTake('local'))
+    if (!this.#limits.local.tryAcquire())
       await this.#wait('local', deadlineMs - performance.now()).catch((error) => {
         permit?.release()
         throw error
@@ -104,41 +116,27 @@ export class SourceConnections {
     let extendedMs = deadlineMs
     while (!permit.isGranted)
       await withTimeout(nodeTimers, this.waitMs, granted, () => {
-        const admission = this.#admission
-        const hasRoom = admission.granted.size + admission.waiting.size <= admission.size
-        if (!hasRoom) permit.cancel(this.#timedOut())
+        if (this.#admission.isOverloaded) permit.cancel(this.#timedOut())
         extendedMs += this.waitMs
       })
     return extendedMs
   }
 
-  #wait(user: User, timeoutMs: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const timer = nodeTimers.after(Math.max(timeoutMs, 0), () => {
-        endWait()
-        reject(this.#timedOut())
-      })
-      const endWait = this.#limit.wait(user, () => {
-        timer.cancel()
-        resolve()
-      })
-    })
+  async #wait(user: User, timeoutMs: number): Promise<void> {
+    if (!(await this.#limits[user].acquire(Math.max(timeoutMs, 0)))) throw this.#timedOut()
   }
 
   /** The caller has taken a connection of the limit. It is returned, with the permit, when the session is released. */
   async #connect(permit: Permit | undefined): Promise<Session> {
-    const limit = this.#limit
     const release = (): void => {
-      limit.release('local')
+      this.#limits.local.release()
       permit?.release()
     }
 
     this.#connecting++
-    limit.busy++
     try {
       this.#beginCheckout()
       const session = await this.#pool.acquire()
-      session.load = limit
       session.onRelease = release
       return session
     } catch (error) {
@@ -146,7 +144,6 @@ export class SourceConnections {
       throw error
     } finally {
       this.#connecting--
-      limit.busy--
     }
   }
 
@@ -156,8 +153,8 @@ export class SourceConnections {
   }
 
   get #isCrowded(): boolean {
-    const { held, size } = this.#limit
-    return held > 0 && held >= Math.floor(size / 2)
+    const held = 2 * this.#size - this.#limits.local.free - this.#limits.coordinator.free
+    return held > 0 && held >= Math.floor(this.#size / 2)
   }
 
   #watchIfCrowded(): void {
@@ -172,21 +169,13 @@ export class SourceConnections {
 
   /** Connections that have not opened yet point to the database, and not to the size of the pool. */
   #timedOut(): Error {
-    const { size } = this.#limit
     const cause =
       this.#connecting > 0
         ? `new connections are still waiting for its answer; check that it is running, and that a pooler in front of it has free server connections`
-        : `its pool is exhausted (poolSize is ${size}); raise poolSize, or shorten the transactions and streams that hold its connections`
+        : `its pool is exhausted (poolSize is ${this.#size}); raise poolSize, or shorten the transactions and streams that hold its connections`
     return dalError(
       'DAL_UNAVAILABLE',
       `no connection to ${this.#label} within connectTimeoutMs, ${this.waitMs} ms: ${cause}`,
     )
   }
-}
-
-function deadlock(label: string, size: number): Error {
-  return dalError(
-    'DAL_UNAVAILABLE',
-    `no connection to ${label}: its pool is exhausted (poolSize is ${size}) by transactions that each wait for a further connection; retry the transaction, or raise poolSize`,
-  )
 }

@@ -89,7 +89,7 @@ export class Source {
     const options = this.health.poolOptions
     this.name = options.label
     this.url = url
-    // `connections` enforces `poolSize`, and may raise it to twice as many for a pool that it shares with a coordinator.
+    // `connections` enforces `poolSize` for local work, and again for a coordinator.
     const size = engine.sharding ? 2 * options.size : options.size
     this.pool = new LazyPool(engine, url, this.health, size, checkOpen)
     this.connections = new SourceConnections(this.pool, this.health)

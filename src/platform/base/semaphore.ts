@@ -12,6 +12,18 @@ export class Semaphore {
     this.#free = permits
   }
 
+  /** The number of permits that are not taken. */
+  get free(): number {
+    return this.#free
+  }
+
+  /** Takes a permit if the caller need not wait for it. */
+  tryAcquire(): boolean {
+    const isFree = this.#free > 0 && this.#waiting.size === 0
+    if (isFree) this.#free--
+    return isFree
+  }
+
   /** Resolves with false if no permit became free within `timeoutMs`, which may be Infinity. After true, call `release`. */
   acquire(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => this.request(timeoutMs, resolve))
@@ -19,8 +31,7 @@ export class Semaphore {
 
   /** Like `acquire`, for code without promises. If a permit is free, `callback` runs before this returns. */
   request(timeoutMs: number, callback: (isAcquired: boolean) => void): void {
-    if (this.#free > 0 && this.#waiting.size === 0) {
-      this.#free--
+    if (this.tryAcquire()) {
       callback(true)
       return
     }

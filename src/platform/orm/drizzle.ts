@@ -66,6 +66,10 @@ export function isDrizzle(client: object): client is Drizzle {
   return hasMethods(client, 'transaction', 'select') && kindOf(primaryOf(client as Drizzle)) !== undefined
 }
 
+export function isOnPostgresJs(db: Drizzle): boolean {
+  return kindOf(primaryOf(db)) === 'PostgresJsDatabase'
+}
+
 export function drizzleOrm(where: string, given: Drizzle): Orm {
   const db = primaryOf(given)
   const kind = kindOf(db)!
@@ -171,7 +175,7 @@ async function onOwnConnection<Result>(
     taken.release()
     connection.off('error', ignore)
   }
-  return releasing(dialect, { connection, release }, () =>
+  return releasing(dialect, { connection, release }, options, () =>
     lending(checkout, driverProxy(dialect, connection, options), transact),
   )
 }

@@ -1,9 +1,10 @@
 // An ORM returns its connection to the pool even if its ROLLBACK has failed. With `query_timeout`, pg drops a ROLLBACK that
 // waits behind a running statement, and the next user of the connection would commit the failed transaction.
+import { abortable } from '../base/index.ts'
 import { classifySqlError, isPgQueryTimeout, type SqlDialect } from '../engines/index.ts'
 import { releasePgClient } from './driver-beneath.ts'
 import { driverErrorOf, isReadOnlyError } from './driver-error.ts'
-import type { PooledConnection } from './orm.ts'
+import type { PooledConnection, TransactionOptions } from './orm.ts'
 
 interface Connection {
   query(text: string, callback: (error: unknown) => void): unknown
@@ -16,25 +17,40 @@ const ROLLBACK = { postgres: 'begin; rollback', mysql: 'rollback and no chain no
 
 /**
  * Runs a transaction of the ORM on a connection that fenbu has taken, and releases it. After a failure the connection is
- * destroyed if it is read-only or a rollback fails; the caller does not wait for that.
+ * destroyed if it is read-only or a rollback fails; the caller does not wait for that. An abort destroys it at once.
  */
 export async function releasing<Result>(
   dialect: Exclude<SqlDialect, 'sqlite'>,
   pooled: PooledConnection,
+  { signal, stopper }: TransactionOptions,
   transact: () => Promise<Result>,
 ): Promise<Result> {
+  if (signal?.aborted) pooled.release()
+  signal?.throwIfAborted()
+
+  const connection = pooled.connection as Connection
+  const release = (isLost: boolean): void => {
+    if (dialect === 'postgres') releasePgClient(pooled, isLost)
+    else {
+      if (isLost) connection.destroy()
+      pooled.release()
+    }
+  }
+
+  let stop: (() => void) | undefined
   try {
-    const result = await transact()
+    if (stopper) stop = await abortable(stopper(connection), signal)
+    const result = await abortable(transact(), signal)
     pooled.release()
     return result
   } catch (error) {
-    const connection = pooled.connection as Connection
-    connection.query(ROLLBACK[dialect], (failure) => {
-      const isLost = Boolean(failure) || isReadOnlyError(dialect, error)
-      if (dialect === 'postgres') return releasePgClient(pooled, isLost)
-      if (isLost) connection.destroy()
-      pooled.release()
-    })
+    if (signal?.aborted) {
+      release(true)
+      stop?.()
+    } else
+      connection.query(ROLLBACK[dialect], (failure) =>
+        release(Boolean(failure) || isReadOnlyError(dialect, error)),
+      )
     throw error
   }
 }

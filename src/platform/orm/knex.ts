@@ -72,7 +72,8 @@ export function knexOrm(where: string, knex: Knex): Orm {
         return guard ? guard.send(text, () => query(text, values)) : query(text, values)
       }
     },
-    async transaction(work, { isolation, guard } = {}) {
+    async transaction(work, options = {}) {
+      const { isolation, guard } = options
       const begun = async (transaction: Knex): ReturnType<typeof work> => {
         if (guard) {
           const own = transaction.client
@@ -87,7 +88,7 @@ export function knexOrm(where: string, knex: Knex): Orm {
       if (dialect === 'sqlite') return knex.transaction(begun, config)
       const pooled = await borrow(knex)
       const { connection } = pooled
-      return releasing(dialect, pooled, () => knex.transaction(begun, { ...config, connection }))
+      return releasing(dialect, pooled, options, () => knex.transaction(begun, { ...config, connection }))
     },
     take: () => borrow(knex),
     borrow: () => borrow(knex),

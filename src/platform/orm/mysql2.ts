@@ -9,6 +9,8 @@ interface Pool {
 }
 
 interface Connection {
+  /** The callback connection beneath it. */
+  readonly connection: object
   query(
     statement: string | object,
     values?: readonly [],
@@ -39,7 +41,7 @@ export function mysqlOrm(client: object): Orm {
       hasMethods(connection, 'query', 'beginTransaction') ? mysqlQuery(connection) : undefined,
 
     async transaction(work, options = {}) {
-      const { isolation, signal, guard } = options
+      const { isolation, signal, stopper, guard } = options
       const connection = await pool.getConnection()
       if (signal?.aborted) connection.release()
       signal?.throwIfAborted()
@@ -47,7 +49,10 @@ export function mysqlOrm(client: object): Orm {
         signal?.throwIfAborted()
         return abortable(connection.query(text), signal)
       }
+
+      let stop: (() => void) | undefined
       try {
+        if (stopper) stop = await abortable(stopper(connection.connection), signal)
         if (isolation) await send(`set transaction isolation level ${isolation}`)
         await send('begin')
         const lent = guard ? mysqlConnectionProxy(connection, guard(send)) : connection
@@ -58,7 +63,10 @@ export function mysqlOrm(client: object): Orm {
       } catch (error) {
         await send('rollback and no chain no release').then(
           () => (isReadOnlyError('mysql', error) ? connection.destroy() : connection.release()),
-          () => connection.destroy(),
+          () => {
+            connection.destroy()
+            if (signal?.aborted) stop?.()
+          },
         )
         throw error
       }

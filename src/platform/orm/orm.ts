@@ -58,14 +58,21 @@ export type Method = readonly [target: object, name: string]
 
 export interface TransactionOptions {
   readonly isolation?: IsolationLevel | undefined
-  /** When it aborts, the adapter of a plain driver destroys the connection. An ORM keeps it until its driver gives up. */
+  /** When it aborts, the connection is destroyed. Kysely, Prisma, Sequelize and `postgres-js` keep theirs, and ignore `stopper`. */
   readonly signal?: AbortSignal | undefined
+  readonly stopper?: StatementStopper | undefined
   /**
    * Creates the guard of the transaction's statements, which may include the ORM's own BEGIN, COMMIT and ROLLBACK. It changes
    * no text, and `direct` bypasses it. Called before `work`, unless the adapter cannot intercept statements.
    */
   readonly guard?: (direct: Send) => Guard
 }
+
+/**
+ * Makes sure that the server ends the running statement if an abort destroys the connection. It is called before BEGIN, with a
+ * client of `pg` or a callback connection of `mysql2`. A function that it returns is called after such an abort.
+ */
+export type StatementStopper = (connection: object) => Promise<(() => void) | undefined>
 
 /** Runs a statement that has neither values nor rows. */
 export type Send = (text: string) => Promise<unknown>

@@ -36,8 +36,9 @@ export function pgOrm(pool: PgPool): Orm {
     queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? pgQuery(client) : undefined),
     insertIn: async (client) => pgInsert(client),
 
-    transaction: (work, { isolation, signal, guard } = {}) =>
+    transaction: (work, { isolation, signal, stopper, guard } = {}) =>
       withClient(pool, signal, async (client, send) => {
+        if (stopper) await abortable(stopper(client), signal)
         await send(isolation ? `begin isolation level ${isolation}` : 'begin')
         const lent = guard ? pgClientProxy(client, guard(send)) : client
         const result = await abortable(work(lent), signal)

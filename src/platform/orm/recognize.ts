@@ -1,4 +1,4 @@
-import { drizzleOrm, isDrizzle } from './drizzle.ts'
+import { drizzleOrm, isDrizzle, isOnPostgresJs } from './drizzle.ts'
 import { isKnex, knexOrm } from './knex.ts'
 import { isKysely, kyselyOrm } from './kysely.ts'
 import { isMysqlPool, mysqlOrm } from './mysql2.ts'
@@ -29,6 +29,12 @@ export function driverOf(client: unknown): Orm | undefined {
   if (isPgPool(client)) return pgOrm(client)
   if (isMysqlPool(client)) return mysqlOrm(client)
   return isSqliteHandle(client) ? sqliteOrm(client) : undefined
+}
+
+/** Whether the value is a client that does not show the size of its pool. */
+export function hidesPool(client: unknown): boolean {
+  if (!isObject(client)) return false
+  return isPrisma(client) || isKysely(client) || (isDrizzle(client) && isOnPostgresJs(client))
 }
 
 function isObject(value: unknown): value is object {

@@ -75,7 +75,7 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
       const runner = source.createQueryRunner()
       const begun = (manager: object): ReturnType<typeof work> =>
         options.guard ? intercepted(runner, dialect, options, () => work(manager)) : work(manager)
-      return releasing(dialect, await connectionOf(runner), () =>
+      return releasing(dialect, await connectionOf(runner), options, () =>
         options.isolation
           ? runner.manager.transaction(options.isolation.toUpperCase(), begun)
           : runner.manager.transaction(begun),

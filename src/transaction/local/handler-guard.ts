@@ -1,4 +1,4 @@
-import { BACKSLASH_QUOTES } from '../../platform/base/index.ts'
+import { abortable, BACKSLASH_QUOTES } from '../../platform/base/index.ts'
 import { classifySqlError, type SqlDialect } from '../../platform/engines/index.ts'
 import { driverErrorOf, isOpen, type Send, type Sender } from '../../platform/orm/internal.ts'
 import { txError } from '../errors.ts'
@@ -18,14 +18,21 @@ export class HandlerGuard extends StatementGuard {
   /** Set when the handler has ended and the connection is idle: the statements that the ORM may still send. */
   #ending: RegExp | undefined
   #refusesCommit = false
+  readonly #signal: AbortSignal | undefined
 
-  /** `direct` bypasses the guard. */
-  constructor(dialect: SqlDialect, direct: Send) {
+  /** `direct` bypasses the guard. When `signal` aborts, the statements of the handler fail. */
+  constructor(dialect: SqlDialect, direct: Send, signal?: AbortSignal) {
     super(dialect, () => wasRolledBack(dialect, direct))
+    this.#signal = signal
+    this.revocation = () => (signal?.aborted ? over() : undefined)
   }
 
   override send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
-    return this.#ending?.test(String(text)) ? send(text) : super.send(text, send)
+    if (this.#ending?.test(String(text))) return send(text)
+
+    // mysql2 may never answer a statement on a connection that the abort has destroyed.
+    const sent = super.send(text, send)
+    return this.syntax === 'mysql' && !this.#signal?.aborted ? abortable(sent, this.#signal) : sent
   }
 
   /** From now on, refuses the statements that would commit a part of the handler's work. */
@@ -84,7 +91,10 @@ export class HandlerGuard extends StatementGuard {
 }
 
 function over(): Error {
-  return txError('TX_OVER', 'a transaction of an inbox or a workflow was used after its handler had ended')
+  return txError(
+    'TX_OVER',
+    'a transaction of an inbox or a workflow was used after its handler had ended or was aborted',
+  )
 }
 
 /** True if the text rolls the transaction back, however the session reads backslashes. */

@@ -7,14 +7,13 @@ import {
 import type { TransactionOf } from '../../platform/orm/internal.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
-import { ApplicationPool } from '../resource/application-pool.ts'
 import { HandlerBypassWarning } from '../run/bypass-warning.ts'
-import { admitted } from '../run/holders.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { oncePerDatabase } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
-import type { RunningStep } from '../saga/step.ts'
+import { type RunningStep, signalOf } from '../saga/step.ts'
 import { NODE_WORLD } from '../world.ts'
+import { HandlerTransactions } from './handler-transactions.ts'
 import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
 
 /** Options of `openInbox`. */
@@ -33,7 +32,8 @@ export interface InboxDelivery {
 export interface Inbox<Client> extends AsyncClosable {
   /**
    * Creates an idempotent message handler. It runs `handler` in a new transaction of the ORM, which also records the
-   * message id, so a redelivery is skipped.
+   * message id, so a redelivery is skipped. When `context.signal` aborts, the transaction is rolled back without waiting for
+   * the handler.
    */
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(
     consumer: string,
@@ -84,7 +84,7 @@ export async function openInbox<Client extends object>(
   const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))
   await reaching(where, () => barrier.table.open())
 
-  return new LocalInbox<Client>(database, barrier, ApplicationPool.ofOrm(client, database.orm))
+  return new LocalInbox<Client>(database, barrier)
 }
 
 const BYPASS_WARNING =
@@ -93,16 +93,20 @@ const BYPASS_WARNING =
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
-  /** Undefined for SQLite. */
-  readonly #pool: ApplicationPool | undefined
+  readonly #transactions: HandlerTransactions
   readonly #bypass: HandlerBypassWarning
   #lastTransaction: Promise<unknown> = Promise.resolve()
 
-  constructor(database: LocalDatabase, barrier: Barrier, pool: ApplicationPool | undefined) {
-    this.#pool = pool
+  constructor(database: LocalDatabase, barrier: Barrier) {
+    this.#transactions = new HandlerTransactions(database)
     this.#database = database
     this.#barrier = barrier
-    this.#bypass = new HandlerBypassWarning(database.client, database.orm, pool, BYPASS_WARNING)
+    this.#bypass = new HandlerBypassWarning(
+      database.client,
+      database.orm,
+      this.#transactions.pool,
+      BYPASS_WARNING,
+    )
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(
@@ -113,7 +117,10 @@ class LocalInbox<Client> implements Inbox<Client> {
     checkFunction('inbox.idempotent', 'handler', handler)
     return async (message, context) => {
       const delivery = { consumer, messageId: context.messageId, message }
-      await this.#transaction((tx) => this.#once(tx, delivery, () => handler(message, tx, context), true))
+      const key = `message ${consumer} ${delivery.messageId}`
+      await this.#transaction(key, signalOf(context), (tx) =>
+        this.#once(tx, delivery, () => handler(message, tx, context), true),
+      )
     }
   }
 
@@ -155,7 +162,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     return async (...values) => {
       const step = currentStep()
       const result = await oncePerDatabase(step, this.#database, () =>
-        this.#transaction(async (tx) =>
+        this.#transaction(`step ${step.number} ${step.gid}`, signalOf(step.attempt), async (tx) =>
           this.#barrier.step(await this.#database.within('inbox.guarded', tx, true), step, () =>
             this.#bypass.watch(() => work(tx, ...values)),
           ),
@@ -185,15 +192,18 @@ class LocalInbox<Client> implements Inbox<Client> {
     return this.close()
   }
 
-  #transaction<Result>(work: (tx: TransactionOf<Client>) => Promise<Result>): Promise<Result> {
-    const begin = (onConnected?: () => void): Promise<Result> =>
-      this.#database.transaction((tx) => {
-        onConnected?.()
-        return work(tx as TransactionOf<Client>)
-      })
-    if (this.#pool) return admitted(this.#pool, this.#database.orm.name, begin)
+  #transaction<Result>(
+    key: string,
+    signal: AbortSignal | undefined,
+    work: (tx: TransactionOf<Client>) => Promise<Result>,
+  ): Promise<Result> {
+    return this.#transactions.run({ key, signal, inTurn: (begin) => this.#inTurn(begin) }, (tx) =>
+      work(tx as TransactionOf<Client>),
+    )
+  }
 
-    // SQLite has one writer, and some drivers fail with SQLITE_BUSY instead of waiting for it.
+  /** SQLite has one writer, and some drivers fail with SQLITE_BUSY instead of waiting for it. */
+  #inTurn<Result>(begin: () => Promise<Result>): Promise<Result> {
     const done = this.#lastTransaction.then(
       () => begin(),
       () => begin(),

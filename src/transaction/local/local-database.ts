@@ -1,4 +1,5 @@
 import {
+  abortable,
   booleanOption,
   inlineParameters,
   invalidOption,
@@ -22,6 +23,7 @@ import {
   ormOf,
   plainRows,
   type Query,
+  type StatementStopper,
   TransactionEnded,
 } from '../../platform/orm/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -43,8 +45,9 @@ export interface LocalOptions {
 
 /** Options of a handler's transaction. */
 export interface HandlerOptions {
-  /** When it aborts, the connection of a plain driver is destroyed. */
-  readonly signal?: AbortSignal
+  /** When it aborts, the transaction is rolled back, and later statements of the handler fail. */
+  readonly signal?: AbortSignal | undefined
+  readonly stopper?: StatementStopper | undefined
   /** True if a statement of the handler that would commit is refused, because no barrier would detect it. */
   readonly refusesCommit?: boolean
 }
@@ -173,7 +176,7 @@ export class LocalDatabase implements TableDatabase {
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(
     handler: (transaction: object) => Promise<Result>,
-    { signal, refusesCommit }: HandlerOptions = {},
+    { signal, stopper, refusesCommit }: HandlerOptions = {},
   ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -184,17 +187,26 @@ export class LocalDatabase implements TableDatabase {
             throw txError('TX_ABORTED', text)
           })
 
+    // On a shared connection the rollback waits for the handler, whose later statements would otherwise commit by themselves.
+    const untilAborted = async (transaction: object): Promise<Result> => {
+      signal?.throwIfAborted()
+      return abortable(handler(transaction), orm.sharesConnection ? undefined : signal)
+    }
+
     let guard: HandlerGuard | undefined
     let enclosed: Promise<Result> | undefined
-    const begun = (transaction: object): Promise<Result> => {
+    const begun = async (transaction: object): Promise<Result> => {
       if (refusesCommit) guard?.refuseCommit()
-      const running = limited(handler(transaction))
+      const running = limited(untilAborted(transaction))
       enclosed = guard ? guard.enclose(running) : running
-      return enclosed
+      const result = await enclosed
+      signal?.throwIfAborted()
+      return result
     }
     await orm.transaction(begun, {
       signal,
-      guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct)),
+      stopper,
+      guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct, signal)),
     })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
     return enclosed!

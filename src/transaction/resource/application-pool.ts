@@ -1,14 +1,49 @@
-import { type ConnectionHolder, type Permit, PoolAdmission } from '../../platform/base/index.ts'
-import { nodeUnrefTimers } from '../../platform/engines/index.ts'
+import {
+  type ConnectionHolder,
+  invalidOption,
+  optionError,
+  type Permit,
+  PoolAdmission,
+} from '../../platform/base/index.ts'
+import { nodeClock, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import type { Method, Orm } from '../../platform/orm/internal.ts'
+import { hidesPool, type Method, type Orm } from '../../platform/orm/internal.ts'
 import { txError } from '../errors.ts'
+import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
 import { shareOf } from './shared-pool.ts'
 
 /** By the driver's pool, or by the client that hides it. Managers, inboxes and database names that share a pool share this. */
 const pools = new WeakMap<object, ApplicationPool>()
+/** By client: its declared size, or undefined if it is in use without one. */
+const declaredSizes = new WeakMap<object, number | undefined>()
+
+/**
+ * Declares the number of connections of a client that hides its pool: Kysely, Prisma, or Drizzle on `postgres-js`. Without
+ * it, fenbu measures the size by taking connections while transactions wait. Call it before passing that same client to
+ * `connect`, `openInbox` or `openWorkflows`. Too small: fewer transactions run at once. Too large: nested work can deadlock.
+ *
+ * Fails with `OPTION_INVALID` for any other client, or one that already has another size.
+ */
+export function declarePoolSize(client: object, size: number): void {
+  const where = 'declarePoolSize'
+  if (!hidesPool(client))
+    throw optionError(
+      'OPTION_INVALID',
+      `${where}: the client is not one of Kysely, Prisma, or Drizzle on postgres-js; fenbu reads the size of other pools itself`,
+    )
+  if (!Number.isSafeInteger(size) || size < 1)
+    throw invalidOption(where, 'size', size, 'a whole number from 1')
+
+  const key = identityOf(client)
+  if (declaredSizes.has(key) && declaredSizes.get(key) !== size)
+    throw optionError(
+      'OPTION_INVALID',
+      `${where}: the client is already in use, or has another declared size; call it once, before connect(), openInbox() and openWorkflows()`,
+    )
+  declaredSizes.set(key, size)
+}
 
 /** A connection pool of the application, with the admission of fenbu's transactions to it. */
 export class ApplicationPool {
@@ -16,23 +51,32 @@ export class ApplicationPool {
   readonly #waitMs: number | undefined
   readonly #probe: PoolSizeProbe | undefined
 
-  private constructor({ size, waitMs }: PoolSettings, occupy: Occupy) {
+  private constructor({ size, waitMs }: PoolSettings, occupy: Occupy, reserve?: number) {
     this.#waitMs = waitMs
     const onWait = size === undefined ? () => this.#probe!.measure() : undefined
-    this.admission = new PoolAdmission(nodeUnrefTimers, { size: size ?? 1, refusal: deadlock, onWait })
-    this.#probe = onWait && new PoolSizeProbe(this.admission, occupy, nodeUnrefTimers)
+    this.admission = new PoolAdmission(
+      { timers: nodeUnrefTimers, clock: nodeClock },
+      { size: size ?? 1, refusal: tooSmall, onWait, reserve },
+    )
+
+    const occupyAsOwn: Occupy = (work) => inContext(OWN_CHECKOUT, () => occupy(work))
+    this.#probe = onWait && new PoolSizeProbe(this.admission, occupyAsOwn, nodeUnrefTimers)
   }
 
   /** `checkout` is the method by which the client takes a connection. `occupy` is used if the pool's size cannot be read. */
   static of(client: object, checkout: Method | undefined, occupy: Occupy): ApplicationPool {
+    const declared = declaredSizes.get(identityOf(client))
+    declaredSizes.set(identityOf(client), declared)
+
     const pool = checkout ? driverPoolOf(checkout[0]) : client
     const known = pools.get(identityOf(pool))
     if (known) return known
 
     const settings = settingsOf(pool)
     const share = shareOf(client)
-    const created = new ApplicationPool(share ? { ...settings, size: share.size } : settings, occupy)
-    // The other user of a shared pool needs no margin, because the share leaves room for it.
+    const size = share?.size ?? declared ?? settings.size
+    // The other user of a shared pool needs no reserve, because it has connections of its own.
+    const created = new ApplicationPool({ ...settings, size }, occupy, share ? 0 : undefined)
     if (share) created.admission.seesOtherWork = true
     pools.set(identityOf(pool), created)
     return created
@@ -59,8 +103,8 @@ export class ApplicationPool {
   /** The pool's own time limit of a checkout also applies here, unless the reserve alone keeps the request waiting. */
   #limitWait(permit: Permit, waitMs: number): void {
     const timer = nodeUnrefTimers.after(waitMs, () => {
-      const { size, granted, waiting } = this.admission
-      if (granted.size + waiting.size <= size) return
+      const { size, isOverloaded } = this.admission
+      if (!isOverloaded) return
       const text = `the pool of ${permit.label} had no free connection within its connectionTimeoutMillis, ${waitMs} ms: retry later, or raise its size, which is ${size}`
       permit.cancel(txError('TX_POOL_EXHAUSTED', text))
     })
@@ -69,7 +113,7 @@ export class ApplicationPool {
   }
 }
 
-function deadlock(name: string, size: number): Error {
-  const text = `the pool of ${name} (size ${size}) is exhausted by transactions that each wait for a further connection, for a step, a nested transaction or another database: raise its size, or give the nested work a pool of its own`
+function tooSmall(name: string, size: number): Error {
+  const text = `the pool of ${name} (size ${size}) is exhausted by one transaction that needs a further connection, for a step or a nested transaction: raise its size, or give the nested work a pool of its own`
   return txError('TX_POOL_EXHAUSTED', text)
 }

@@ -5,6 +5,7 @@ import {
   type TaskWorld,
 } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
+import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { admitted, isNested } from '../run/holders.ts'
 import { checkNotHeld } from '../run/propagation.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
@@ -52,7 +53,9 @@ export class ExpiringTable {
     this.#database = database
     this.#definition = definition
     this.#world = world
-    const removeBatch = (session: Session): Promise<boolean> => this.#removeBatch(session)
+    // The admission must not take the sweep for a query that a transaction waits for.
+    const removeBatch = (session: Session): Promise<boolean> =>
+      inContext(OWN_CHECKOUT, () => this.#removeBatch(session))
     this.#sweep = createSweep(database, world, { intervalMs: SWEEP_MS, reporter, removeBatch })
   }
 

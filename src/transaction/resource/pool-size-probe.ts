@@ -8,7 +8,10 @@ export type Occupy = (work: () => Promise<void>) => Promise<unknown>
 const PROBE_MS = 250
 /** Backoff after a probe that has not got all its connections, in ms. It is multiplied by 4 after each that finds nothing new. */
 const BACKOFF_MS = 250
-const BACKOFF_MS_MAX = 600_000
+/** A pool that was only busy looks like a small one, so this is also the time for which a wrong size can outlast the load. */
+const BACKOFF_MS_MAX = 3_000
+/** A checkout cannot be withdrawn from the client's queue. No probe starts while this many of earlier probes are in it. */
+const PENDING_MAX = 100
 
 /**
  * Measures the size of a pool that its client hides. While transactions wait for admission, it takes as many further
@@ -22,6 +25,7 @@ export class PoolSizeProbe {
   /** True during a probe, and during the backoff after it. */
   #isBusy = false
   #backoffMs = BACKOFF_MS
+  #pending = 0
 
   constructor(admission: PoolAdmission, occupy: Occupy, timers: Timers) {
     this.#admission = admission
@@ -34,7 +38,7 @@ export class PoolSizeProbe {
   }
 
   measure(): void {
-    if (this.#isBusy || this.#admission.waiting.size === 0) return
+    if (this.#isBusy || this.#pending >= PENDING_MAX || this.#admission.waiting.size === 0) return
     this.#isBusy = true
     void runDetached(() => this.#probe())
   }
@@ -79,7 +83,9 @@ export class PoolSizeProbe {
       return givenBack
     }
     // A failed checkout only leaves the size as it is. The transactions report their own failures.
-    for (let count = 0; count < wanted; count++) this.#occupy(keep).catch(() => {})
+    const ended = (): void => void this.#pending--
+    this.#pending += wanted
+    for (let count = 0; count < wanted; count++) this.#occupy(keep).then(ended, ended)
 
     await withTimeout(this.#timers, PROBE_MS, givenBack, giveBack)
     isOver = true

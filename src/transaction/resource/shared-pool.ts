@@ -1,4 +1,4 @@
-// A pool that `fenbu/dal` has opened. Its own statements and the coordinator's connections count against one limit.
+// A pool that `fenbu/dal` has opened. Its own statements and the coordinator each have a fixed share of the connections.
 import type { Session } from './session.ts'
 
 export interface SharedPool {

@@ -1,6 +1,7 @@
 // Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
 import { randomBytes } from 'node:crypto'
-import { ConnectionHolder } from '../../platform/base/index.ts'
+import { abortable, ConnectionHolder } from '../../platform/base/index.ts'
+import { nodeClock } from '../../platform/engines/index.ts'
 import { incomingHolders, nameHoldersWith } from '../../rpc/internal.ts'
 import type { ApplicationPool } from '../resource/application-pool.ts'
 import { currentContext, inContext, OWN_CHECKOUT } from './context.ts'
@@ -28,6 +29,11 @@ export class TransactionHolder extends ConnectionHolder {
     return this.#id
   }
 
+  /** Tells the admission that the transaction is rolled back `timeoutMs` from now. */
+  limitTo(timeoutMs: number): void {
+    this.timeLimit = { startMs: nodeClock.monotonicMs(), timeoutMs }
+  }
+
   /** Makes its calls carry an id from now on. */
   announce(): void {
     if (this.#id !== undefined || this.hasEnded) return
@@ -41,16 +47,26 @@ export class TransactionHolder extends ConnectionHolder {
   }
 }
 
+export interface WorkLimits {
+  /** Aborts when the caller abandons the work. */
+  readonly signal?: AbortSignal | undefined
+  /** The time after which `signal` aborts at the latest, if that is known, in ms. */
+  readonly timeoutMs?: number | undefined
+}
+
 /** Runs `work`, which takes one connection and then calls `onConnected`, as a holder of its own in the current chain. */
 export async function admitted<Result>(
   pool: ApplicationPool,
   name: string,
   work: (onConnected: () => void) => Promise<Result>,
+  { signal, timeoutMs }: WorkLimits = {},
 ): Promise<Result> {
   const holder = TransactionHolder.inCurrentChain()
+  if (timeoutMs !== undefined) holder.limitTo(timeoutMs)
+
   const permit = pool.request(holder, name)
   try {
-    if (permit.granted) await permit.granted
+    if (permit.granted) await abortable(permit.granted, signal)
     holder.isConnecting = true
     const onConnected = (): void => {
       holder.isConnecting = false
@@ -59,6 +75,7 @@ export async function admitted<Result>(
     return await inContext({ ...currentContext(), holder }, () => work(onConnected))
   } finally {
     holder.end()
+    permit.cancel(signal?.reason)
     permit.release()
   }
 }

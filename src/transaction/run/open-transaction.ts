@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { invalidOption, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
@@ -68,6 +69,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly #steps: Steps
   #limits: Limits
   #isRevoked = false
+  #stepSignal: AbortSignal | undefined
   /** Number of nested runs in flight. */
   #joined = 0
   /** Error of the first nested run that failed. */
@@ -86,6 +88,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   ) {
     this.gid = gid
     this.holder = holder
+    holder.limitTo(limits.timeoutMs)
     this.#name = gid
     this.#coordinator = coordinator
     this.#databases = databases
@@ -162,7 +165,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
 
     const calls = callsOf(await this.branch(this.#steps.database))
     const database = this.#databases.size > 0 ? this.outboxDatabase(false) : undefined
-    return calls.call(step, input, database)
+    return calls.call(step, input, database, this)
   }
 
   /** Sets the isolation level of the branches that begin from now on. */
@@ -229,6 +232,20 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   onRevoked(listener: () => void): void {
     if (this.#isRevoked) listener()
     else this.#waiting.push(listener)
+  }
+
+  /** Aborts the guarded functions of its actions when it is revoked. Created on first use, because most transactions have none. */
+  get signal(): AbortSignal {
+    if (this.#stepSignal) return this.#stepSignal
+
+    const controller = new AbortController()
+    this.#stepSignal = controller.signal
+    // Any number of steps may run at once.
+    setMaxListeners(0, controller.signal)
+    this.onRevoked(() =>
+      controller.abort(txError('TX_STEP_OVER', `${this.gid} was rolled back before its step had ended`)),
+    )
+    return controller.signal
   }
 
   get isWorking(): boolean {

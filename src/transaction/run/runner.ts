@@ -1,4 +1,4 @@
-import { isFenbuError, shownError, type Timers, withTimeout } from '../../platform/base/index.ts'
+import { abortable, isFenbuError, shownError, type Timers, withTimeout } from '../../platform/base/index.ts'
 import type { TransactionEnd, TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { Begun, TransactionCoordinator } from '../coordinator/coordinator.ts'
 import type { RecoveryManager } from '../coordinator/recovery.ts'
@@ -33,14 +33,16 @@ export class Runner {
     this.#host = host
   }
 
-  async run<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
+  /** If `signal` aborts before the function has returned, the transaction is rolled back as at its time limit. */
+  async run<Result>(work: (tx: OpenTransaction) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
     const coordinator = this.#host.recovery.current ?? (await this.#host.recovery.own())
     const begun = await coordinator.begin()
     const transaction = this.#host.open(begun.id, coordinator)
 
     let result: Result
     try {
-      result = await this.#work(work, transaction, coordinator, begun)
+      signal?.throwIfAborted()
+      result = await abortable(this.#work(work, transaction, coordinator, begun), signal)
     } catch (error) {
       throw await this.#abandon(transaction, coordinator, error)
     }

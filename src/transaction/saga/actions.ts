@@ -1,5 +1,5 @@
 import { runStep } from './running-step.ts'
-import type { StepCall } from './step.ts'
+import type { Attempt, StepCall } from './step.ts'
 
 /**
  * The actions running in this process. A compensation waits for its action, which without a barrier could take effect
@@ -11,9 +11,10 @@ export class Actions {
   async run<Result>(
     gid: string,
     number: number,
+    attempt: Attempt,
     action: (call: StepCall) => Promise<Result>,
   ): Promise<Result> {
-    const running = runStep({ gid, number, operation: 'action' }, action)
+    const running = runStep({ gid, number, operation: 'action', attempt }, action)
     this.#running.set(`${number} ${gid}`, running)
     try {
       return await running

@@ -42,7 +42,8 @@ export function runningStep(): RunningStep | undefined {
   const call = runningCall()
   const step = call && stepIn(call.metadata)
   if (!call || !step) return undefined
-  if (!stepsOfCalls.has(call)) stepsOfCalls.set(call, { ...step, method: `${call.service}.${call.method}` })
+  if (!stepsOfCalls.has(call))
+    stepsOfCalls.set(call, { ...step, method: `${call.service}.${call.method}`, attempt: call })
   return stepsOfCalls.get(call)
 }
 

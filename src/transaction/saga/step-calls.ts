@@ -10,7 +10,7 @@ import { currentContext } from '../run/context.ts'
 import { jsonOf } from '../run/json.ts'
 import type { Actions } from './actions.ts'
 import { type Pivot, PivotAgent, type Pivots } from './pivot.ts'
-import type { Step } from './step.ts'
+import type { Attempt, Step } from './step.ts'
 
 /** The steps of one transaction while its function runs. */
 export class StepCalls {
@@ -78,6 +78,7 @@ export class StepCalls {
     { name, functions, ...traits }: Step<Input, Result>,
     input: Input,
     database: ResourceManager | undefined,
+    attempt: Attempt,
   ): Promise<Result> {
     const { joinable } = currentContext()
     if (joinable?.transaction.gid === this.#gid) this.context = joinable.caller
@@ -90,7 +91,7 @@ export class StepCalls {
       this.#steps.push({ number, name, input: text, hasConfirm: functions.confirm !== undefined, ...traits })
       await this.#add([...this.#steps])
       this.#checkNotRevoked()
-      return await this.#actions.run(this.#gid, number, (call) =>
+      return await this.#actions.run(this.#gid, number, attempt, (call) =>
         functions.action(JSON.parse(text) as Input, call),
       )
     } catch (error) {

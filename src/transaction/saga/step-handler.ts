@@ -1,6 +1,7 @@
 import { isFenbuError } from '../../platform/base/index.ts'
 import { txError } from '../errors.ts'
 import { runStep, stepIn } from './running-step.ts'
+import { signalOf } from './step.ts'
 
 /**
  * Turns a guarded function into a handler for messages that a step has sent with `{ headers: call.metadata }`. Such
@@ -13,12 +14,12 @@ import { runStep, stepIn } from './running-step.ts'
 export function stepHandler<Message>(
   guarded: (message: Message) => Promise<unknown>,
 ): (message: Message, context: { readonly headers: Readonly<Record<string, unknown>> }) => Promise<void> {
-  return async (message, { headers }) => {
-    const step = stepIn(headers)
+  return async (message, context) => {
+    const step = stepIn(context.headers)
     if (step === undefined)
       throw txError('TX_NO_STEP', 'a message names no step: send it with { headers: call.metadata }')
     try {
-      await runStep(step, () => guarded(message))
+      await runStep({ ...step, attempt: { signal: signalOf(context) } }, () => guarded(message))
     } catch (error) {
       // A duplicate or late action is acknowledged: no caller waits for the error, and the broker would redeliver it.
       if (!isFenbuError(error, 'TX_STEP_OVER')) throw error

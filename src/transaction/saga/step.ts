@@ -66,4 +66,17 @@ export interface RunningStep {
   readonly operation: StepOperation
   /** The RPC method that was called, if the step belongs to another process. */
   readonly method?: string
+  readonly attempt?: Attempt
+}
+
+/** The transaction, call or delivery in which a function runs. */
+export interface Attempt {
+  /** Aborts when the attempt has timed out or is abandoned. */
+  readonly signal?: unknown
+}
+
+/** The context of a message may come from another library, in which `signal` need not be an `AbortSignal`. */
+export function signalOf(attempt: object | undefined): AbortSignal | undefined {
+  const signal = (attempt as Attempt | undefined)?.signal
+  return signal instanceof AbortSignal ? signal : undefined
 }

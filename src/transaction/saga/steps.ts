@@ -248,14 +248,18 @@ export class Steps {
       await withTimeout(this.#world.timers, this.#timeoutMs, acting, () => {
         throw txError('TX_UNAVAILABLE', 'its action is still running')
       })
+
+    const attempt = new AbortController()
     // A function that returns no promise has succeeded too. Each gets a copy of the context, which its siblings share.
     const done = Promise.resolve(
       AsyncContext.current().run(() =>
-        runStep({ gid, number, operation: decision }, (call) => action(JSON.parse(input), call)),
+        runStep({ gid, number, operation: decision, attempt }, (call) => action(JSON.parse(input), call)),
       ),
     )
     await withTimeout(this.#world.timers, this.#timeoutMs, done, () => {
-      throw txError('TX_UNAVAILABLE', `no answer within ${this.#timeoutMs} ms`)
+      const error = txError('TX_UNAVAILABLE', `no answer within ${this.#timeoutMs} ms`)
+      attempt.abort(error)
+      throw error
     })
   }
 

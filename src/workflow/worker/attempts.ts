@@ -83,7 +83,10 @@ export class Attempts {
         if ('code' in write) throw new DefectError(write)
         return write
       }
-      await this.#tools.transactions.run((tx) => this.#invoke(call, tx), writeOf, signal)
+
+      const key = `${call.step.number} ${call.step.gid}`
+      const { timeoutMs } = this.#function.effectAt(call.index).operation
+      await this.#tools.transactions.run((tx) => this.#invoke(call, tx), writeOf, { key, signal, timeoutMs })
       return value
     })
   }

@@ -16,7 +16,9 @@ export class Steps {
     signal: AbortSignal,
     graceMs: number,
   ): Promise<unknown> {
-    const running = runStep(step, async ({ metadata }) => work({ metadata, signal }))
+    const running = runStep({ ...step, attempt: { signal } }, async ({ metadata }) =>
+      work({ metadata, signal }),
+    )
     if (step.operation === 'action')
       signal.addEventListener('abort', () => this.#abandon(step, running, graceMs))
     return running

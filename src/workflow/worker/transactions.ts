@@ -1,10 +1,8 @@
-import { abortable } from '../../platform/base/index.ts'
 import {
-  ApplicationPool,
-  admitted,
   type Context,
   currentContext,
   HandlerBypassWarning,
+  HandlerTransactions,
   inContext,
   isInHandlerOf,
   txError,
@@ -24,49 +22,39 @@ const BYPASS_WARNING =
 export class Transactions {
   readonly #store: RunStore
   readonly #leaseMs: number
-  /** Undefined for SQLite. */
-  readonly #pool: ApplicationPool | undefined
+  readonly #handlers: HandlerTransactions
   readonly #bypass: HandlerBypassWarning
 
   constructor(client: object, store: RunStore, leaseMs: number) {
     const { orm } = store.database.local
     this.#store = store
     this.#leaseMs = leaseMs
-    this.#pool = ApplicationPool.ofOrm(client, orm)
-    this.#bypass = new HandlerBypassWarning(client, orm, this.#pool, BYPASS_WARNING)
+    this.#handlers = new HandlerTransactions(store.database.local)
+    this.#bypass = new HandlerBypassWarning(client, orm, this.#handlers.pool, BYPASS_WARNING)
   }
 
   /** Fails with `TX_CONFLICT` if the run's row has changed. Once `signal` has aborted, `writeOf` is not called. */
   run(
     work: (tx: object) => unknown,
     writeOf: (result: unknown) => Write,
-    signal: AbortSignal,
+    attempt: { readonly key: string; readonly signal: AbortSignal; readonly timeoutMs: number },
   ): Promise<void> {
     const { database } = this.#store
+    const { signal } = attempt
 
     const handler = async (tx: object): Promise<void> => {
-      signal.throwIfAborted()
       const { query } = await database.local.within('flow.transaction', tx, true)
-
-      // On a shared connection the rollback waits for the work, whose later statements would otherwise commit by themselves.
-      const result = await abortable(
-        this.#call(work, tx),
-        database.local.orm.sharesConnection ? undefined : signal,
-      )
+      const result = await this.#call(work, tx)
       signal.throwIfAborted()
 
       if (!(await this.#store.replaceWithin(query, writeOf(result), this.#leaseMs)))
         throw txError('TX_CONFLICT', 'the run was signalled, cancelled or taken over during its transaction')
     }
 
-    const begin = (onConnected?: () => void): Promise<void> => {
-      const connected = (tx: object): Promise<void> => {
-        onConnected?.()
-        return handler(tx)
-      }
-      return database.local.transaction(connected, { signal, refusesCommit: true })
-    }
-    return this.#pool ? admitted(this.#pool, database.local.orm.name, begin) : database.inTurn(begin, signal)
+    return this.#handlers.run(
+      { ...attempt, refusesCommit: true, inTurn: (begin) => database.inTurn(begin, signal) },
+      handler,
+    )
   }
 
   close(): void {

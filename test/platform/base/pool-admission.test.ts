@@ -1,12 +1,17 @@
 import { describe, expect, it } from 'vitest'
 import { below, seededRandom, VirtualTime } from '../../../sim/simulator/index.ts'
-import { ConnectionHolder, PoolAdmission } from '../../../src/platform/base/index.ts'
+import { ConnectionHolder, PoolAdmission, Semaphore } from '../../../src/platform/base/index.ts'
+import { PoolSizeProbe } from '../../../src/transaction/resource/pool-size-probe.ts'
 import { effort, firstSeed } from '../../effort.ts'
+
+const NEVER = 600_000
 
 function openPools(...sizes: number[]) {
   const time = new VirtualTime()
   const refusal = (label: string, size: number) => new Error(`${label} of ${size} is exhausted`)
-  const pools = sizes.map((size) => new PoolAdmission(time.timers, { size, refusal }))
+  const world = { timers: time.timers, clock: { monotonicMs: () => time.nowMs } }
+  const pools = sizes.map((size) => new PoolAdmission(world, { size, refusal }))
+  for (const pool of pools) pool.seesOtherWork = true
   const ask = (holder = new ConnectionHolder(), pool = pools[0]) => {
     const permit = pool.request(holder, 'pool')
     permit.granted?.catch(() => {})
@@ -15,85 +20,82 @@ function openPools(...sizes: number[]) {
   const askFor = (count: number, pool = pools[0]) => Array.from({ length: count }, () => ask(undefined, pool))
   /** Advances the time until the permit is granted, and returns it. */
   const timeOf = (permit) => {
-    while (!permit.isGranted && time.nowMs < 60_000) time.runNext()
+    while (!permit.isGranted && time.nowMs < NEVER) time.runNext()
     return time.nowMs
   }
-  return { time, pools, ask, askFor, timeOf }
+  /** Asks for a holder that times out after 30 s. */
+  const askLimited = () =>
+    ask(Object.assign(new ConnectionHolder(), { timeLimit: { startMs: time.nowMs, timeoutMs: 30_000 } }))
+  const runUntil = (atMs: number) => {
+    while (time.nowMs < atMs) time.runNext()
+  }
+  return { time, askLimited, runUntil, pools, ask, askFor, timeOf }
 }
 
 const granted = (permits) => permits.map(({ isGranted }) => Number(isGranted)).join('')
 
 describe('the reserve', () => {
   it('is kept from new work, and granted to nested work ahead of the queue', () => {
-    const roots = openPools(3).askFor(4)
+    const roots = openPools(4).askFor(4)
     const nested = [roots[0].nest(), roots[1].nest()]
     expect([granted(roots), granted(nested)]).toEqual(['1100', '10'])
     nested[0].release()
     expect([granted(roots), granted(nested)]).toEqual(['1100', '01'])
   })
 
-  it('is given up if nothing is released, and later if nesting is expected', () => {
-    const plain = openPools(3)
-    expect(plain.timeOf(plain.askFor(3)[2])).toBe(500)
-
-    const nesting = openPools(3)
-    nesting.pools[0].expectNesting()
-    expect(nesting.askFor(3).slice(1).map(nesting.timeOf)).toEqual([500, 3_500])
+  it('is two connections, but leaves one for new work', () => {
+    const running = (size) => openPools(size).askFor(20)[0].pool.granted.size
+    expect([1, 2, 3, 4, 10].map(running)).toEqual([1, 1, 1, 2, 8])
   })
 
-  it('is kept for longer if the pool is too small for all requests', () => {
+  it('rises to the deepest nesting, and never falls', () => {
+    const { ask, askFor } = openPools(10)
+    const chain = [ask()]
+    while (chain.length < 4) chain.push(chain.at(-1).nest())
+    for (const permit of chain) permit.release()
+    for (let count = 0; count < 5_000; count++) ask().release()
+    expect(granted(askFor(8))).toBe('11111100')
+  })
+
+  it('of a pool without nested work is given up after half a second, until the pool is idle', () => {
     const { askFor, timeOf } = openPools(3)
-    expect(timeOf(askFor(4)[2])).toBe(3_000)
+    const first = askFor(3)
+    expect(first.map(timeOf)).toEqual([0, 500, 500])
+    for (const permit of first) permit.release()
+    expect(granted(askFor(3))).toBe('100')
   })
 
-  /** Queues 30 plain transactions where nesting is expected, ends the first four, and returns how many then run. */
-  function runningAfterFour(size: number, prepare: (pool: PoolAdmission, permits) => void = () => {}) {
-    const { pools, askFor } = openPools(size)
-    pools[0].seesOtherWork = true
+  it('of an overloaded pool keeps one connection for the first nested work', () => {
+    const { askFor, timeOf } = openPools(3)
+    const roots = askFor(4)
+    expect(roots.map(timeOf)).toEqual([0, 500, NEVER, NEVER])
+    expect(roots[0].nest().isGranted).toBe(true)
+  })
+
+  it.each([
+    ['a step is defined', (pool) => pool.expectNesting()],
+    ['a chain has nested', (_, root) => root.nest().release()],
+    ['a chain has used another pool', (_, root, other) => root.nest(other).release()],
+    ['the pool was queried directly', (pool) => pool.noteOtherWork()],
+    ['direct queries cannot be seen', (pool) => Object.assign(pool, { seesOtherWork: false })],
+  ])('is lent only to a request that is about to time out if %s', (_, prepare) => {
+    const { pools, ask, askLimited, timeOf } = openPools(3, 3)
+    prepare(pools[0], ask(), pools[1])
+    const unlimited = ask()
+    expect([askLimited(), unlimited].map(timeOf)).toEqual([20_000, NEVER])
+  })
+
+  it('is lent only after a third of the time limit without a release, except that of a loan', () => {
+    const { pools, askFor, askLimited, runUntil, timeOf } = openPools(2)
     pools[0].expectNesting()
-    const permits = askFor(30)
-    for (const permit of permits.slice(0, 4)) {
-      prepare(pools[0], permit)
-      permit.release()
+    const [first] = askFor(2)
+    const waiters = [askLimited(), askLimited()]
+    runUntil(15_000)
+    first.release()
+    for (const waiter of waiters) {
+      expect(timeOf(waiter)).toBe(25_000)
+      waiter.release()
     }
-    return pools[0].granted.size
-  }
-
-  it('of a small pool is dropped when four chains have not needed it', () => {
-    expect([2, 3, 5, 10].map((size) => runningAfterFour(size))).toEqual([2, 3, 4, 8])
-  })
-
-  it('of a small pool keeps a connection for nested work, and for other work', () => {
-    expect(runningAfterFour(3, (_, permit) => permit.nest().release())).toBe(2)
-    expect(runningAfterFour(3, (pool) => pool.noteOtherWork())).toBe(2)
-    expect(runningAfterFour(3, (pool) => Object.assign(pool, { seesOtherWork: false }))).toBe(2)
-  })
-
-  it('of a small pool returns for the next burst, and stays once another process calls', () => {
-    const { pools, ask, askFor } = openPools(3)
-    pools[0].seesOtherWork = true
-    const mostRunning = () => {
-      const running = askFor(10).map((permit) => [pools[0].granted.size, permit.release()][0])
-      return [running[0], Math.max(...running)]
-    }
-    expect([mostRunning(), mostRunning()]).toEqual([
-      [2, 3],
-      [2, 3],
-    ])
-    ask(new ConnectionHolder(undefined, true)).release()
-    expect(mostRunning()).toEqual([2, 2])
-  })
-
-  it('passes from one request to the next for as long as the same long transactions run', () => {
-    const { ask, askFor, timeOf } = openPools(3)
-    const long = askFor(2)
-    const short = askFor(3)
-    for (const permit of short) {
-      expect(timeOf(permit)).toBe(3_000)
-      permit.release()
-    }
-    long[0].release()
-    expect(granted([ask(), ask()])).toBe('10')
   })
 
   it('is not given up while connections are released', () => {
@@ -105,18 +107,8 @@ describe('the reserve', () => {
     }
   })
 
-  it('shrinks again when deep chains no longer occur', () => {
-    const { ask, pools } = openPools(10)
-    const chain = [ask()]
-    while (chain.length < 4) chain.push(chain.at(-1).nest())
-    for (const permit of chain) permit.release()
-    expect(pools[0].depth).toBe(4)
-    for (let count = 0; count < 5_000; count++) ask().release()
-    expect(pools[0].depth).toBe(2)
-  })
-
   it('runs one call of another process ahead of the queue, and no more', () => {
-    const { ask, askFor } = openPools(3)
+    const { ask, askFor } = openPools(4)
     const roots = askFor(3)
     const calls = [1, 2].map(() => ask(new ConnectionHolder(undefined, true)))
     expect([granted(roots), granted(calls)]).toEqual(['110', '10'])
@@ -142,35 +134,49 @@ describe('several pools', () => {
   })
 })
 
-describe('a deadlock', () => {
-  it('costs the newest request after a second, and does not recur at that depth', async () => {
-    const { time, askFor } = openPools(4)
-    const roots = askFor(3)
-    const child = roots[0].nest()
-    const waiting = [roots[1].nest(), roots[2].nest()]
-    const grandchild = child.nest()
-    while (time.nowMs < 1_000) time.runNext()
-    await expect(grandchild.granted).rejects.toThrow('pool of 4 is exhausted')
+describe('a refusal', () => {
+  it.each(['ask', 'askLimited'])(
+    'ends a chain that needs more than the pool, once its parent has had time to end: %s',
+    async (how) => {
+      const opened = openPools(1)
+      const nested = opened[how]().nest()
+      opened.runUntil(19_750)
+      expect(opened.pools[0].waiting.size).toBe(1)
+      opened.runUntil(20_000)
+      await expect(nested.granted).rejects.toThrow('pool of 1 is exhausted')
+    },
+  )
 
-    child.release()
-    roots[0].release()
-    expect(granted(waiting)).toBe('10')
-    expect(waiting[0].nest().isGranted).toBe(true)
+  it('spares nested work that fits, however long the pool is full', () => {
+    const { askFor, timeOf, pools } = openPools(2)
+    const roots = askFor(2)
+    timeOf(roots[1])
+    const nested = roots.map((root) => root.nest())
+    expect([timeOf(nested[1]), pools[0].waiting.size]).toEqual([NEVER, 2])
   })
+})
 
-  it('is not declared while a holder is running, or while a connection is only handed over', () => {
-    const running = openPools(2)
-    const [first, second] = running.askFor(2)
-    running.timeOf(second)
-    running.timeOf(first.nest())
-    expect(running.pools[0].waiting.size).toBe(1)
+it('measures a hidden size within a few seconds of the end of a long busy start', async () => {
+  const time = new VirtualTime()
+  const world = { timers: time.timers, clock: { monotonicMs: () => time.nowMs } }
+  const pool = new PoolAdmission(world, { size: 1, onWait: () => probe.measure() })
+  const connections = new Semaphore(time.timers, 0)
+  const occupy = (work) =>
+    connections
+      .acquire(Infinity)
+      .then(work)
+      .then(() => connections.release())
+  const probe = new PoolSizeProbe(pool, occupy, time.timers)
+  for (let count = 0; count < 30; count++) pool.request(new ConnectionHolder(), 'pool')
+  const runUntil = async (atMs) => {
+    for (; time.nowMs < atMs; time.runNext()) await new Promise(setImmediate)
+  }
 
-    const handedOver = openPools(1)
-    const caller = new ConnectionHolder()
-    handedOver.ask().handOver(caller)
-    handedOver.timeOf(handedOver.ask(caller))
-    expect(handedOver.pools[0].waiting.size).toBe(1)
-  })
+  await runUntil(300_000)
+  expect(pool.size).toBe(1)
+  for (let count = 0; count < 10; count++) connections.release()
+  await runUntil(304_000)
+  expect(pool.size).toBe(10)
 })
 
 it('completes random chains that fit without a refusal, a stall or an excess connection', async () => {
@@ -189,9 +195,7 @@ it('completes random chains that fit without a refusal, a stall or an excess con
     const work = async (parent, used: PoolAdmission[]) => {
       const holder = new ConnectionHolder(parent)
       const fitting = pools.filter(
-        (pool) =>
-          used.filter((each) => each === pool).length <
-          Math.min(pool.size, isDeclared && pool.size >= 8 ? 3 : 2),
+        (pool) => used.filter((each) => each === pool).length < Math.min(pool.size, 3),
       )
       const own = []
       while (fitting.length > 0 && below(random, 3) > 0) {

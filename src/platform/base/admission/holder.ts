@@ -15,6 +15,12 @@ export interface Permit {
   handOver(holder: ConnectionHolder): void
 }
 
+/** The time after which a holder gives up. `startMs` is on the monotonic clock. */
+export interface TimeLimit {
+  readonly startMs: number
+  readonly timeoutMs: number
+}
+
 /**
  * A unit of work that holds pooled connections, such as a transaction. A holder, its parent and the further ancestors form a
  * chain: each may be waiting for the one below it, so the chain must be able to hold all its connections at once.
@@ -24,6 +30,8 @@ export class ConnectionHolder {
   readonly permits: Permit[] = []
   /** True if its caller may hold connections that no chain shows, as one in another process does. */
   readonly hasRemoteCaller: boolean
+  /** Undefined if it may wait, and keep its connections, for ever. */
+  timeLimit: TimeLimit | undefined
   #parent: ConnectionHolder | undefined
   #hasEnded = false
   #children = 0
@@ -65,6 +73,14 @@ export class ConnectionHolder {
   /** The nearest holder of the chain that has a permit. */
   get nearestWithPermit(): ConnectionHolder | undefined {
     return this.permits.length > 0 ? this : this.parent?.nearestWithPermit
+  }
+
+  /** The time limit of the chain that ends first. */
+  get firstTimeLimit(): TimeLimit | undefined {
+    const own = this.timeLimit
+    const inherited = this.parent?.firstTimeLimit
+    if (!own || !inherited) return own ?? inherited
+    return own.startMs + own.timeoutMs < inherited.startMs + inherited.timeoutMs ? own : inherited
   }
 
   /** Whether `other` is this holder or one of its ancestors. */

@@ -1,44 +1,33 @@
+import type { Clock } from '../world/clock.ts'
 import type { Timer, Timers } from '../world/timers.ts'
-import type { ConnectionHolder, Permit } from './holder.ts'
-import {
-  claimOf,
-  deadlockedOf,
-  FULL_MARGIN,
-  freeIn,
-  isSafe,
-  marginLeftIn,
-  NO_MARGIN,
-  type PoolState,
-} from './safety.ts'
+import type { ConnectionHolder, Permit, TimeLimit } from './holder.ts'
+import { FULL_CLAIM, freeIn, isSafe, KNOWN_DEPTH, type PoolState, safeClaimIn } from './safety.ts'
 
 export interface AdmissionOptions {
   /** The number of connections of the pool. */
   readonly size: number
-  /** Creates the error of a request that is refused because of a deadlock. */
+  /** Creates the error of a chain that needs more than the whole pool. */
   refusal(label: string, size: number): Error
   /** Present if `size` is only a lower bound. Called repeatedly while requests wait, so that the owner can `grow` it. */
   readonly onWait?: (() => void) | undefined
-  /** True if chains do not nest, so that the margin only serves work without a permit. A small pool then keeps none. */
-  readonly skipsCostlyMargin?: boolean
+  /** The reserve before any nesting. Default `RESERVE`. */
+  readonly reserve?: number | undefined
 }
 
-/** A depth above 2 falls by one after this many requests without a chain that reaches it. */
-const DEPTH_REQUESTS = 1_000
-/** A reserve above this share of its pool is costly, and is kept only until `SAMPLES` chains have not needed it. */
-const COSTLY_SHARE = 1 / 4
-const SAMPLES = 4
-/** Interval at which a pool with waiting requests checks for a stall, in ms. */
-const TICK_MS = 250
-/** Times without a release after which the reserve is given up, or a deadlock is broken, in ms. */
-const STALL_MS = {
-  /** For a first connection, if the pool is large enough for all requests and no chain is expected to need that one. */
-  margin: 500,
-  /** For a further connection, whose chain may hold locks that others wait for. */
-  nested: 1_000,
-  /** For a first connection otherwise. Each deadlock doubles it, up to `DOUBLINGS_MAX` times. */
-  reserved: 3_000,
+interface World {
+  readonly timers: Timers
+  readonly clock: Pick<Clock, 'monotonicMs'>
 }
-const DOUBLINGS_MAX = 3
+
+const RESERVE = 2
+/** Interval at which a pool with waiting requests applies the rules that depend on time, in ms. */
+const TICK_MS = 250
+/** Time without a release after which a pool without nested work gives up its reserve, in ms. */
+const STALL_MS = 500
+/** A request is about to time out when this share of its time limit is left. */
+const LAST_SHARE = 1 / 3
+/** Wait of a chain without a time limit that needs more than the whole pool, in ms. */
+const REFUSAL_MS = 20_000
 
 /** Pools that one chain may use together. */
 interface Group {
@@ -50,28 +39,27 @@ interface Group {
 }
 
 /**
- * Admission control for a connection pool: it grants a connection only if some holder can still finish afterwards, so that
- * holders which need further connections do not deadlock. docs/internals/connection-pools.md has the rules and their reasons.
+ * Admission control for a connection pool, so that holders which need further connections do not deadlock.
+ * docs/internals/connection-pools.md has the reasons for its rules:
+ *
+ * 1. A connection is granted only if one chain can then still get its claim in every pool of the group.
+ * 2. A pool that has never had nested work gives up its reserve after `STALL_MS` without a release, until it is next idle.
+ * 3. Otherwise the reserve is lent only to a request that is about to time out while nothing is released.
  *
  * A holder asks for a permit before it takes a connection from the driver's pool, and releases both together. Work that
  * holds nothing else and needs nothing more may take a connection without a permit.
  */
 export class PoolAdmission implements PoolState {
   readonly granted: Set<Request> = new Set()
-  /** Set by an owner that calls `noteOtherWork` for each checkout without a permit. Otherwise the pool always keeps its margin. */
+  /** Set by an owner that calls `noteOtherWork` for each checkout without a permit. Otherwise rule 2 does not apply. */
   seesOtherWork = false
-  readonly #timers: Timers
+  readonly #world: World
   readonly #options: AdmissionOptions
   #size: number
-  /** The depth of the deepest recent chain. */
+  #reserve: number
   #depth = 1
-  #requestsSinceDeepest = 0
-  #expectsNesting = false
-  /** Chains that have ended while requests waited, since the depth last rose. A stall also counts. */
-  #samples = 0
-  /** Those of the current burst that began after other work last used the pool. */
-  #samplesAlone = 0
-  #hasRemoteCallers = false
+  #hasNestedWork = false
+  #hasGivenUpReserve = false
   #ownGroup: Group = { contended: new Set(), requests: 0 }
   /** All waiting requests, oldest first. */
   readonly #queue = new Set<Request>()
@@ -80,15 +68,14 @@ export class PoolAdmission implements PoolState {
   /** Those whose caller is in another process. */
   readonly #remote = new Set<Request>()
   #tick: Timer | undefined
-  #stalledMs = 0
-  /** The last grant of the reserve to new work, and the permits whose holders had stalled. */
-  #loan: { borrower: Request; readonly stalled: readonly Request[] } | undefined
-  #deadlocks = 0
+  /** The time since which requests have waited without a release. */
+  #stalledSinceMs = 0
 
-  constructor(timers: Timers, options: AdmissionOptions) {
-    this.#timers = timers
+  constructor(world: World, options: AdmissionOptions) {
+    this.#world = world
     this.#options = options
     this.#size = options.size
+    this.#reserve = options.reserve ?? RESERVE
   }
 
   get size(): number {
@@ -96,13 +83,20 @@ export class PoolAdmission implements PoolState {
   }
 
   get depth(): number {
-    const isRefuted = this.#samples >= SAMPLES && this.#isCostly(2)
-    return this.#expectsNesting && !isRefuted ? Math.max(this.#depth, 2) : this.#depth
+    return this.#depth
   }
 
-  get hasMargin(): boolean {
-    if (this.#options.skipsCostlyMargin) return !this.#isCostly(this.depth)
-    return this.#samplesAlone < SAMPLES || this.#hasRemoteCallers || !this.#isCostly(this.depth)
+  get claim(): number {
+    const claim = Math.min(this.#size, 1 + this.#reserve)
+    if (!this.#hasGivenUpReserve) return claim
+
+    // An overloaded pool keeps one connection. It would gain little from it, and its holders may yet nest for the first time.
+    return this.isOverloaded ? Math.min(claim, 2) : 1
+  }
+
+  /** Whether requests would have to wait even without a reserve. */
+  get isOverloaded(): boolean {
+    return this.granted.size + this.#queue.size > this.#size
   }
 
   /** The waiting requests, oldest first. */
@@ -117,16 +111,21 @@ export class PoolAdmission implements PoolState {
     this.#dispatch()
   }
 
+  /** Raises the reserve, if `reserve` is larger. */
+  keepInReserve(reserve: number): void {
+    this.#reserve = Math.max(this.#reserve, reserve)
+    this.#update()
+  }
+
   /** Declares that a chain may need two connections of this pool, before the first one does. */
   expectNesting(): void {
-    this.#expectsNesting = true
-    this.#forgetSamples()
+    this.keepInReserve(RESERVE)
+    this.#noteNestedWork()
   }
 
   /** Reports work that a holder may be waiting for although no chain shows it, such as a query without a permit. */
   noteOtherWork(): void {
-    this.#samplesAlone = -this.granted.size
-    this.#update()
+    if (this.granted.size > 0) this.#noteNestedWork()
   }
 
   /** Declares that a chain may use both pools, before the first one does. */
@@ -144,25 +143,29 @@ export class PoolAdmission implements PoolState {
   /** Asks for a connection. The caller bounds the wait with `Permit.cancel`. */
   request(holder: ConnectionHolder, label: string): Permit {
     const nearest = holder.nearestWithPermit
-    this.#learnFrom(holder)
-    const request = new Request(this, holder, label, ++this.#group.requests, nearest === undefined)
+    this.#noteChain(holder)
+    const request = new Request(this, holder, label, ++this.#group.requests)
     holder.permits.push(request)
 
-    if (this.#queue.size === 0 && freeIn(this) > claimOf(this, FULL_MARGIN)) this.#grant(request)
+    if (this.#queue.size === 0 && freeIn(this) > this.claim) this.#grant(request)
     else this.#enqueue(request, nearest)
     return request
   }
 
   /** Takes back a permit or a request. Only `Request` calls it. */
   remove(request: Request): void {
-    if (this.granted.delete(request)) {
-      this.#stalledMs = 0
-      if (request.isFirst && this.#queue.size > 0) this.#sample()
-      // The next burst may be of another kind.
-      if (this.granted.size + this.#queue.size === 0) this.#samplesAlone = 0
-    } else this.#dequeue(request)
+    // The end of a loan does not show that the other holders make progress.
+    if (!this.granted.delete(request)) this.#dequeue(request)
+    else if (this.#queue.size > 0 && !request.isLoan) this.#stalledSinceMs = this.#nowMs
+    if (this.granted.size + this.#queue.size === 0) this.#hasGivenUpReserve = false
+
     this.#update()
     this.#dispatch()
+    if (request.isLoan) this.#lendReserve()
+  }
+
+  get #nowMs(): number {
+    return this.#world.clock.monotonicMs()
   }
 
   get #group(): Group {
@@ -170,41 +173,32 @@ export class PoolAdmission implements PoolState {
     return this.#ownGroup
   }
 
-  #isCostly(reserve: number): boolean {
-    return reserve > COSTLY_SHARE * this.#size
-  }
-
-  #sample(): void {
-    this.#samples++
-    if (this.seesOtherWork) this.#samplesAlone++
-  }
-
-  #forgetSamples(): void {
-    this.#samples = 0
-    this.#samplesAlone = 0
+  #noteNestedWork(): void {
+    if (this.#hasNestedWork) return
+    this.#hasNestedWork = true
+    this.#hasGivenUpReserve = false
     this.#update()
   }
 
-  /** Adapts the depth and the group to a chain that asks for one more connection. */
-  #learnFrom(holder: ConnectionHolder): void {
+  /** Records the pools and the depth of a chain that asks for one more connection. */
+  #noteChain(holder: ConnectionHolder): void {
+    if (holder.hasRemoteCaller || holder.nearestWithPermit) this.#noteNestedWork()
     for (let each: ConnectionHolder | undefined = holder; each; each = each.parent)
-      for (const { pool } of each.permits) this.link(pool as PoolAdmission)
-
-    if (holder.hasRemoteCaller) this.#hasRemoteCallers = true
+      for (const permit of each.permits) {
+        const pool = permit.pool as PoolAdmission
+        this.link(pool)
+        pool.#noteNestedWork()
+      }
 
     const depth = holder.held(this) + 1
-    if (depth > this.#depth) this.#forgetSamples()
-    if (depth >= this.#depth) {
-      this.#depth = depth
-      this.#requestsSinceDeepest = 0
-    } else if (this.#depth > 2 && ++this.#requestsSinceDeepest === DEPTH_REQUESTS) {
-      this.#depth--
-      this.#requestsSinceDeepest = 0
-    }
+    if (depth <= this.#depth) return
+    this.#depth = depth
+    this.keepInReserve(depth)
   }
 
   #enqueue(request: Request, nearest: ConnectionHolder | undefined): void {
-    if (this.#queue.size === 0 || nearest) this.#stalledMs = 0
+    request.queuedAtMs = this.#nowMs
+    if (this.#queue.size === 0) this.#stalledSinceMs = request.queuedAtMs
     this.#queue.add(request)
     if (nearest) this.#nest(request, nearest)
     else if (request.holder.hasRemoteCaller) this.#remote.add(request)
@@ -213,10 +207,8 @@ export class PoolAdmission implements PoolState {
     if (request.isGranted) return
 
     request.wait()
-    this.#tick ??= this.#timers.after(TICK_MS, () => this.#onTick())
-    // The first deadlock is broken late, because a holder might not be waiting for the work that it has started.
-    if (this.#options.onWait) this.#options.onWait()
-    else if (nearest && this.#deadlocks > 0) this.#breakDeadlock()
+    this.#tick ??= this.#world.timers.after(TICK_MS, () => this.#onTick())
+    this.#options.onWait?.()
   }
 
   #nest(request: Request, under: ConnectionHolder): void {
@@ -244,7 +236,7 @@ export class PoolAdmission implements PoolState {
 
   #update(): void {
     const { contended } = this.#group
-    if (this.#queue.size > 0 || freeIn(this) < claimOf(this, FULL_MARGIN)) contended.add(this)
+    if (this.#queue.size > 0 || freeIn(this) < this.claim) contended.add(this)
     else if (contended.size > 0) contended.delete(this)
   }
 
@@ -259,39 +251,26 @@ export class PoolAdmission implements PoolState {
         open
           .map((pool) => firstOf(pool.#queue))
           .sort((a, b) => a.number - b.number)
-          .find((request) => request.pool.#isSafeAfter(request, FULL_MARGIN)) ??
-        PoolAdmission.#lendAgain(open)
+          .find((request) => request.pool.#isSafeAfter(request, FULL_CLAIM))
       if (next === undefined) return
       next.pool.#grant(next)
     }
-  }
-
-  /** While the same long transactions run, a lent connection passes from one request to the next without a new stall. */
-  get #mayLendAgain(): boolean {
-    if (this.#loan?.stalled.some(({ isGranted }) => !isGranted)) this.#loan = undefined
-    return this.#loan?.borrower.isGranted === false && this.#firstNested().length === 0
-  }
-
-  /** Makes a waiting request the borrower in the first of the pools that may lend again, and returns it. */
-  static #lendAgain(pools: readonly PoolAdmission[]): Request | undefined {
-    const pool = pools.find((each) => each.#mayLendAgain)
-    if (pool === undefined) return undefined
-    pool.#loan!.borrower = firstOf(pool.#remote) ?? firstOf(pool.#queue)
-    return pool.#loan!.borrower
   }
 
   /** A request that may be granted ahead of its turn, if there is one. */
   #overtaking(): Request | undefined {
     const nested = this.#firstNested()
     if (nested.length > 0) {
-      const marginBelow = marginLeftIn(this.#group.contended)
-      return nested.find((request) => this.#isSafeAfter(request, marginBelow))
+      // If no chain can get its claim, waiting protects nothing, and this one may need less.
+      const claimMax = safeClaimIn(this.#group.contended)
+      const next = nested.find((request) => claimMax === undefined || this.#isSafeAfter(request, claimMax))
+      if (next) return next
     }
 
     // Processes that call each other would deadlock unless each always runs one of the other's calls.
     if (this.#remote.size === 0 || [...this.granted].some(({ isRemote }) => isRemote)) return undefined
     const remote = firstOf(this.#remote)
-    return this.#isSafeAfter(remote, NO_MARGIN) ? remote : undefined
+    return this.#isSafeAfter(remote, KNOWN_DEPTH) ? remote : undefined
   }
 
   /** The oldest request of each chain that holds a connection. */
@@ -299,13 +278,12 @@ export class PoolAdmission implements PoolState {
     return [...this.#nested.values()].map(firstOf).filter(({ holder }) => holder.held() > 0)
   }
 
-  #isSafeAfter(request: Request, marginBelow: number): boolean {
-    return freeIn(this) > claimOf(this, marginBelow) || isSafe(this.#group.contended, marginBelow, request)
+  #isSafeAfter(request: Request, claimMax: number): boolean {
+    return freeIn(this) > this.claim || isSafe(this.#group.contended, claimMax, request)
   }
 
   #onTick(): void {
-    this.#tick = this.#timers.after(TICK_MS, () => this.#onTick())
-    this.#stalledMs += TICK_MS
+    this.#tick = this.#world.timers.after(TICK_MS, () => this.#onTick())
     this.#options.onWait?.()
 
     // A chain may have got its first connection after this request was queued.
@@ -313,50 +291,43 @@ export class PoolAdmission implements PoolState {
       const nearest = request.under ? undefined : request.holder.parent?.nearestWithPermit
       if (nearest) this.#nest(request, nearest)
     }
+
+    const mayGiveUp = this.seesOtherWork && !this.#hasNestedWork
+    if (mayGiveUp && this.#nowMs - this.#stalledSinceMs >= STALL_MS) this.#hasGivenUpReserve = true
+
     this.#dispatch()
-
-    if (freeIn(this) > 0) this.#giveUpReserve()
-    else if (this.#stalledMs >= (this.#options.onWait ? STALL_MS.reserved : STALL_MS.nested))
-      this.#breakDeadlock()
+    this.#lendReserve()
+    this.#refuseOversizedChains()
   }
 
-  /** The holders may be waiting for a queued request in a way that no chain shows, such as for a lock or an HTTP call. */
-  #giveUpReserve(): void {
-    const nested = this.#firstNested()
-    const next =
-      nested.find((request) => this.#isSafeAfter(request, NO_MARGIN)) ??
-      nested[0] ??
-      firstOf(this.#remote) ??
-      firstOf(this.#queue)
-    if (!next || this.#stalledMs < (nested.length > 0 ? STALL_MS.nested : this.#firstStallMs(next))) return
+  /**
+   * The holders may be waiting for a queued request in a way that no chain shows, such as for a lock or an HTTP call. If the
+   * loan causes a deadlock instead, the time limit of the borrower ends it.
+   */
+  #lendReserve(): void {
+    const stalledMs = this.#nowMs - this.#stalledSinceMs
+    for (const request of new Set([...this.#firstNested(), ...this.#remote, ...this.#queue])) {
+      if (freeIn(this) <= 0) return
+      const limit = request.holder.timeLimit && request.holder.firstTimeLimit
+      if (!limit || !this.#isAboutToEnd(limit) || stalledMs < LAST_SHARE * limit.timeoutMs) continue
 
-    if (nested.length === 0) {
-      const pools = this.granted.size > 0 ? [this] : [...this.#group.contended]
-      this.#loan = { borrower: next, stalled: pools.flatMap(({ granted }) => [...granted]) }
-      this.#stalledMs = 0
-      this.#sample()
+      request.isLoan = true
+      this.#grant(request)
     }
-    this.#grant(next)
   }
 
-  /** In an overloaded pool, an early grant would gain little, and would deadlock slow transactions that nest at their end. */
-  #firstStallMs(request: Request): number {
-    if (this.#queue.size <= freeIn(this) && this.#isSafeAfter(request, NO_MARGIN)) return STALL_MS.margin
-    return STALL_MS.reserved * 2 ** Math.min(this.#deadlocks, DOUBLINGS_MAX)
+  /** The refusal comes late, because a holder that does not await the work that it has started makes room for it by ending. */
+  #refuseOversizedChains(): void {
+    for (const request of this.#firstNested()) {
+      if (request.holder.held(this) < this.#size) continue
+      const limit = request.holder.firstTimeLimit
+      const isDue = limit ? this.#isAboutToEnd(limit) : this.#nowMs - request.queuedAtMs >= REFUSAL_MS
+      if (isDue) request.cancel(this.#options.refusal(request.label, this.#size))
+    }
   }
 
-  /** Refuses the newest request that is part of a deadlock. Its chain then fails, and returns its connections. */
-  #breakDeadlock(): void {
-    const { contended } = this.#group
-    const requests = [...contended].flatMap((pool) => pool.#firstNested())
-    const deadlocked = [...deadlockedOf(contended, requests)]
-    const victim = requests.findLast(
-      ({ pool, holder }) => pool === this && deadlocked.some((each) => holder.held(each) > 0),
-    )
-    if (victim === undefined || !deadlocked.includes(this)) return
-
-    this.#deadlocks++
-    victim.cancel(this.#options.refusal(victim.label, this.#size))
+  #isAboutToEnd({ startMs, timeoutMs }: TimeLimit): boolean {
+    return startMs + timeoutMs - this.#nowMs <= LAST_SHARE * timeoutMs
   }
 }
 
@@ -364,28 +335,22 @@ class Request implements Permit {
   readonly pool: PoolAdmission
   readonly label: string
   readonly number: number
-  /** Whether its chain had no other permit when it asked. */
-  readonly isFirst: boolean
   holder: ConnectionHolder
   /** Its key among the nested requests. */
   under: ConnectionHolder | undefined
   granted: Promise<void> | undefined
+  queuedAtMs = 0
+  /** Whether it was granted from the reserve, by rule 3. */
+  isLoan = false
   isHandedOver = false
   #state: 'waiting' | 'granted' | 'ended' = 'waiting'
   #waiter: { resolve(): void; reject(reason: unknown): void } | undefined
 
-  constructor(
-    pool: PoolAdmission,
-    holder: ConnectionHolder,
-    label: string,
-    number: number,
-    isFirst: boolean,
-  ) {
+  constructor(pool: PoolAdmission, holder: ConnectionHolder, label: string, number: number) {
     this.pool = pool
     this.holder = holder
     this.label = label
     this.number = number
-    this.isFirst = isFirst
   }
 
   get isGranted(): boolean {

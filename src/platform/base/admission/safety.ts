@@ -1,4 +1,4 @@
-// The two questions of deadlock avoidance and detection, as functions of the state of some pools.
+// The safety check of deadlock avoidance, as a function of the state of some pools.
 import type { ConnectionHolder } from './holder.ts'
 
 /** A granted permit, or a request for one. */
@@ -11,31 +11,24 @@ export interface PoolState {
   readonly size: number
   /** The most connections of this pool that one chain is known to need at once. */
   readonly depth: number
-  /** Whether its claim includes a margin. */
-  readonly hasMargin: boolean
-  readonly granted: ReadonlySet<Claimant & { readonly isHandedOver: boolean }>
+  /** The connections that one chain must be able to get: its first one and the reserve. At most `size`. */
+  readonly claim: number
+  readonly granted: ReadonlySet<Claimant>
 }
 
-/** Values of `marginBelow`: every pool has a margin, or none. */
-export const FULL_MARGIN: number = Number.POSITIVE_INFINITY
-export const NO_MARGIN = 0
+/** Values of `claimMax`, which lowers the claim of each pool, but not below its depth. */
+export const FULL_CLAIM: number = Number.POSITIVE_INFINITY
+export const KNOWN_DEPTH = 1
 
 /**
- * The connections that one chain may need: those of the deepest known chain, and a margin of one for nesting that has not
- * been seen yet. Only a pool whose depth is less than `marginBelow` has that margin.
+ * The largest `claimMax` at which the pools are safe, or undefined if there is none. A reserve that has just risen, or was
+ * lent, is incomplete until enough holders have finished.
  */
-export function claimOf({ size, depth, hasMargin }: PoolState, marginBelow: number): number {
-  return Math.min(size, hasMargin && depth < marginBelow ? depth + 1 : depth)
-}
-
-/**
- * The largest `marginBelow` at which the pools are safe. A deeper chain raises the claim of its pool, whose margin then does
- * not exist until enough holders have finished. The other pools keep theirs.
- */
-export function marginLeftIn(pools: ReadonlySet<PoolState>): number {
-  let marginBelow = Math.max(...[...pools].map(({ depth }) => depth + 1))
-  while (marginBelow > NO_MARGIN && !isSafe(pools, marginBelow)) marginBelow--
-  return marginBelow
+export function safeClaimIn(pools: ReadonlySet<PoolState>): number | undefined {
+  const largest = Math.max(...[...pools].map(({ claim }) => claim))
+  for (let claimMax = largest; claimMax >= KNOWN_DEPTH; claimMax--)
+    if (isSafe(pools, claimMax)) return claimMax
+  return undefined
 }
 
 export function freeIn({ size, granted }: PoolState): number {
@@ -47,11 +40,12 @@ export function freeIn({ size, granted }: PoolState): number {
  * claims, so it is enough that one of them can get its claim in every pool: what it then returns lets the next one finish.
  * `pools` must include those that have fewer free connections than their claim.
  */
-export function isSafe(pools: Iterable<PoolState>, marginBelow: number, request?: Claimant): boolean {
+export function isSafe(pools: Iterable<PoolState>, claimMax: number, request?: Claimant): boolean {
   const missingIn = (pool: PoolState): number => {
     // A holder that has ended returns its connections without asking for more.
     const returning = [...pool.granted].filter(({ holder }) => holder.hasEnded).length
-    return claimOf(pool, marginBelow) - freeIn(pool) - returning + (pool === request?.pool ? 1 : 0)
+    const claim = Math.min(pool.claim, Math.max(pool.depth, claimMax))
+    return claim - freeIn(pool) - returning + (pool === request?.pool ? 1 : 0)
   }
   const short = [...pools]
     .map((pool) => ({ pool, missing: missingIn(pool) }))
@@ -64,22 +58,4 @@ export function isSafe(pools: Iterable<PoolState>, marginBelow: number, request?
 
   if (short.length === 0 || (request && canFinish(request))) return true
   return short.some(({ pool }) => [...pool.granted].some((each) => !each.holder.hasEnded && canFinish(each)))
-}
-
-/** The pools that are full, and whose every holder waits for one of them, by itself or through work that it has started. */
-export function deadlockedOf(
-  pools: Iterable<PoolState>,
-  requests: readonly Claimant[],
-): ReadonlySet<PoolState> {
-  const deadlocked = new Set([...pools].filter((pool) => freeIn(pool) <= 0))
-  const isBlocked = (holder: ConnectionHolder): boolean =>
-    requests.some((request) => deadlocked.has(request.pool) && request.holder.isWithin(holder))
-  const canProceed = ({ granted }: PoolState): boolean =>
-    [...granted].some(({ holder, isHandedOver }) => isHandedOver || !isBlocked(holder))
-
-  for (;;) {
-    const proceeding = [...deadlocked].find(canProceed)
-    if (proceeding === undefined) return deadlocked
-    deadlocked.delete(proceeding)
-  }
 }
