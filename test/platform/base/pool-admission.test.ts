@@ -124,6 +124,14 @@ describe('several pools', () => {
     expect(granted(pools.flatMap((pool) => askFor(1, pool)))).toBe('11')
   })
 
+  it('let a chain reach its second pool when new work has filled both', () => {
+    const { pools, ask, askFor } = openPools(10, 10)
+    ask().nest(pools[1])
+    const [first, second] = pools.map((pool) => askFor(10, pool))
+    expect(pools.map((pool) => pool.granted.size)).toEqual([8, 8])
+    expect(granted([second[0].nest(pools[0]), first[0].nest(pools[1])])).toBe('11')
+  })
+
   it('take turns in the order of arrival if they are linked', () => {
     const { pools, ask, askFor } = openPools(1, 1)
     pools[0].link(pools[1])
@@ -195,7 +203,9 @@ it('completes random chains that fit without a refusal, a stall or an excess con
     const work = async (parent, used: PoolAdmission[]) => {
       const holder = new ConnectionHolder(parent)
       const fitting = pools.filter(
-        (pool) => used.filter((each) => each === pool).length < Math.min(pool.size, 3),
+        (pool) =>
+          used.filter((each) => each === pool).length <
+          Math.min(pool.size, isDeclared || pools.length === 1 ? 3 : 2),
       )
       const own = []
       while (fitting.length > 0 && below(random, 3) > 0) {

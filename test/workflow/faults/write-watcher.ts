@@ -49,7 +49,7 @@ export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) =
       if (transaction && text.includes('fenbu_workflow') && /\b(?:update|insert)\b/.test(text))
         lockingConnections.add(destroy)
       return () => {
-        if (/^begin[^;]*$/.test(text)) transaction = {}
+        if (/^begin[^;]*(?:; set local [^;]*)?$/.test(text)) transaction = {}
         if (transaction && dialect === 'sqlite') lockingConnections.add(destroy)
         if (transaction) transaction.write ??= write
         else reach('after', write)

@@ -58,6 +58,7 @@ export class PoolAdmission implements PoolState {
   #size: number
   #reserve: number
   #depth = 1
+  #expectsNesting = false
   #hasNestedWork = false
   #hasGivenUpReserve = false
   #ownGroup: Group = { contended: new Set(), requests: 0 }
@@ -119,6 +120,7 @@ export class PoolAdmission implements PoolState {
 
   /** Declares that a chain may need two connections of this pool, before the first one does. */
   expectNesting(): void {
+    this.#expectsNesting = true
     this.keepInReserve(RESERVE)
     this.#noteNestedWork()
   }
@@ -261,9 +263,15 @@ export class PoolAdmission implements PoolState {
   #overtaking(): Request | undefined {
     const nested = this.#firstNested()
     if (nested.length > 0) {
+      // New work can fill all pools up to their reserves. A chain that comes from another pool may hold the row locks that this
+      // work waits for, so it may use one connection of a reserve that no nesting within the pool needs.
+      const needed = this.#depth === 1 && !this.#expectsNesting ? RESERVE : FULL_CLAIM
+
       // If no chain can get its claim, waiting protects nothing, and this one may need less.
-      const claimMax = safeClaimIn(this.#group.contended)
-      const next = nested.find((request) => claimMax === undefined || this.#isSafeAfter(request, claimMax))
+      const safe = safeClaimIn(this.#group.contended)
+      const next = nested.find(
+        (request) => safe === undefined || this.#isSafeAfter(request, Math.min(safe, needed)),
+      )
       if (next) return next
     }
 
