@@ -3,6 +3,7 @@
 import { connect as connectCoordination } from 'fenbu/coordination'
 import { connect } from 'fenbu/lock'
 import { startFenbu } from './coordination/servers.js'
+import { closedLoopRate } from './harness/closed-loop.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { startRedis } from './harness/redis.js'
@@ -15,20 +16,6 @@ const QUICK = { rounds: 1, roundMs: 100 }
 const IN_FLIGHT = 64
 const TTL_MS = 10_000
 const NOTHING = new Uint8Array(0)
-
-/** How many times per second `cycle` runs, with so many at a time, each on a lock of its own. */
-async function rate(cycle, atATime, forMs) {
-  const startedMs = performance.now()
-  let cycles = 0
-  const worker = async (_, at) => {
-    while (performance.now() - startedMs < forMs) {
-      await cycle(`bench-${at}`)
-      cycles++
-    }
-  }
-  await Promise.all(Array.from({ length: atATime }, worker))
-  return (cycles * 1000) / (performance.now() - startedMs)
-}
 
 /** Like Curator's InterProcessMutex: it creates its node, and then lists the nodes before it. */
 async function curatorRecipe(client, name) {
@@ -79,7 +66,7 @@ export async function run({ log, quick }) {
         ['many', IN_FLIGHT],
       ])
         for (const [name, cycle] of Object.entries(all.cycles)) {
-          const measured = await rate(cycle, atATime, roundMs)
+          const measured = await closedLoopRate((worker) => cycle(`bench-${worker}`), atATime, roundMs)
           rates[load][name] ??= []
           if (round > 0) rates[load][name].push(measured)
         }
