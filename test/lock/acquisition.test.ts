@@ -13,7 +13,10 @@ const OWN = permit('own')
 /**
  * Acquires on an engine that answers with these entries. `confirmed` lists the requests that it has confirmed since.
  */
-function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>; confirmed: string[] } {
+function entering(
+  entries: readonly QueueEntry[],
+  timeoutMs = Number.POSITIVE_INFINITY,
+): { acquired: Promise<unknown>; confirmed: string[] } {
   const confirmed: string[] = []
   const session = {
     engine: { enqueue: async () => ({ entries }) },
@@ -21,13 +24,7 @@ function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>;
     markGranted: async () => void confirmed.push('pass'),
     dequeue: async () => void confirmed.push(await settle('leave')),
   } as unknown as KeepAliveSession
-  const waitLimit = new WaitLimit(
-    NODE_WORLD,
-    Number.POSITIVE_INFINITY,
-    new CancellationToken(),
-    [],
-    () => new Error(),
-  )
+  const waitLimit = new WaitLimit(NODE_WORLD, timeoutMs, new CancellationToken(), [], () => new Error())
   const request = { what: 'permit printer', queue: 'printer', entry: OWN, onQueued: undefined }
   return { acquired: acquire(session, request, waitLimit, NODE_WORLD), confirmed }
 }
@@ -47,5 +44,11 @@ it('a free permit without a waiter behind it takes no second request', async () 
 it('an entry refused for its number of permits is removed before the error is thrown', async () => {
   const { acquired, confirmed } = entering([permit('holder', 5), OWN])
   await expect(acquired).rejects.toMatchObject({ code: 'LOCK_PERMITS_DIFFER' })
+  expect(confirmed).toEqual(['leave'])
+})
+
+it('a try-lock that has lost a race is removed before the error is thrown', async () => {
+  const { acquired, confirmed } = entering([permit('a'), permit('b'), OWN], 0)
+  await expect(acquired).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
   expect(confirmed).toEqual(['leave'])
 })

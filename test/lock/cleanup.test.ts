@@ -1,12 +1,8 @@
 import { expect, it, vi } from 'vitest'
-import { lockConnections } from '../../src/lock/engines/postgres/lock-connections.ts'
-import { PostgresLockSession } from '../../src/lock/engines/postgres/postgres-session.ts'
-import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
 import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
 import { ZooKeeperLockSession } from '../../src/lock/engines/zookeeper/zookeeper-session.ts'
 import { connect } from '../../src/lock/index.ts'
 import type { ZooKeeperEngine } from '../../src/platform/engines/index.ts'
-import type { PostgresEngine } from '../../src/platform/engines/postgres/index.ts'
 import type { RedisEngine } from '../../src/platform/engines/redis/index.ts'
 
 const ENTRY = { id: 'a', kind: 'exclusive' } as const
@@ -36,23 +32,13 @@ it('locks close without an error although their engine could not be opened', asy
   await locks.close()
 })
 
-it.each([
-  ['Redis', (engine: unknown) => new RedisLockSession(engine as RedisEngine, 1_000)],
-  [
-    'PostgreSQL',
-    (engine: unknown) =>
-      new PostgresLockSession(
-        lockConnections(engine as PostgresEngine, engine as PostgresEngine),
-        lockStatements('public'),
-        undefined as never,
-        1_000,
-        '',
-      ),
-  ],
-])('a waiter in %s that gets no answer leaves no subscription behind', async (_, open) => {
+it('a waiter in Redis that gets no answer leaves no subscription behind', async () => {
   const unsubscribe = vi.fn()
   const fail = (): Promise<never> => Promise.reject(new Error('no answer'))
-  const session = open({ subscribe: async () => unsubscribe, run: fail, query: fail })
+  const session = new RedisLockSession(
+    { subscribe: async () => unsubscribe, run: fail } as unknown as RedisEngine,
+    1_000,
+  )
   await expect(session.waitFor('sku', [ENTRY], 'granted', new AbortController().signal)).rejects.toThrow(
     'no answer',
   )

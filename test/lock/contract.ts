@@ -1,8 +1,10 @@
 import { fork } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { openEngine } from '../../src/lock/connect.ts'
+import { entryOf } from '../../src/lock/core/index.ts'
 import { connect, type FencedLease, type Lease, type Locks, type LocksOptions } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
@@ -48,6 +50,18 @@ export function describeLocks(
       return locks
     }
 
+    const openSession = async () => {
+      const engine = openEngine(target(), undefined)
+      const sessions = new SessionPool(engine, NODE_WORLD)
+      onTestFinished(() => sessions.close().then(() => engine.close()))
+      return (await sessions.get(30_000)).engine
+    }
+    /** Waits until the queue has that many entries. */
+    const queued = async (queue: string, entries: number): Promise<void> => {
+      const session = await openSession()
+      await expect.poll(() => session.list(queue)).toHaveLength(entries)
+    }
+
     beforeAll(async () => {
       server = await start()
     })
@@ -71,9 +85,9 @@ export function describeLocks(
       expect(first.remainingMs()).toBeGreaterThan(0)
       const { order, noting } = arrivals()
       const second = b.lock(sku).then(noting('b'))
-      await queued(() => b.lock(sku, { timeoutMs: 0 }))
+      await queued(`lock:${sku}`, 2)
       const third = c.lock(sku).then(noting('c'))
-      await queued(() => c.lock(sku, { timeoutMs: 0 }))
+      await queued(`lock:${sku}`, 3)
       expect(order).toEqual([])
       await first.close()
       expect(first.isHeld()).toBe(false)
@@ -116,6 +130,51 @@ export function describeLocks(
       expect(await waits[2]).toMatchObject({ message: 'no longer' })
       await held.close()
       await (await open().lock(sku)).close()
+    })
+
+    it('adds the entry of a try-lock only if it is granted', async () => {
+      const session = await openSession()
+      const newEntry = (label) => entryOf(randomBytes(8).toString('hex'), label)
+      for (const [ahead, label, isGranted] of [
+        [[], 'exclusive', true],
+        [['exclusive'], 'exclusive', false],
+        [['exclusive'], 'shared', false],
+        [['shared'], 'exclusive', false],
+        [['shared', 'shared'], 'shared', true],
+        [['shared', 'exclusive'], 'shared', false],
+        [['permit2'], 'permit2', true],
+        [['permit2', 'permit2'], 'permit2', false],
+        [['permit2'], 'permit3', false],
+      ] as const) {
+        const queue = name()
+        for (const each of ahead) await session.enqueue(queue, newEntry(each))
+        const entry = newEntry(label)
+        // The second call is a retry after a lost reply.
+        for (const _ of [1, 2]) {
+          const { entries } = await session.enqueue(queue, entry, { isTry: true })
+          expect(entries.at(-1).id === entry.id, `${label} behind ${ahead}`).toBe(isGranted)
+        }
+        expect(await session.list(queue)).toHaveLength(ahead.length + Number(isGranted))
+      }
+    })
+
+    it('grants what is free to concurrent try-locks, whatever was refused before', async () => {
+      const sku = name()
+      const clients = [open(), open({ ttlMs: 9_000 })]
+      const now = { timeoutMs: 0 }
+      for (const [attempt, granted] of [
+        [(locks) => locks.lock(sku, now), 1],
+        [(locks) => locks.lockShared(sku, now), 8],
+        [(locks) => locks.permit(sku, 3, now), 3],
+      ] as const)
+        for (const _ of [1, 2, 3]) {
+          const outcomes = await Promise.allSettled(
+            Array.from({ length: 8 }, (_, at) => attempt(clients[at % 2])),
+          )
+          const refusals = outcomes.flatMap(({ reason }) => reason?.code ?? [])
+          expect(refusals).toEqual(Array(8 - granted).fill('LOCK_TIMEOUT'))
+          await Promise.all(outcomes.map(({ value }) => value?.close()))
+        }
     })
 
     it('admits readers together and writers alone, in FIFO order', async () => {
@@ -176,7 +235,7 @@ export function describeLocks(
       const locks = open()
       const [first, second] = [await locks.permit(printer, 2), await locks.permit(printer, 2)]
       const waiting = [locks.permit(printer, 2), locks.permit(printer, 2)]
-      await queued(() => locks.permit(printer, 2, { timeoutMs: 0 }))
+      await queued(`permit:${printer}`, 4)
       await first.close()
       const third = await Promise.race(waiting)
       await second.close()
@@ -309,16 +368,15 @@ export function describeLocks(
       const sku = name()
       const held = await open().lock(sku)
       const engine = openEngine(target(), undefined)
-      const openSession = engine.open.bind(engine)
-      const waitFor = () => {
-        // The release comes after the waiter has read the queue.
-        void held.close()
-        return new Promise(() => {})
-      }
-      engine.open = async (ttlMs) => Object.assign(await openSession(ttlMs), { waitFor })
+      const openOriginal = engine.open.bind(engine)
+      engine.open = async (ttlMs) =>
+        Object.assign(await openOriginal(ttlMs), { waitFor: () => new Promise(() => {}) })
       const waiter = new QueueLocks(engine, LOCK_DEFAULTS)
       opened.push(waiter)
-      await (await waiter.lock(sku, { timeoutMs: 50_000 })).close()
+      const waiting = waiter.lock(sku, { timeoutMs: 50_000 })
+      await queued(`lock:${sku}`, 2)
+      await held.close()
+      await (await waiting).close()
     })
 
     if (oneAddress)
@@ -330,17 +388,14 @@ export function describeLocks(
         const held = await open().lock(sku)
         await waiter.ready()
         const leading = waiter.lead(sku, async () => 'elected')
-        await queued(() => waiter.lock(sku, { timeoutMs: 0 }))
+        await queued(`lock:${sku}`, 2)
         relay.silenceConnections()
         await held.close()
         expect(await leading).toBe('elected')
       })
 
     it('renews an entry ahead of a backlog of other requests', async () => {
-      const engine = openEngine(target(), undefined)
-      const sessions = new SessionPool(engine, NODE_WORLD)
-      onTestFinished(() => sessions.close().then(() => engine.close()))
-      const session = (await sessions.get(30_000)).engine
+      const session = await openSession()
       const own = { queue: name(), entry: { id: '0123456789abcdef', kind: 'exclusive' } } as const
       await session.enqueue(own.queue, own.entry)
       const renew = () => session.renewEntries?.([own])[0] ?? session.renew().then(() => true)
@@ -412,11 +467,6 @@ function arrivals(): { readonly order: string[]; noting(who: string): (lease: Le
     return lease
   }
   return { order, noting }
-}
-
-/** Requests of one process are queued in order. */
-async function queued(attempt: () => Promise<Lease>): Promise<void> {
-  await failure(attempt())
 }
 
 async function untilRefused(attempt: () => Promise<Lease>): Promise<void> {

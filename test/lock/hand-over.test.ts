@@ -102,3 +102,19 @@ describe('a hand-over', () => {
     }
   })
 })
+
+it('a waiter that times out waits for the removal of its entry, but for at most 500 ms', async () => {
+  const { engine, locks, passing } = simulated()
+  await passing(locks.lock('a'))
+  const timeOut = () =>
+    expect(passing(locks.lock('a', { timeoutMs: 100 }))).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+  await timeOut()
+  expect(engine.list('lock:a')).toHaveLength(1)
+
+  const startedMs = engine.time.nowMs
+  engine.time.after(50, () => {
+    engine.fault = () => 'request lost'
+  })
+  await timeOut()
+  expect(engine.time.nowMs - startedMs).toBeCloseTo(600, -2)
+})

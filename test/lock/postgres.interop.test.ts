@@ -2,6 +2,7 @@ import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, SqlFence } from '../../src/lock/index.ts'
 import { examine } from '../../src/platform/engines/internal.ts'
+import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { failure } from './contract.ts'
 
@@ -112,15 +113,16 @@ describe('the lock tables of a database', () => {
     const [admin, locks] = [await clientOf(url), open(`${url}?options=--synchronous_commit%3Doff`)]
     const held = await locks.lock('held')
     await admin.query(`update fenbu_lock set used_at = now() - interval '3 days';
-      insert into fenbu_lock select 'a recent ' || n, 1, '[]', now() from generate_series(1, 1200) n;
+      insert into fenbu_lock select 'a recent ' || n, 1, '[]', now() from generate_series(1, 5200) n;
       insert into fenbu_lock values ('released', 1, '[]', now() - interval '3 days'),
         ('crashed', 1, '[{"id": "a", "ends": 1}]', now() - interval '3 days')`)
-    for (let n = 0; n < 200; n++) await (await locks.lock('busy')).close()
-    const { rows } = await admin.query(
-      `select queue from fenbu_lock where queue not like 'a recent%' order by 1`,
-    )
-    expect(rows.map(({ queue }) => queue)).toEqual(['lock:busy', 'lock:held'])
-    expect((await admin.query('select from fenbu_lock')).rowCount).toBe(1202)
+    const cycle = async () => (await locks.lockShared('busy')).close()
+    for (let n = 0; n < 20; n++) await Promise.all(Array.from({ length: 50 }, cycle))
+    const left = `select queue from fenbu_lock where queue not like 'a recent%' order by 1`
+    await expect
+      .poll(async () => (await admin.query(left)).rows.map(({ queue }) => queue))
+      .toEqual(['lock:busy', 'lock:held'])
+    expect((await admin.query('select from fenbu_lock')).rowCount).toBe(5202)
     expect(held.isHeld()).toBe(true)
   })
 
@@ -135,6 +137,107 @@ describe('the lock tables of a database', () => {
       (await admin.query(`select from fenbu_lock where used_at < now() - interval '2 days'`)).rowCount
     await expect.poll(unused).toBeLessThan(3_000)
     expect(await unused()).toBeGreaterThan(1_500)
+  })
+})
+
+describe('emptied lock tables', () => {
+  const TRUNCATE = 'truncate fenbu_lock, fenbu_lock_record, fenbu_lock_domain'
+  const tokenOf = async (locks) => {
+    const lease = await locks.lock('sku')
+    await lease.close()
+    return lease.token
+  }
+
+  it('get one token domain from processes that start together, which a running process adopts', async () => {
+    const { url } = await sharedPostgres()
+    const admin = await clientOf(url)
+    const running = open(url)
+    await tokenOf(running)
+    await admin.query(`${TRUNCATE}; select pg_advisory_lock(hashtext('fenbu_lock'))`)
+
+    const strict = `${url}?options=--default_transaction_isolation%3Drepeatable%5C%20read`
+    const starting = Promise.all([open(strict), open(strict)].map(tokenOf))
+    const waiting = `select from pg_locks join pg_database on oid = database where not granted and datname = current_database()`
+    await expect.poll(async () => (await admin.query(waiting)).rowCount).toBe(2)
+    await admin.query('select pg_advisory_unlock_all()')
+
+    const tokens = [...(await starting), await tokenOf(running)]
+    const { rows } = await admin.query(`select 'postgres:' || domain as domain from fenbu_lock_domain`)
+    for (const { domain } of tokens) expect(rows).toEqual([{ domain }])
+  })
+
+  it('get the token domain of a running process back, whose counters start again', async () => {
+    const { url } = await sharedPostgres()
+    const running = open(url)
+    const counter = running.counter('orders')
+    const before = await tokenOf(running)
+    await counter.add(5)
+    await (await clientOf(url)).query(TRUNCATE)
+
+    for (const locks of [running, open(url)]) {
+      const { domain, value } = await tokenOf(locks)
+      expect(domain).toBe(before.domain)
+      expect(value).toBeGreaterThan(before.value)
+    }
+    expect(await counter.add(1)).toBe(1)
+  })
+
+  it('name the privilege that a role lacks, which it does not need before', async () => {
+    const { url, admin, roles, web } = await withRoles()
+    await open(url).ready()
+    await admin.query(`grant select, insert, update, delete on fenbu_lock to ${roles[0]};
+      grant select on fenbu_lock_domain to ${roles[0]}`)
+    const running = open(web)
+    await tokenOf(running)
+
+    await admin.query(TRUNCATE)
+    for (const locks of [running, open(web)])
+      expect(await failure(locks.lock('sku'))).toMatchObject({
+        code: 'LOCK_TABLE_UNUSABLE',
+        message: expect.stringContaining('grant it insert'),
+      })
+    await admin.query(`grant insert on fenbu_lock_domain to ${roles[0]}`)
+    await tokenOf(running)
+  })
+})
+
+describe('a handover', () => {
+  it('behind PgBouncer serves all waiters of several clients, and leaves no LISTEN', async () => {
+    const pooler = await startRealPgBouncer((await sharedPostgres()).url, ['default_pool_size = 1'])
+    onTestFinished(() => pooler.stop())
+    const observer = await clientOf(pooler.url)
+    const clients = [open(pooler.url), open(pooler.url), open(pooler.url)]
+    const channels = []
+    const buy = async (_, at) => {
+      const lease = await clients[at % 3].lock('sku', { timeoutMs: 30_000 })
+      channels.push(...(await observer.query('select pg_listening_channels()')).rows)
+      await lease.close()
+    }
+    await Promise.all(Array.from({ length: 60 }, buy))
+    expect(channels).toEqual([])
+  })
+
+  it('notifies the channels on which the waiters of 0.3.0 listen', async () => {
+    const { url } = await sharedPostgres()
+    const listener = await clientOf(url)
+    const locks = open(url)
+    const held = await locks.permit('printer', 1)
+    const waiting = locks.permit('printer', 1)
+    await failure(locks.permit('printer', 1, NOW))
+
+    const [{ places }] = (await listener.query('select places from fenbu_lock')).rows
+    const channels = places.map(({ id }) => `fenbu_lock_${id}`)
+    const notified = []
+    listener.on('notification', ({ channel }) => notified.push(channel))
+    for (const channel of channels) await listener.query(`listen ${channel}`)
+    await held.close()
+    await waiting
+
+    // The release of the first permit, and the grant of the second.
+    await expect.poll(() => notified).toEqual([channels[0], channels[1]])
+    expect((await listener.query('select places from fenbu_lock')).rows).toMatchObject([
+      { places: [{ passed: true }] },
+    ])
   })
 })
 

@@ -106,7 +106,8 @@ it('a renewal on PostgreSQL that finds its row locked goes ahead of a backlog of
   const { url } = await sharedPostgres()
   const [admin, session] = [await clientOf(url), await sessionWith(url, [own('busy'), own('free')])]
   await admin.query(`begin; select from fenbu_lock where queue = 'busy' for update`)
-  const backlog = Promise.all(['x', 'y', 'z'].map((id) => session.enqueue('busy', own('busy', id).entry)))
+  const ids = Array.from({ length: 250 }, (_, at) => `waiter${at}`)
+  const backlog = Promise.all(ids.map((id) => session.enqueue('busy', own('busy', id).entry)))
   const [busy, free] = session.renewEntries([own('busy'), own('free')])
   await free
   const first = Promise.race([busy.then(() => 'renewal'), backlog.then(() => 'backlog')])
@@ -145,7 +146,7 @@ it('a lock on PostgreSQL is not granted for an entry that expired while a statem
       return result
     }
     const result = await client.query(text, values)
-    if (text.startsWith('insert') && values?.[0] === waiter.queue && enqueues.push(text) === 1) {
+    if (text.startsWith('insert') && values?.[0][0] === waiter.queue && enqueues.push(text) === 1) {
       await other.enqueue(waiter.queue, waiter.entry)
       await sleep(ttlMs / 2)
       isCommitSlow = true

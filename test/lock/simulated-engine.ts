@@ -1,7 +1,7 @@
 import type { VirtualTime } from '../../sim/simulator/index.ts'
 import type { EntryEvent, QueueEntry, RecordStore, VersionedRecord } from '../../src/lock/core/index.ts'
-import { lockError } from '../../src/lock/core/index.ts'
-import type { Enqueued, LockEngine, LockSession } from '../../src/lock/session/lock-session.ts'
+import { lockError, refusesTryLock } from '../../src/lock/core/index.ts'
+import type { Enqueued, LockEngine, NotifyingSession } from '../../src/lock/session/lock-session.ts'
 import type { FenbuError, Random } from '../../src/platform/base/index.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 
@@ -127,7 +127,7 @@ export class SimulatedEngine {
 }
 
 /** Requests of a session arrive in their order. */
-class SimulatedSession implements LockSession {
+class SimulatedSession implements NotifyingSession {
   readonly ttlMs: number
   readonly tokenDomain = 'simulated'
   readonly records: RecordStore = {
@@ -149,8 +149,12 @@ class SimulatedSession implements LockSession {
     this.#expireLater()
   }
 
-  enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
-    return this.#ask(() => this.#engine.enqueue(this, queue, entry))
+  enqueue(queue: string, entry: QueueEntry, { isTry = false } = {}): Promise<Enqueued> {
+    return this.#ask(() => {
+      const entries = this.#engine.list(queue)
+      if (isTry && refusesTryLock(entries, entry)) return { entries, token: undefined }
+      return this.#engine.enqueue(this, queue, entry)
+    })
   }
 
   list(queue: string): Promise<readonly QueueEntry[]> {

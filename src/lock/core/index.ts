@@ -9,6 +9,7 @@ export {
   type LockMode,
   labelOf,
   type QueueEntry,
+  refusesTryLock,
   statusOf,
 } from './queue.ts'
 export type { RecordStore, VersionedRecord } from './records.ts'

@@ -24,8 +24,8 @@ export type EntryStatus =
   | { readonly state: 'refused'; readonly permits: number | undefined }
 
 /**
- * Computes the status of an entry in a FIFO queue. Engines only store queues; this function alone defines the mutex,
- * the read/write lock and the semaphore.
+ * Computes the status of an entry in a FIFO queue. This function alone grants the mutex, the read/write lock and the
+ * semaphore. Engines store the queues, and repeat its rule only to refuse a try-lock without adding an entry.
  *
  * Each waiter watches as little as possible, which avoids the herd effect. An exclusive entry watches its predecessor,
  * and a shared entry the last exclusive one before it. The first waiter of a semaphore watches all holders; each other
@@ -44,6 +44,11 @@ export function statusOf(queue: readonly QueueEntry[], id: string): EntryStatus 
     case 'permit':
       return permitStatus(queue.slice(0, at), queue[at]!)
   }
+}
+
+/** True if the entry is not in the queue, and would not be granted at its end. */
+export function refusesTryLock(queue: readonly QueueEntry[], entry: QueueEntry): boolean {
+  return !queue.some(({ id }) => id === entry.id) && statusOf([...queue, entry], entry.id).state !== 'held'
 }
 
 /** Encodes the mode for a key or node name: `exclusive`, `shared`, `permit3`. */

@@ -1,13 +1,15 @@
-import { abortable, isFenbuError, sleep } from '../../platform/base/index.ts'
-import { lockError, type QueueEntry, statusOf } from '../core/index.ts'
+import { abortable, isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { type EntryStatus, lockError, type QueueEntry, refusesTryLock, statusOf } from '../core/index.ts'
 import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
-import type { Enqueued } from '../session/lock-session.ts'
+import type { Enqueued, NotifyingSession } from '../session/lock-session.ts'
 import { type LockWorld, momentOf } from '../world.ts'
 import { Recheck } from './recheck.ts'
 import type { WaitLimit } from './wait-limit.ts'
 
 const RETRY_MS = 50
+/** Time for which a refused caller waits for the removal of its entry, in ms. The removal then continues in the background. */
+const REMOVAL_TIMEOUT_MS = 500
 
 /** One attempt to acquire a lock: the entry to add, and the queue to add it to. */
 export interface AcquireRequest {
@@ -24,6 +26,11 @@ interface Queued extends Enqueued {
   readonly expiry: Expiry
 }
 
+/** A try-lock for which the engine has added no entry. */
+interface Refused {
+  readonly refusal: Error
+}
+
 /**
  * Enqueues the entry and waits until it is granted. Returns undefined if its lease ends first. On any failure the entry is removed,
  * even if the outcome of the enqueue is unknown, so that a caller that gave up never blocks others.
@@ -35,14 +42,28 @@ export async function acquire(
   world: LockWorld,
 ): Promise<Pick<Queued, 'token' | 'expiry'> | undefined> {
   const { queue, entry } = request
+  const dequeue = (): Promise<void> => session.dequeue(queue, entry)
   const enqueueing = enqueue(session, request, waitLimit, world)
-  let queued: Queued | undefined
+  let queued: Queued | Refused | undefined
   try {
     queued = await waitLimit.await(enqueueing)
-    if (queued === undefined) {
-      void session.dequeue(queue, entry)
-      return undefined
-    }
+  } catch (error) {
+    void enqueueing.then(dequeue, dequeue)
+    if (session.alive || waitLimit.cancellation.isCancelled) throw error
+    return undefined
+  }
+
+  if (queued === undefined) {
+    void dequeue()
+    return undefined
+  }
+  if ('refusal' in queued) {
+    // An earlier attempt that got no reply may still reach the engine.
+    if (waitLimit.lastFailure !== undefined) void dequeue()
+    throw queued.refusal
+  }
+
+  try {
     const { entries } = queued
     if (statusOf(entries, entry.id).state !== 'held') {
       waitLimit.queued = true
@@ -53,10 +74,13 @@ export async function acquire(
     if (entry.kind === 'permit') void session.markGranted(queue, entry)
     return queued
   } catch (error) {
-    const dequeue = (): Promise<void> => session.dequeue(queue, entry)
-    void enqueueing.then(dequeue, dequeue)
-    if ((queued?.expiry ?? session).alive || waitLimit.cancellation.isCancelled) throw error
-    return undefined
+    const removal = dequeue()
+    if (!queued.expiry.alive && !waitLimit.cancellation.isCancelled) return undefined
+
+    // The caller may try again at once, or exit. Its entry would then refuse that attempt, or block others until it expires.
+    if (isFenbuError(error, 'LOCK_TIMEOUT') || isFenbuError(error, 'LOCK_PERMITS_DIFFER'))
+      await withTimeout(world.timers, REMOVAL_TIMEOUT_MS, removal, () => {}).finally(world.keepAlive())
+    throw error
   }
 }
 
@@ -66,20 +90,25 @@ export async function acquire(
  */
 async function enqueue(
   session: KeepAliveSession,
-  { what, queue, entry }: AcquireRequest,
+  request: AcquireRequest,
   waitLimit: WaitLimit,
   world: LockWorld,
-): Promise<Queued | undefined> {
+): Promise<Queued | Refused | undefined> {
+  const { what, queue, entry } = request
+  const options = { caller: waitLimit.cancellation, isTry: waitLimit.timeoutMs === 0 }
   const sentAt = momentOf(world)
   for (;;) {
     try {
-      const enqueued = await session.engine.enqueue(queue, entry, waitLimit.cancellation)
+      const enqueued = await session.engine.enqueue(queue, entry, options)
+      if (options.isTry && refusesTryLock(enqueued.entries, entry))
+        return { refusal: refusalOf(request, statusOf([...enqueued.entries, entry], entry.id)) }
+
       const expiry = await session.keep(queue, entry, sentAt, enqueued)
       return expiry && { entries: enqueued.entries, token: enqueued.token, expiry }
     } catch (cause) {
       if (!session.alive) throw session.expiry.end
-      const isOverdue =
-        waitLimit.timeoutMs === 0 && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
+      if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE')) throw cause
+      const isOverdue = options.isTry && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
       if (!isFenbuError(cause) || cause.outcome !== 'unknown' || isOverdue)
         throw lockError('LOCK_UNREACHABLE', `${what}: the engine did not take the request`, { cause })
       waitLimit.lastFailure = cause
@@ -88,45 +117,73 @@ async function enqueue(
   }
 }
 
+/** Resolves once the entry is granted. */
 async function wait(
-  session: KeepAliveSession,
-  { what, queue, entry }: AcquireRequest,
-  { entries: initial, expiry }: Queued,
+  { engine }: KeepAliveSession,
+  request: AcquireRequest,
+  { entries, expiry }: Queued,
   waitLimit: WaitLimit,
   world: LockWorld,
 ): Promise<void> {
+  const { queue, entry } = request
   const ended = new AbortController()
   const unsubscribe = expiry.onEnd((reason) => ended.abort(reason))
   const signal = AbortSignal.any([waitLimit.cancellation.signal, ended.signal])
-  const recheck = new Recheck(session.engine, queue, world)
   // While the engine reconnects, no socket keeps the process alive.
   const stopKeepAlive = world.keepAlive()
+  try {
+    let status = statusOf(entries, entry.id)
+    if (status.state === 'waiting' && waitLimit.timeoutMs !== 0) {
+      const turn =
+        'waitForTurn' in engine
+          ? engine.waitForTurn(queue, entry, signal)
+          : watchForTurn(engine, request, entries, signal, world)
+      status = statusOf(await turn, entry.id)
+    }
+
+    signal.throwIfAborted()
+    if (status.state !== 'held') throw refusalOf(request, status)
+  } finally {
+    stopKeepAlive()
+    unsubscribe()
+  }
+}
+
+/** Reads the queue after each notification, and returns it once the entry no longer waits in it. */
+async function watchForTurn(
+  engine: NotifyingSession,
+  { queue, entry }: AcquireRequest,
+  initial: readonly QueueEntry[],
+  signal: AbortSignal,
+  world: LockWorld,
+): Promise<readonly QueueEntry[]> {
+  const recheck = new Recheck(engine, queue, world)
   let entries = initial
   try {
     for (;;) {
       signal.throwIfAborted()
       const status = statusOf(entries, entry.id)
-      if (status.state === 'held') return
-      if (status.state === 'gone')
-        throw lockError('LOCK_LOST', `${what}: the engine removed the waiter from the queue`)
-      if (status.state === 'refused') {
-        // The process may exit on this error. Its entry would then block other waiters until its session expires.
-        await waitLimit.await(session.dequeue(queue, entry))
-        throw lockError(
-          'LOCK_PERMITS_DIFFER',
-          `${what}: permits is ${entry.permits}, but the semaphore is in use with ${status.permits}; use that number, or another name`,
-        )
-      }
-      if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is already held`)
+      if (status.state !== 'waiting') return entries
+
       const entriesAhead = entries.findIndex(({ id }) => id === entry.id)
       await recheck.due(status, entriesAhead, signal)
-      entries = await retryRead(signal, world, () => abortable(session.engine.list(queue, signal), signal))
+      entries = await retryRead(signal, world, () => abortable(engine.list(queue), signal))
     }
   } finally {
-    stopKeepAlive()
     recheck.close()
-    unsubscribe()
   }
+}
+
+/** The error for an entry that is not granted and does not wait any longer. */
+function refusalOf({ what, entry }: AcquireRequest, status: EntryStatus): Error {
+  if (status.state === 'gone')
+    return lockError('LOCK_LOST', `${what}: the engine removed the waiter from the queue`)
+  if (status.state === 'refused')
+    return lockError(
+      'LOCK_PERMITS_DIFFER',
+      `${what}: permits is ${entry.permits}, but the semaphore is in use with ${status.permits}; use that number, or another name`,
+    )
+  return lockError('LOCK_TIMEOUT', `${what} is already held`)
 }
 
 /** Retries a read until it succeeds, the caller stops waiting or the entry expires. */

@@ -1,6 +1,6 @@
 import { abortableWait } from '../../platform/base/index.ts'
 import type { EntryStatus } from '../core/index.ts'
-import type { LockSession } from '../session/lock-session.ts'
+import type { NotifyingSession } from '../session/lock-session.ts'
 import type { LockWorld } from '../world.ts'
 
 /** Re-check interval for each waiter or holder ahead in the queue, in ms. Distant waiters poll less, so a long queue is cheap. */
@@ -13,10 +13,10 @@ type Waiting = Extract<EntryStatus, { readonly state: 'waiting' }>
 
 /**
  * Decides when a waiter reads its queue again: when the engine notifies it, and periodically. A notification is only a hint,
- * because a connection pooler, a dead connection or a failover can lose it.
+ * because a dead connection or a failover can lose it.
  */
 export class Recheck {
-  readonly #session: LockSession
+  readonly #session: NotifyingSession
   readonly #queue: string
   readonly #world: LockWorld
   /** The watch is kept across periodic re-checks, as long as the waiter waits for the same entries. */
@@ -26,7 +26,7 @@ export class Recheck {
   #isNotified = false
   #wake = (): void => {}
 
-  constructor(session: LockSession, queue: string, world: LockWorld) {
+  constructor(session: NotifyingSession, queue: string, world: LockWorld) {
     this.#session = session
     this.#queue = queue
     this.#world = world

@@ -17,7 +17,7 @@ export interface LockDriver {
 
 /** Result of `enqueue`. */
 export interface Enqueued {
-  /** The queue in FIFO order, including the new entry. */
+  /** The queue in FIFO order, including the new entry unless a try-lock was refused. */
   readonly entries: readonly QueueEntry[]
   /** Higher than the token of every earlier entry of this queue; undefined if the engine cannot guarantee that. */
   readonly token: bigint | undefined
@@ -32,6 +32,16 @@ export interface Enqueued {
 export interface Caller {
   /** Throws if the caller has stopped waiting. */
   throwIfCancelled(): void
+}
+
+/** Options of `enqueue`. */
+export interface EnqueueOptions {
+  readonly caller?: Caller
+  /**
+   * True for a try-lock, whose entry is not added if it would have to wait. An engine that cannot decide that atomically reads
+   * the queue first, so it still adds the entry of a try-lock that loses a race for a free lock.
+   */
+  readonly isTry?: boolean
 }
 
 /** An entry of this process, whose enqueue is confirmed. */
@@ -50,20 +60,10 @@ export type RenewEntries = (entries: readonly OwnEntry[]) => readonly Promise<bo
  * A session with an engine. Its queue entries are ephemeral: the engine removes them when the session expires. Every
  * call has a timeout, and may fail with any error that has a correct `outcome`.
  */
-export interface LockSession {
-  /** The TTL that the engine currently grants. It can change when the session moves to another server; see `onMove`. */
-  readonly ttlMs: number
-  /** Domain of the fencing tokens; undefined if the engine issues none. */
-  readonly tokenDomain: string | undefined
-  /** Undefined if the engine can lose acknowledged writes. */
-  readonly records: RecordStore | undefined
-  /** Appends an entry in one round trip. Idempotent: a retry with the same id returns the existing entry. */
-  enqueue(queue: string, entry: QueueEntry, caller?: Caller): Promise<Enqueued>
-  /**
-   * Reads the queue in FIFO order. The result is at least as new as the last reply to this session. An engine may drop the
-   * request once the signal has aborted.
-   */
-  list(queue: string, signal?: AbortSignal): Promise<readonly QueueEntry[]>
+export type LockSession = NotifyingSession | PollingSession
+
+/** A session whose engine notifies each waiter, which then reads its queue. */
+export interface NotifyingSession extends BaseSession {
   /**
    * Resolves once the event has happened to one of the entries, which must come from this session's `list` or
    * `enqueue`; also if it happened before the call. May resolve early, or never if the notification is lost. Rejects
@@ -75,6 +75,25 @@ export interface LockSession {
     event: EntryEvent,
     signal: AbortSignal,
   ): Promise<void>
+}
+
+/** A session that reads the queues on behalf of its waiters. */
+export interface PollingSession extends BaseSession {
+  /** Resolves with the queue once the entry no longer waits in it. Rejects only with the signal's reason. */
+  waitForTurn(queue: string, entry: QueueEntry, signal: AbortSignal): Promise<readonly QueueEntry[]>
+}
+
+interface BaseSession {
+  /** The TTL that the engine currently grants. It can change when the session moves to another server; see `onMove`. */
+  readonly ttlMs: number
+  /** Domain of the fencing tokens; undefined if the engine issues none. */
+  readonly tokenDomain: string | undefined
+  /** Undefined if the engine can lose acknowledged writes. */
+  readonly records: RecordStore | undefined
+  /** Appends an entry in one round trip. Idempotent: a retry with the same id returns the existing entry. */
+  enqueue(queue: string, entry: QueueEntry, options?: EnqueueOptions): Promise<Enqueued>
+  /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session. */
+  list(queue: string): Promise<readonly QueueEntry[]>
   /** Marks a semaphore entry as granted, which notifies the waiter behind it. */
   markGranted(queue: string, entry: QueueEntry): Promise<void>
   /** Removes an entry, also one whose enqueue had an unknown outcome. Idempotent. */

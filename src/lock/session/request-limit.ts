@@ -11,7 +11,7 @@ const REQUESTS_MAX = 256
  * individually has a connection for that, and needs no limit.
  */
 export function withRequestLimit(session: LockSession, world: LockWorld): LockSession {
-  if (session.renewEntries !== undefined) return session
+  if ('waitForTurn' in session || session.renewEntries !== undefined) return session
   const permits = new Semaphore(world.timers, REQUESTS_MAX)
   const limited = <Reply>(send: () => Promise<Reply>): Promise<Reply> =>
     new Promise((resolve, reject) =>
@@ -34,7 +34,7 @@ export function withRequestLimit(session: LockSession, world: LockWorld): LockSe
       load: (key) => limited(() => records.load(key)),
       store: (key, text, version) => limited(() => records.store(key, text, version)),
     },
-    enqueue: (queue, entry) => limited(() => session.enqueue(queue, entry)),
+    enqueue: (...args) => limited(() => session.enqueue(...args)),
     list: (queue) => limited(() => session.list(queue)),
     markGranted: (queue, entry) => limited(() => session.markGranted(queue, entry)),
     dequeue: (queue, entry) => limited(() => session.dequeue(queue, entry)),

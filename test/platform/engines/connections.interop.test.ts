@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto'
 import { Redis } from 'ioredis'
-import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectIds } from '../../../src/id/index.ts'
 import { connect } from '../../../src/lock/index.ts'
@@ -174,19 +173,13 @@ describe('PostgreSQL', () => {
     expect(await engine.query('select * from written')).toEqual([])
   })
 
-  it('listens again after its connection fell silent, and closes one that is silent', async () => {
-    const { url } = await sharedPostgres()
-    const relay = closing(await startRelay(url))
-    const [engine, other] = [await openPostgres(relay.url), closing(new pg.Client(url), 'end')]
-    await other.connect()
-    const { listener, next } = listening()
-    await engine.subscribe('news', listener)
+  it('replaces a connection that fell silent, and closes one that is silent', async () => {
+    const relay = closing(await startRelay((await sharedPostgres()).url))
+    const engine = await openPostgres(relay.url)
+    await engine.ready()
     relay.silenceConnections()
-    await Promise.all([
-      next(),
-      expect(engine.ready(SHORT)).rejects.toMatchObject({ code: 'ENGINE_UNREACHABLE' }),
-    ])
-    await Promise.all([next(), other.query('notify news')])
+    await expect(engine.ready(SHORT)).rejects.toMatchObject({ code: 'ENGINE_UNREACHABLE' })
+    await engine.ready()
     relay.silenceConnections()
     await engine.close()
   })

@@ -1,6 +1,12 @@
 import type { EtcdEngine } from '../../../platform/engines/etcd/index.ts'
-import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
-import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import {
+  type EntryEvent,
+  lockError,
+  type QueueEntry,
+  type RecordStore,
+  refusesTryLock,
+} from '../../core/index.ts'
+import type { Enqueued, EnqueueOptions, NotifyingSession } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { EtcdRecords } from './etcd-records.ts'
 import {
@@ -24,7 +30,7 @@ export interface GrantedLease {
 /**
  * A session is an etcd lease, and an entry is a key attached to it. The key's `create_revision` is the fencing token.
  */
-export class EtcdLockSession implements LockSession {
+export class EtcdLockSession implements NotifyingSession {
   readonly ttlMs: number
   readonly tokenDomain: string
   readonly records: RecordStore
@@ -44,7 +50,12 @@ export class EtcdLockSession implements LockSession {
     this.tokenDomain = tokenDomain
   }
 
-  async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+  async enqueue(queue: string, entry: QueueEntry, { isTry }: EnqueueOptions = {}): Promise<Enqueued> {
+    if (isTry) {
+      const entries = await this.list(queue)
+      if (refusesTryLock(entries, entry)) return { entries, token: undefined }
+    }
+
     const request = enqueueRequest(queue, entry, this.#lease)
     const { header, responses } = await this.#engine.call<TransactionReply>('kv/txn', request)
     const entries = entriesOf(responses.at(-1)!.response_range!, header.revision)

@@ -2,15 +2,18 @@ import type { PostgresClient } from '../../../platform/engines/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { type LockConnections, openLockConnections } from './lock-connections.ts'
 import { lockSchemaOf } from './lock-tables.ts'
-import { PostgresLockSession } from './postgres-session.ts'
+import { PostgresQueues } from './postgres-queues.ts'
+import { PostgresRecords } from './postgres-records.ts'
+import { PostgresLockSession, type SchemaAccess } from './postgres-session.ts'
 import { lockStatements } from './statements.ts'
-import { Sweeper } from './sweeper.ts'
 
 /** Lock driver for one PostgreSQL database. */
 export class PostgresLocks implements LockDriver {
   readonly #to: string | PostgresClient
   readonly #schema: string | undefined
   readonly #createsTables: boolean
+  /** Each session looks for the tables again, because they may have been dropped or moved. */
+  readonly #bySchema = new Map<string, SchemaAccess>()
   #connections: Promise<LockConnections> | undefined
 
   /** `schema` is for a database with several deployments. */
@@ -24,16 +27,18 @@ export class PostgresLocks implements LockDriver {
     this.#connections ??= openLockConnections(this.#to)
     const connections = await this.#connections
     const engine = connections.commands
-    const statements = lockStatements(await lockSchemaOf(engine, this.#schema, this.#createsTables))
-    const sweeper = new Sweeper(engine, statements)
-    sweeper.start()
-    try {
-      const [row] = await engine.query<{ readonly domain: string }>(statements.domain)
-      return new PostgresLockSession(connections, statements, sweeper, ttlMs, `postgres:${row!.domain}`)
-    } catch (error) {
-      await sweeper.close()
-      throw error
+    const schema = await lockSchemaOf(engine, this.#schema, this.#createsTables)
+
+    const statements = lockStatements(schema)
+    const access = this.#bySchema.get(schema) ?? {
+      statements,
+      queues: new PostgresQueues(engine, statements),
+      records: new PostgresRecords(engine, statements),
     }
+    this.#bySchema.set(schema, access)
+
+    await access.queues.domain.load()
+    return new PostgresLockSession(connections, access, ttlMs)
   }
 
   async close(): Promise<void> {

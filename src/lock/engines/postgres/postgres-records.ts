@@ -1,31 +1,52 @@
 import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
-import type { RowQueues } from './row-queues.ts'
+import { RowBatcher } from './row-batcher.ts'
 import type { LockStatements } from './statements.ts'
+
+interface Write {
+  readonly text: string
+  /** The expected version; undefined for a new record. */
+  readonly version: string | undefined
+}
 
 /** One row of `fenbu_lock_record` per record. */
 export class PostgresRecords implements RecordStore {
-  readonly #engine: PostgresEngine
-  readonly #writes: RowQueues
-  readonly #statements: LockStatements
+  readonly #loads: RowBatcher<void, VersionedRecord | undefined>
+  readonly #writes: RowBatcher<Write, string | undefined>
 
-  constructor(engine: PostgresEngine, writes: RowQueues, statements: LockStatements) {
-    this.#statements = statements
-    this.#engine = engine
-    this.#writes = writes
+  constructor(engine: PostgresEngine, statements: LockStatements) {
+    this.#loads = new RowBatcher(engine.url, {
+      async send(requests) {
+        const keys = [...requests.keys()]
+        const rows = await engine.query<VersionedRecord & { key: string }>(statements.loadRecords, [keys])
+        const found = new Map(rows.map(({ key, ...record }) => [key, record]))
+        return new Map(keys.map((key) => [key, found.get(key)]))
+      },
+    })
+
+    this.#writes = new RowBatcher(engine.url, {
+      // Each write must see the version that the one before it left.
+      conflicts: () => true,
+      async send(requests) {
+        const writes = [...requests.values()].flat()
+        const rows = await engine.query<{ key: string; version: string | null }>(
+          requests.size === 1 ? statements.storeRecords.one : statements.storeRecords.several,
+          [
+            [...requests.keys()],
+            writes.map(({ text }) => text),
+            writes.map(({ version }) => version ?? null),
+          ],
+        )
+        return new Map(rows.map(({ key, version }) => [key, version ?? undefined]))
+      },
+    })
   }
 
-  async load(key: string): Promise<VersionedRecord | undefined> {
-    const [row] = await this.#engine.query<VersionedRecord>(this.#statements.loadRecord, [key])
-    return row
+  load(key: string): Promise<VersionedRecord | undefined> {
+    return this.#loads.run(key)
   }
 
-  async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
-    const rows = await this.#writes.run(key, () =>
-      version === undefined
-        ? this.#engine.query<VersionedRecord>(this.#statements.makeRecord, [key, text])
-        : this.#engine.query<VersionedRecord>(this.#statements.storeRecord, [key, text, version]),
-    )
-    return rows[0]?.version
+  store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
+    return this.#writes.run(key, { text, version })
   }
 }

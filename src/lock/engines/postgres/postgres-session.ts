@@ -1,31 +1,21 @@
 import { withTimeout } from '../../../platform/base/index.ts'
 import { nodeTimers } from '../../../platform/engines/index.ts'
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
-import type { EntryEvent, QueueEntry, RecordStore } from '../../core/index.ts'
-import type { Caller, Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
-import { firstOf } from '../first-event.ts'
+import type { QueueEntry, RecordStore } from '../../core/index.ts'
+import type { Enqueued, EnqueueOptions, OwnEntry, PollingSession } from '../../session/lock-session.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
 import type { LockConnections } from './lock-connections.ts'
-import { PostgresRecords } from './postgres-records.ts'
-import { isLockTimeout, type RowQueues } from './row-queues.ts'
+import { entriesOf, type PostgresQueues } from './postgres-queues.ts'
 import type { LockStatements } from './statements.ts'
-import type { Sweeper } from './sweeper.ts'
+import { Sweeper } from './sweeper.ts'
 
-/** Time for which `close` waits for its statements, which run one after the other, in ms. */
+/** Time for which `close` waits for its statements, in ms. */
 const CLOSE_TIMEOUT_MS = 5_000
 
-/** An entry as it is stored in the JSON column. `passed` is true once it was marked as granted. */
-interface StoredEntry extends QueueEntry {
-  readonly token: string
-  /** Expiry time, in ms since 1970 by the server's clock. */
-  readonly ends: number
-  readonly passed: boolean
-}
-
-interface Row {
-  /** The entries, as JSON. */
-  readonly places: string
-  readonly now?: string
+/** The access to the tables of one schema, which the sessions of a client share. */
+export interface SchemaAccess {
+  readonly statements: LockStatements
+  readonly queues: PostgresQueues
+  readonly records: RecordStore
 }
 
 interface RenewedRow {
@@ -39,121 +29,120 @@ interface RenewedRow {
  * durable as the database. The fenced rows must therefore be in the same database, so that a failover loses both or
  * neither.
  */
-export class PostgresLockSession implements LockSession {
+export class PostgresLockSession implements PollingSession {
   readonly ttlMs: number
-  readonly tokenDomain: string
   readonly records: RecordStore
-  readonly #engine: PostgresEngine
-  readonly #renewals: PostgresEngine
-  readonly #writes: RowQueues
-  readonly #reads: RowQueues
+  readonly #connections: LockConnections
+  readonly #queues: PostgresQueues
   readonly #statements: LockStatements
   readonly #sweeper: Sweeper
   /** Queue of each entry that may be in the engine, by id. */
   readonly #own = new Map<string, string>()
-  /** Ids of the entries whose enqueue has failed and certainly added nothing. Their dequeue needs no statement. */
-  readonly #neverAdded = new Set<string>()
+  /** The entries whose enqueue has certainly added nothing. Their dequeue needs no statement. */
+  readonly #neverAdded = new WeakSet<QueueEntry>()
 
-  constructor(
-    { commands, renewals, waiting }: LockConnections,
-    statements: LockStatements,
-    sweeper: Sweeper,
-    ttlMs: number,
-    tokenDomain: string,
-  ) {
-    this.#engine = commands
-    this.#renewals = renewals
-    this.#writes = waiting.writes
-    this.#reads = waiting.reads
+  constructor(connections: LockConnections, { statements, queues, records }: SchemaAccess, ttlMs: number) {
+    this.#connections = connections
+    this.#queues = queues
     this.#statements = statements
-    this.#sweeper = sweeper
-    this.records = new PostgresRecords(commands, waiting.records, statements)
+    this.records = records
     this.ttlMs = ttlMs
-    this.tokenDomain = tokenDomain
+    this.#sweeper = new Sweeper(connections.commands, statements)
+    this.#sweeper.start()
   }
 
-  async enqueue(queue: string, entry: QueueEntry, caller?: Caller): Promise<Enqueued> {
-    const [row] = await this.#add(queue, entry, caller)
-    this.#sweeper.countEntry()
-    const entries = entriesOf(row)
-    const { token, ends } = entries.find(({ id }) => id === entry.id)!
-    const remainingMs = async (): Promise<number> => {
-      const [clock] = await this.#renewals.query<Row>(this.#statements.clock, [], renewalLimit(this.ttlMs))
-      return ends - Number(clock!.now)
-    }
-    return { entries, token: BigInt(token), remainingMs }
+  get tokenDomain(): string {
+    return this.#queues.domain.name
   }
 
-  async list(queue: string, signal?: AbortSignal): Promise<readonly QueueEntry[]> {
-    const [row] = await this.#read(queue, signal)
-    return entriesOf(row)
-  }
-
-  async waitFor(
+  async enqueue(
     queue: string,
-    entries: readonly QueueEntry[],
-    event: EntryEvent,
-    signal: AbortSignal,
-  ): Promise<void> {
-    await firstOf(entries, signal, async ({ id }, wake) => {
-      const unsubscribe = await this.#reads.run(queue, () => {
-        signal.throwIfAborted()
-        return this.#engine.subscribe(`fenbu_lock_${id}`, wake)
-      })
-      const [row] = await this.#read(queue, signal).catch((error: unknown) => {
-        unsubscribe()
-        throw error
-      })
-      const entry = entriesOf(row).find((each) => each.id === id)
-      if (entry === undefined || (entry.passed && event === 'granted')) wake()
-      // An entry that expires sends no notification.
-      const timer = nodeTimers.after(
-        entry === undefined ? 0 : Math.max(0, entry.ends - Number(row!.now)),
-        wake,
-      )
-      return () => {
-        timer.cancel()
-        unsubscribe()
+    entry: QueueEntry,
+    { caller, isTry = false }: EnqueueOptions = {},
+  ): Promise<Enqueued> {
+    const isRetry = this.#own.has(entry.id)
+    this.#neverAdded.delete(entry)
+    this.#own.set(entry.id, queue)
+    const forget = (): void => {
+      if (isRetry) return
+      this.#own.delete(entry.id)
+      this.#neverAdded.add(entry)
+    }
+
+    // The caller is checked only before a statement is sent.
+    const throwIfCancelled = (): void => {
+      try {
+        caller?.throwIfCancelled()
+      } catch (reason) {
+        forget()
+        throw reason
       }
-    })
+    }
+    const change = { type: 'add', entry, ttlMs: this.ttlMs, isTry } as const
+    const entries = await this.#queues.change(queue, change, { throwIfCancelled })
+    this.#sweeper.countEntry()
+
+    const added = entries.find(({ id }) => id === entry.id)
+    if (added === undefined) {
+      forget()
+      return { entries, token: undefined }
+    }
+    return {
+      entries,
+      token: BigInt(added.token),
+      remainingMs: async () => added.ends - (await this.#serverMs()),
+    }
   }
 
-  async markGranted(queue: string, { id }: QueueEntry): Promise<void> {
-    await this.#writes.run(queue, () => this.#engine.query(this.#statements.markGranted, [queue, id]))
+  list(queue: string): Promise<readonly QueueEntry[]> {
+    return this.#queues.read(queue)
   }
 
-  async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
-    if (this.#neverAdded.delete(id)) return
+  waitForTurn(queue: string, entry: QueueEntry, signal: AbortSignal): Promise<readonly QueueEntry[]> {
+    return this.#queues.poller.waitForTurn(queue, entry, signal)
+  }
+
+  async markGranted(queue: string, entry: QueueEntry): Promise<void> {
+    await this.#queues.change(queue, { type: 'grant', entry })
+  }
+
+  async dequeue(queue: string, entry: QueueEntry): Promise<void> {
+    if (this.#neverAdded.delete(entry)) return
     try {
-      await this.#writes.run(queue, () => this.#engine.query(this.#statements.dequeue, [queue, id]))
+      await this.#queues.change(queue, { type: 'remove', entry })
     } finally {
-      this.#own.delete(id)
+      this.#own.delete(entry.id)
     }
   }
 
   async renew(): Promise<void> {
+    const { commands, renewals } = this.#connections
     const limit = renewalLimit(this.ttlMs)
-    await Promise.all([...new Set([this.#renewals, this.#engine])].map((engine) => engine.ready(limit)))
+    await Promise.all([...new Set([renewals, commands])].map((engine) => engine.ready(limit)))
   }
 
   /**
-   * One statement renews all rows that are not locked. A contended row may be locked at every attempt, so each locked row is
-   * then awaited on the connection for commands: ahead of the requests for that row, and of the others unless that would
-   * delay the other renewals.
+   * One statement renews all rows that are not locked. A contended row may be locked at every attempt, so the renewal of each
+   * locked row then goes to the connection for commands, ahead of the other requests.
    */
   renewEntries(entries: readonly OwnEntry[]): readonly Promise<boolean>[] {
+    const { ttlMs } = this
     const values = [
       [...new Set(entries.map(({ queue }) => queue))],
       entries.map(({ entry }) => entry.id),
-      this.ttlMs,
+      ttlMs,
     ]
-    const renewing = this.#renewals
-      .query<RenewedRow>(this.#statements.renew, values, renewalLimit(this.ttlMs))
+    const renewing = this.#connections.renewals
+      .query<RenewedRow>(this.#statements.renew, values, renewalLimit(ttlMs))
       .then((rows) => new Map(rows.map(({ queue, places }) => [queue, places])))
+
     return renewByQueue(entries, async (queue, own) => {
       const places = (await renewing).get(queue)
-      const [row] = places === null ? await this.#renewLocked(queue, own) : [{ places: places ?? '[]' }]
-      const kept = new Set(entriesOf(row).map(({ id }) => id))
+      const stored =
+        places === null
+          ? await this.#queues.change(queue, { type: 'renew', entries: own, ttlMs })
+          : entriesOf(places)
+      const kept = new Set(stored.map(({ id }) => id))
       return ({ id }) => kept.has(id)
     })
   }
@@ -164,51 +153,13 @@ export class PostgresLockSession implements LockSession {
     await withTimeout<unknown>(nodeTimers, CLOSE_TIMEOUT_MS, closing, () => {})
   }
 
-  async #add(
-    queue: string,
-    { id, kind, permits }: QueueEntry,
-    caller: Caller | undefined,
-  ): Promise<readonly Row[]> {
-    let mayExist = this.#own.has(id)
-    this.#neverAdded.delete(id)
-    this.#own.set(id, queue)
-    const values = [queue, id, kind, this.ttlMs, permits ?? null]
-    try {
-      return await this.#writes.run(queue, () => {
-        caller?.throwIfCancelled()
-        return this.#engine.query<Row>(this.#statements.enqueue, values).catch((error: unknown) => {
-          mayExist ||= !isLockTimeout(error)
-          throw error
-        })
-      })
-    } catch (error) {
-      if (!mayExist) {
-        this.#own.delete(id)
-        this.#neverAdded.add(id)
-      }
-      throw error
-    }
-  }
-
-  #read(queue: string, signal: AbortSignal | undefined): Promise<readonly Row[]> {
-    return this.#reads.run(queue, () => {
-      // Not passed to the query, which would then stop waiting for a statement that still occupies the connection.
-      signal?.throwIfAborted()
-      return this.#engine.query<Row>(this.#statements.list, [queue])
-    })
-  }
-
-  #renewLocked(queue: string, entries: readonly QueueEntry[]): Promise<readonly Row[]> {
-    const values = [queue, entries.map(({ id }) => id), this.ttlMs]
-    const options = { isRenewal: this.#engine !== this.#renewals }
-    return this.#writes.run(
-      queue,
-      () => this.#engine.query<Row>(this.#statements.renewLocked, values, options),
-      true,
+  async #serverMs(): Promise<number> {
+    const { renewals } = this.#connections
+    const [clock] = await renewals.query<{ now: string }>(
+      this.#statements.clock,
+      [],
+      renewalLimit(this.ttlMs),
     )
+    return Number(clock!.now)
   }
-}
-
-function entriesOf(row: Row | undefined): readonly StoredEntry[] {
-  return row === undefined ? [] : JSON.parse(row.places)
 }

@@ -1,4 +1,5 @@
-import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
+import { POSTGRES_ON_DISK, postgresLiteral } from '../../../platform/engines/index.ts'
+import type { QueueEntry } from '../../core/index.ts'
 
 /**
  * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds
@@ -8,41 +9,57 @@ import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
  */
 export interface LockStatements {
   readonly domain: string
+  /** Stores the domain unless there is one. */
+  createDomain(id: string): string
   /** Returns the server's time. */
   readonly clock: string
-  /**
-   * Queue, id, kind, TTL in ms, permits or null. Returns the entries; the new one is last unless it already existed.
-   */
-  readonly enqueue: string
-  /** Queue. Returns the entries and the server's time. */
+  /** Queues, and a JSON object with the `RowChange` of each. Returns each changed queue with its entries and the token domain. */
+  readonly change: Write
+  /** Like `change`, which ignores `isTry`. PostgreSQL needs longer to plan and to run this one. */
+  readonly changeWithTryLocks: Write
+  /** Queues. Returns each existing one with its entries. */
   readonly list: string
   /** Returns each queue that has entries, with the unexpired ones. */
   readonly listAll: string
-  /** Queue, id. */
-  readonly dequeue: string
-  /** Queue, id. */
-  readonly markGranted: string
   /** Queues, ids, TTL in ms. Returns each existing queue with its entries, which are null if its row is locked. */
   readonly renew: string
-  /** Like `renew`, for one queue, and waits for its row. */
-  readonly renewLocked: string
   /** Number of rows. Deletes up to that many unused rows from a random sample of the table's pages. */
   readonly sweep: string
   /** Queue, number of rows. Deletes the unused ones of the rows after that queue; returns the last queue that it examined. */
   readonly sweepAfter: string
-  /** Key. */
-  readonly loadRecord: string
-  /** Key, text. */
-  readonly makeRecord: string
-  /** Key, text, version. */
-  readonly storeRecord: string
+  /** Keys. */
+  readonly loadRecords: string
+  /** Keys, texts, expected versions or nulls. Returns each key with its new version, which is null after a conflict. */
+  readonly storeRecords: Write
 }
 
+/** The two forms of a statement that changes rows. */
+interface Write {
+  /** Waits for its row until a lock timeout. */
+  readonly one: string
+  /** Skips the rows that are locked, and leaves them out of its result. */
+  readonly several: string
+}
+
+/** The changes that one statement makes to one queue. */
+export interface RowChange {
+  /** Ids of the entries to remove. */
+  readonly remove: string[]
+  /** Ids of the entries to mark as granted. */
+  readonly grant: string[]
+  /** The new TTL in ms, by id. */
+  readonly renew: Record<string, number>
+  /** Appended last, in this order. An entry is left out if it exists, or if it is a try-lock that would have to wait. */
+  readonly add: { readonly entry: QueueEntry; readonly ttlMs: number; readonly isTry: boolean }[]
+}
+
+// `date_part` computes in floating point, which is faster than the `numeric` of `extract`.
+
 /** Constant within a statement, so that an entry counts as expired either everywhere in it or nowhere. */
-const NOW_MS = '(extract(epoch from statement_timestamp()) * 1000)::bigint'
+const NOW_MS = "(date_part('epoch', statement_timestamp()) * 1000)::bigint"
 /** The actual time, which includes any wait for row locks. */
-const CLOCK_MS = '(extract(epoch from clock_timestamp()) * 1000)::bigint'
-const NOW_US = '(extract(epoch from statement_timestamp()) * 1000000)::bigint'
+const CLOCK_MS = "(date_part('epoch', clock_timestamp()) * 1000)::bigint"
+const NOW_US = "(date_part('epoch', statement_timestamp()) * 1000000)::bigint"
 
 /**
  * The row's unexpired entries that meet `condition`, each mapped by `expression`. Both refer to an entry as `place`.
@@ -53,14 +70,63 @@ function entriesWith(expression: string, condition: string): string {
   where (place->>'ends')::bigint > ${NOW_MS} and ${condition})`
 }
 
-function newEntry(token: string): string {
-  return `jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
-    'id', $2::text, 'kind', $3::text, 'permits', $5::int,
-    'token', (${token})::text, 'ends', ${CLOCK_MS} + $4::bigint, 'passed', false)))`
+/** The `RowChange` of the current row. */
+const CHANGE = '($2::jsonb->queues.queue)'
+const ADDITIONS = `jsonb_array_length(${CHANGE}->'add')`
+const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
+/** True if the row gets the entries that were already computed for inserting it. */
+const IS_LIKE_NEW = `queues.places = '[]' and queues.token < ${NOW_US}`
+
+/** The row's entries after its removals, grants and renewals. */
+const KEPT_ENTRIES = entriesWith(
+  `place || jsonb_strip_nulls(jsonb_build_object(
+    'passed', nullif(${CHANGE}->'grant' @> (place->'id'), false),
+    'ends', ${CLOCK_MS} + (${CHANGE}->'renew'->>(place->>'id'))::bigint))`,
+  `not ${CHANGE}->'remove' @> (place->'id')`,
+)
+
+/** Builds the list of the entries `kept`, followed by the row's additions. */
+type Append = (kept: string, firstToken: string) => string
+
+/** The stored entry for an element of `add`. */
+function newEntry(request: string, token: string): string {
+  return `((${request}->'entry') || jsonb_build_object(
+    'token', (${token})::text, 'ends', ${CLOCK_MS} + (${request}->>'ttlMs')::bigint, 'passed', false))`
 }
 
-const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
-const IS_KNOWN = `${entriesWith('place', "place->>'id' = $2")} <> '[]'`
+/** `added` is a query that refers to `kept`, which `offset 0` makes PostgreSQL compute once. */
+function concatenated(kept: string, added: string): string {
+  return `(select kept || (${added}) from (select ${kept} as kept offset 0) as earlier)`
+}
+
+function appendAll(kept: string, firstToken: string): string {
+  const added = `select coalesce(jsonb_agg(${newEntry('request', `${firstToken} + number - 1`)} order by number), '[]')
+  from jsonb_array_elements(${CHANGE}->'add') with ordinality as requests(request, number)
+  where not kept @> jsonb_build_array(request->'entry')`
+  return concatenated(kept, added)
+}
+
+/** The query is recursive because each try-lock depends on the additions before it. */
+function appendUnlessRefused(kept: string, firstToken: string): string {
+  const request = `(${CHANGE}->'add'->done)`
+  const entry = `(${request}->'entry')`
+  // This must agree with `statusOf`.
+  const mustWait = `exists (select from jsonb_array_elements(kept || added) with ordinality as ahead(place, number)
+    where place->>'kind' = 'exclusive' or not place @> (${entry} - 'id') or number >= (${entry}->>'permits')::int)`
+  const isLeftOut = `kept @> jsonb_build_array(${entry}) or (${request}->>'isTry' = 'true' and ${mustWait})`
+
+  const added = `with recursive steps(done, added) as (
+    select 0, '[]'::jsonb
+    union all
+    select done + 1, case when ${isLeftOut} then added else added || ${newEntry(request, `${firstToken} + done`)} end
+    from steps where done < ${ADDITIONS})
+  select added from steps where done = ${ADDITIONS}`
+  return concatenated(kept, added)
+}
+
+/** The waiters of release 0.3.0 listen on a channel for each entry that they wait for. */
+const NOTIFY = `(select count(pg_notify('fenbu_lock_' || id, ''))::text
+  from jsonb_array_elements_text((${CHANGE}->'remove') || (${CHANGE}->'grant')) as id where queues.places <> '[]')`
 
 /** Size of the sample that a sweep reads, since `used_at` has no index. A smaller table is read in full. */
 const SAMPLE_BYTES = 2 * 1024 * 1024
@@ -71,47 +137,57 @@ const IS_UNUSED = `used_at < now() - interval '1 day' and ${entriesWith('place',
 /** A statement fails if it waits longer for a locked row, in ms. Meanwhile it occupies the connection of all locks. */
 const ROW_WAIT_MS = 100
 
-/** `schema` is a quoted identifier. */
-export function lockStatements(schema: string): LockStatements {
-  const [locks, records] = [`${schema}.fenbu_lock`, `${schema}.fenbu_lock_record`]
+/** Builds both forms of a statement on the rows whose column `key` is in `$1`. `statement` gets the condition for writing a row. */
+function writeOf(table: string, key: string, statement: (isWritable: string) => string): Write {
   // As an uncorrelated subquery, it is evaluated before any row is locked.
   const limitWait = `(select set_config('lock_timeout', '${ROW_WAIT_MS}', true)) is not null`
+  const existing = `select ${key} from ${table} where ${key} = any($1::text[])`
+  const isUnlocked = `(${key} = any(array(${existing} for update skip locked)) or ${key} <> all(array(${existing})))`
+  return { one: statement(limitWait), several: statement(`${limitWait} and ${isUnlocked}`) }
+}
+
+/** `schema` is a quoted identifier. */
+export function lockStatements(schema: string): LockStatements {
+  const locks = `${schema}.fenbu_lock`
+  const records = `${schema}.fenbu_lock_record`
+  const domain = `select domain from ${schema}.fenbu_lock_domain limit 1`
   const renewedEntries = entriesWith(
     `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
     'true',
   )
-  return {
-    domain: `select domain from ${schema}.fenbu_lock_domain`,
-    clock: `select ${CLOCK_MS}::text as now`,
-    enqueue: `insert into ${locks} as queues (queue, token, places, used_at)
-select $1::text, ${NOW_US}, ${newEntry(NOW_US)}, now() where ${limitWait}
+
+  // New rows cannot be skipped, so they are inserted in a fixed order, which avoids deadlocks. The subquery in `unnest`
+  // hides the number of rows, which would make PostgreSQL plan the prepared statement again for each call.
+  const changeWith = (append: Append): Write =>
+    writeOf(
+      locks,
+      'queue',
+      (isWritable) => `insert into ${locks} as queues (queue, token, places, used_at)
+select queue, ${NOW_US} + ${ADDITIONS} - 1, case when ${ADDITIONS} = 0 then '[]' else ${append("'[]'::jsonb", NOW_US)} end, now()
+from unnest((select $1::text[])) as queues(queue) where ${isWritable} order by queue
 on conflict (queue) do update set
-  token = case when ${IS_KNOWN} then queues.token else ${NEXT_TOKEN} end,
-  places = ${entriesWith('place', 'true')} || case when ${IS_KNOWN} then '[]' else ${newEntry(NEXT_TOKEN)} end,
-  used_at = now()
-returning places::text`,
-    list: `select ${entriesWith('place', 'true')}::text as places, ${NOW_MS}::text as now
-from ${locks} as queues where queue = $1`,
+  token = ${NEXT_TOKEN} + ${ADDITIONS} - 1, used_at = now(),
+  places = case when ${IS_LIKE_NEW} then excluded.places else ${append(KEPT_ENTRIES, NEXT_TOKEN)} end
+returning queue, places::text, (${domain}), ${NOTIFY}`,
+    )
+
+  return {
+    domain,
+    // The creation of the tables takes the same advisory lock. Read committed shows the row of the previous lock holder.
+    createDomain: (id) => `set transaction isolation level read committed;
+select pg_advisory_xact_lock(hashtext('fenbu_lock'));
+insert into ${schema}.fenbu_lock_domain select ${postgresLiteral(id)} where not exists (${domain})`,
+    clock: `select ${CLOCK_MS}::text as now`,
+    change: changeWith(appendAll),
+    changeWithTryLocks: changeWith(appendUnlessRefused),
+    list: `select queue, ${entriesWith('place', 'true')}::text as places from ${locks} as queues where queue = any($1)`,
     listAll: `select queue, ${entriesWith('place', 'true')}::text as places from ${locks} queues where queues.places <> '[]'`,
-    dequeue: `with changed as (
-  update ${locks} as queues set places = ${entriesWith('place', `place->>'id' <> $2`)}, used_at = now()
-  where queue = $1 and ${limitWait} returning places
-)
-select pg_notify('fenbu_lock_' || $2, '') from changed where places <> '[]'`,
-    markGranted: `with changed as (
-  update ${locks} as queues
-  set places = ${entriesWith(`case when place->>'id' = $2 then place || '{"passed":true}' else place end`, 'true')}
-  where queue = $1 and ${limitWait} returning places
-)
-select pg_notify('fenbu_lock_' || $2, '') from changed`,
     renew: `with renewed as (
   update ${locks} as queues set places = ${renewedEntries}
   where queue = any(array(select queue from ${locks} where queue = any($1) for update skip locked))
   returning queue, places
 )
 select queue, renewed.places::text from ${locks} as stored left join renewed using (queue) where queue = any($1)`,
-    renewLocked: `update ${locks} as queues set places = ${renewedEntries}
-where queue = $1 and ${limitWait} returning places::text`,
     sweep: `delete from ${locks} where queue = any(array(
   select queue from ${locks} as queues
   tablesample system (least(100, 100.0 * ${SAMPLE_BYTES} / (select pg_relation_size(tableoid) from ${locks} limit 1)))
@@ -122,11 +198,21 @@ swept as (
     select queue from ${locks} as queues where queue in (select queue from batch) and ${IS_UNUSED} for update skip locked))
 )
 select max(queue) as last, count(*)::text as examined from batch`,
-    loadRecord: `select text, version::text from ${records} where key = $1`,
-    makeRecord: `insert into ${records} select $1::text, $2::text, 1 where ${limitWait} on conflict do nothing
-returning version::text, ${POSTGRES_ON_DISK}`,
-    storeRecord: `update ${records} set text = $2, version = version + 1
-where key = $1 and version = $3::bigint and ${limitWait}
-returning version::text, ${POSTGRES_ON_DISK}`,
+    loadRecords: `select key, text, version::text from ${records} where key = any($1)`,
+    storeRecords: writeOf(
+      records,
+      'key',
+      (isWritable) => `with writes as (
+  select * from unnest($1::text[], $2::text[], $3::bigint[]) as given(key, text, expected) where ${isWritable}
+), created as (
+  insert into ${records} select key, text, 1 from writes where expected is null order by key on conflict do nothing
+  returning key, version, ${POSTGRES_ON_DISK}
+), updated as (
+  update ${records} as stored set text = writes.text, version = version + 1
+  from writes where stored.key = writes.key and version = expected
+  returning stored.key, version, ${POSTGRES_ON_DISK}
+)
+select key, version::text from writes left join (table created union all table updated) as written using (key)`,
+    ),
   }
 }

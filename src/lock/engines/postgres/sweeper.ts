@@ -5,8 +5,8 @@ import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { LockStatements } from './statements.ts'
 
 /** Each enqueue adds at most one row, and pays for the examination of ten. */
-const ENTRIES_PER_SWEEP = 100
-const ROWS_PER_SWEEP = 1_000
+const ENTRIES_PER_SWEEP = 500
+const ROWS_PER_SWEEP = 5_000
 const ROWS_AT_START = 10_000
 /** Deadline of a batch, in ms. It includes the wait behind other statements, each of which has a timeout of its own. */
 const SWEEP_TIMEOUT_MS = 30_000

@@ -2,7 +2,7 @@ import { nodeTimers } from '../../../platform/engines/index.ts'
 import type { RedisEngine, RedisScript } from '../../../platform/engines/redis/index.ts'
 import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
 import { EntryMap } from '../../session/entry-map.ts'
-import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
+import type { Enqueued, EnqueueOptions, NotifyingSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
 import { CLOCK, DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
@@ -18,7 +18,7 @@ interface StoredEntry {
  * Redis has no sessions: each entry has an expiry time, which renewals extend. There are no fencing tokens, because a
  * restart or a failover can lose the last writes, and a counter would then repeat values.
  */
-export class RedisLockSession implements LockSession {
+export class RedisLockSession implements NotifyingSession {
   readonly ttlMs: number
   readonly tokenDomain = undefined
   readonly records = undefined
@@ -31,13 +31,17 @@ export class RedisLockSession implements LockSession {
     this.ttlMs = ttlMs
   }
 
-  enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+  enqueue(queue: string, entry: QueueEntry, { isTry }: EnqueueOptions = {}): Promise<Enqueued> {
     const keys = keysOf(queue)
     const member = memberOf(entry)
     this.#own.set(entry, { entry, keys, member })
 
-    return this.#engine.run(ENQUEUE, keys, [member, String(this.ttlMs)]).then((reply) => {
+    const args = [member, String(this.ttlMs)]
+    if (isTry) args.push(labelOf(entry))
+
+    return this.#engine.run(ENQUEUE, keys, args).then((reply) => {
       const isAlone = !Array.isArray(reply)
+      if (!isAlone && !reply.includes(member)) this.#own.delete(entry)
       const endsMs = Number(isAlone ? reply : reply[0])
       const remainingMs = async (): Promise<number> =>
         endsMs - Number(await this.#engine.run(CLOCK, keys.slice(0, 1), [], renewalLimit(this.ttlMs)))

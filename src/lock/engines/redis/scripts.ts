@@ -39,8 +39,9 @@ const BEGIN = `${NOW}${SWEEP}`
 const queueScript = (text: string): RedisScript => slotScript(text, 2)
 
 /**
- * Arguments: entry, TTL in ms. Returns a list of the entry's expiry time and the queue in FIFO order. An uncontended lock takes a
- * fast path, which returns only the expiry time.
+ * Arguments: entry, TTL in ms, and for a try-lock the entry's label. Returns a list of the entry's expiry time and the queue in FIFO
+ * order. An uncontended lock takes a fast path, which returns only the expiry time. A try-lock that `statusOf` would not grant is
+ * not added.
  */
 export const ENQUEUE: RedisScript = queueScript(`${NOW}
 if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
@@ -52,6 +53,16 @@ if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
   return now + ARGV[2]
 end${SWEEP}
 if not redis.call('ZSCORE', places, ARGV[1]) then
+  if ARGV[3] then
+    local ahead = redis.call('ZRANGE', places, 0, -1)
+    local permits = tonumber(string.match(ARGV[3], '%d+') or '')
+    for number, place in ipairs(ahead) do
+      if ARGV[3] == 'exclusive' or string.match(place, ':(.*)') ~= ARGV[3] or number == permits then
+        table.insert(ahead, 1, 0)
+        return ahead
+      end
+    end
+  end
   local last = redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0
   redis.call('ZADD', places, last + 1, ARGV[1])
 end

@@ -2,8 +2,14 @@ import { hostname } from 'node:os'
 import { abortable, BackgroundTask, isFenbuError, unlessCode } from '../../../platform/base/index.ts'
 import type { CoordinationClient, ZooKeeperEngine } from '../../../platform/engines/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
-import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
-import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import {
+  type EntryEvent,
+  lockError,
+  type QueueEntry,
+  type RecordStore,
+  refusesTryLock,
+} from '../../core/index.ts'
+import type { Enqueued, EnqueueOptions, NotifyingSession } from '../../session/lock-session.ts'
 import { NODE_WORLD, taskWorldOf } from '../../world.ts'
 import { firstOf } from '../first-event.ts'
 import { entriesOf, folderOf, type NodeEntry, nodePrefix } from './layout.ts'
@@ -29,7 +35,7 @@ interface OwnEntry {
  * The standard ZooKeeper lock recipe: entries are ephemeral sequential znodes under the container znode of their queue.
  * A znode's `czxid` is its fencing token.
  */
-export class ZooKeeperLockSession implements LockSession {
+export class ZooKeeperLockSession implements NotifyingSession {
   readonly tokenDomain: string
   readonly records: RecordStore
   readonly #engine: ZooKeeperEngine
@@ -69,13 +75,20 @@ export class ZooKeeperLockSession implements LockSession {
     return this.#ttlMs
   }
 
-  async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+  async enqueue(queue: string, entry: QueueEntry, { isTry }: EnqueueOptions = {}): Promise<Enqueued> {
     const folder = folderOf(this.#root, queue)
     const own = this.#own.get(entry.id)
     if (own !== undefined) {
       const found = await find(this.#client(), entry.id, own)
       if (found !== undefined) return found
     }
+
+    if (isTry) {
+      // Without the sync, a follower could still list an entry whose removal another client has seen confirmed.
+      const [, entries] = await Promise.all([this.#client().sync(folder), this.list(queue)])
+      if (refusesTryLock(entries, entry)) return { entries, token: undefined }
+    }
+
     for (let attempt = 0; attempt < FOLDERS_MAX; attempt++) {
       const enqueued = await this.#create(folder, entry)
       if (enqueued !== undefined) return enqueued

@@ -8,7 +8,6 @@ import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from
 import { closedError, engineError } from '../errors.ts'
 import { ReplicaBackoff } from '../replica-backoff.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
-import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
 import { privilegeAdvice } from './privileges.ts'
@@ -21,10 +20,7 @@ const END_TIMEOUT_MS = 1_000
 /** Longest backoff before a statement is retried after a conflict, in ms. */
 const CONFLICT_BACKOFF_MS_MAX = 32
 
-/**
- * The part of a connected `pg` `Client` that fenbu uses. A pool does not work, because notifications belong to a
- * connection.
- */
+/** The part of a connected `pg` `Client` that fenbu uses. */
 export interface PostgresClient {
   // biome-ignore lint/suspicious/noExplicitAny: rows are what the statement asks for.
   query(text: string, values?: unknown[]): Promise<{ readonly rows: any[]; readonly rowCount: number | null }>
@@ -57,11 +53,6 @@ export interface PostgresEngine extends Engine {
     values: readonly unknown[],
     options?: EngineCallOptions,
   ): Promise<readonly Row[]>
-  /**
-   * Calls the listener for each notification, and after a reconnection; resolves with a function that unsubscribes. Behind a
-   * pooler in transaction mode notifications are lost without notice.
-   */
-  subscribe(channel: string, listener: () => void): Promise<() => void>
 }
 
 /**
@@ -144,10 +135,6 @@ class Postgres implements PostgresEngine {
   #ended: Promise<unknown> = Promise.resolve()
   #isClosed = false
   readonly #replicaBackoff = new ReplicaBackoff()
-  readonly #subscriptions = new Subscriptions({
-    subscribe: (channel) => this.query(`listen "${channel}"`),
-    unsubscribe: async (channel) => this.#client && this.query(`unlisten "${channel}"`),
-  })
 
   constructor(
     url: string,
@@ -239,7 +226,6 @@ class Postgres implements PostgresEngine {
           (classifySqlError('postgres', cause) === 'read-only' && this.#replicaBackoff.tryReplace()))
       ) {
         this.#client = undefined
-        this.#subscriptions.lost()
         this.#ended = Promise.all([this.#ended, client.end(true)]).then(() => {})
       }
       if (isRefusal) {
@@ -249,10 +235,6 @@ class Postgres implements PostgresEngine {
       const details = { cause, outcome: 'unknown' } as const
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${message}`, details)
     }
-  }
-
-  subscribe(channel: string, listener: () => void): Promise<() => void> {
-    return this.#subscriptions.add(channel, listener)
   }
 
   async ready(options?: EngineCallOptions): Promise<void> {
@@ -270,7 +252,6 @@ class Postgres implements PostgresEngine {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#subscriptions.close()
     const client = await this.#client?.catch(() => undefined)
     this.#client = undefined
     await Promise.all([this.#ended, client?.end?.()])
@@ -295,12 +276,9 @@ class Postgres implements PostgresEngine {
   #connect(): Promise<PostgresClient & Partial<OwnClient>> {
     const opening = this.#open()
     const lost = (): void => {
-      if (this.#client !== opening) return
-      this.#client = undefined
-      this.#subscriptions.lost()
+      if (this.#client === opening) this.#client = undefined
     }
     opening.then((client) => {
-      client.on('notification', (notification) => this.#subscriptions.notify(notification?.channel ?? ''))
       client.on('error', lost)
       client.on('end', lost)
     }, lost)

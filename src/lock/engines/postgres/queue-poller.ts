@@ -1,0 +1,106 @@
+import { runDetached } from '../../../platform/async-context/index.ts'
+import { abortableWait, type Timer } from '../../../platform/base/index.ts'
+import { type QueueEntry, statusOf } from '../../core/index.ts'
+import type { LockWorld } from '../../world.ts'
+
+/** Poll interval for each handover that must precede the first waiter's turn, in ms. A handover is rarely faster. */
+const POLL_MS_PER_TURN = 2
+/** The interval grows to this share of the time for which that waiter has not advanced, so that a standby polls rarely. */
+const POLL_SHARE_OF_WAIT = 0.1
+const POLL_MS_MAX = 500
+
+/** The queues that the poller reads. */
+export interface PolledQueues {
+  /** Reads a queue, and passes the result to `observe`. */
+  read(queue: string): Promise<unknown>
+  /** True if this client will remove the entry itself. */
+  isOwn(entry: QueueEntry): boolean
+}
+
+interface Watch {
+  /** By the id of the waiter's entry. */
+  readonly waiters: Map<string, (entries: readonly QueueEntry[]) => void>
+  /** The first of these waiters, with its position and the time at which it got there. */
+  first?: { readonly id: string; readonly position: number; readonly sinceMs: number }
+  timer?: Timer
+}
+
+/**
+ * Tells the waiters of one client when their turn has come. It sees the result of each of the client's statements, so a handover
+ * within the client needs no read. For the changes of other clients it polls each queue once for all its waiters. LISTEN is no
+ * alternative: a pooler in transaction mode drops the notifications, and keeps the channel on a connection that others use.
+ */
+export class QueuePoller {
+  readonly #queues: PolledQueues
+  readonly #world: Pick<LockWorld, 'clock' | 'timers'>
+  readonly #watches = new Map<string, Watch>()
+
+  constructor(queues: PolledQueues, world: Pick<LockWorld, 'clock' | 'timers'>) {
+    this.#queues = queues
+    this.#world = world
+  }
+
+  /** Resolves with the queue once the entry no longer waits in it. Rejects with the signal's reason. */
+  waitForTurn(queue: string, { id }: QueueEntry, signal: AbortSignal): Promise<readonly QueueEntry[]> {
+    return abortableWait(signal, (resolve) => {
+      const watch: Watch = this.#watches.get(queue) ?? { waiters: new Map() }
+      this.#watches.set(queue, watch)
+      watch.waiters.set(id, resolve)
+      if (watch.waiters.size === 1) this.#schedule(queue, watch, POLL_MS_PER_TURN)
+
+      return () => {
+        watch.waiters.delete(id)
+        if (watch.waiters.size > 0) return
+        watch.timer?.cancel()
+        this.#watches.delete(queue)
+      }
+    })
+  }
+
+  /** Takes a state of the queue that is at least as new as the enqueue of each waiter. */
+  observe(queue: string, entries: readonly QueueEntry[]): void {
+    const watch = this.#watches.get(queue)
+    if (watch === undefined) return
+
+    const present = new Set(entries.map(({ id }) => id))
+    for (const [id, wake] of watch.waiters) if (!present.has(id)) wake(entries)
+
+    for (const [position, { id }] of entries.entries()) {
+      const wake = watch.waiters.get(id)
+      if (wake === undefined) continue
+      if (statusOf(entries, id).state === 'waiting') {
+        // No entry is granted behind one that waits.
+        this.#schedule(queue, watch, this.#intervalMs(watch, id, entries.slice(0, position)))
+        return
+      }
+      wake(entries)
+    }
+  }
+
+  #intervalMs(watch: Watch, id: string, ahead: readonly QueueEntry[]): number {
+    const nowMs = this.#world.clock.monotonicMs()
+    if (watch.first?.id !== id || watch.first.position !== ahead.length)
+      watch.first = { id, position: ahead.length, sinceMs: nowMs }
+
+    // The release will show the queue, and a poll would only delay it on the connection.
+    if (ahead.some((entry) => entry.kind === 'exclusive' && this.#queues.isOwn(entry))) return POLL_MS_MAX
+
+    // Readers can all leave at once, and so can the holders of a semaphore.
+    const turns = ahead.reduce((sum, { kind, permits = 1 }) => sum + (kind === 'shared' ? 0 : 1 / permits), 0)
+    return Math.max(POLL_MS_PER_TURN * Math.max(1, turns), POLL_SHARE_OF_WAIT * (nowMs - watch.first.sinceMs))
+  }
+
+  #schedule(queue: string, watch: Watch, intervalMs: number): void {
+    const { clock, timers } = this.#world
+    const poll = (): void =>
+      void this.#queues.read(queue).catch(() => {
+        // The renewals report a lasting failure, and end the wait.
+        if (watch.waiters.size > 0) this.#schedule(queue, watch, POLL_MS_MAX)
+      })
+
+    // All queues are due at each multiple of the longest interval, so that the idle ones share a statement.
+    const delayMs = Math.min(intervalMs, POLL_MS_MAX - (clock.monotonicMs() % POLL_MS_MAX))
+    watch.timer?.cancel()
+    watch.timer = runDetached(() => timers.after(Math.ceil(delayMs), poll))
+  }
+}
