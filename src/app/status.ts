@@ -87,7 +87,8 @@ export function notesOnMq(mq: MqClientStatus | undefined): readonly string[] {
   const consumers = mq.consumers.flatMap(({ queue, problem }) =>
     problem === undefined ? [] : [`mq: consumer of queue "${queue}": ${problem}`],
   )
-  return mq.problem === undefined ? consumers : [`mq: ${mq.url}: ${mq.problem}`, ...consumers]
+  const problem = mq.problem ?? mq.sending.problem
+  return problem === undefined ? consumers : [`mq: ${mq.url}: ${problem}`, ...consumers]
 }
 
 function fallbackOf({ doubtful, cache }: RegistryStatus): string {

@@ -39,9 +39,9 @@ it.each(Object.entries(BROKERS))(
     })
     const options = { exchange: 'users', exchangeType: 'fanout' }
 
-    await expect(mq.topic('created', options).publish(1)).rejects.toMatchObject({
+    await expect(mq.topic('created', { ...options, exchange: 'missing' }).publish(1)).rejects.toMatchObject({
       code: 'MQ_ACCESS_REFUSED',
-      message: expect.stringContaining('declareExchange: false'),
+      message: expect.stringContaining('create it first'),
     })
 
     const topic = mq.topic('created', { ...options, declareExchange: false })

@@ -38,7 +38,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client takes a refused resend for a message that did not arrive',
     file: 'src/mq/client/publisher.ts',
-    find: 'message.mayHaveArrived ||= isUnrelated',
+    find: 'message.mayHaveArrived ||= isUnrelated || link.isClosed',
     replace: 'message.mayHaveArrived = false',
     why: 'The sender is told that a message was not stored, and a consumer handles it.',
     tests: ORDER,
@@ -92,8 +92,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client forgets what was not confirmed',
     file: 'src/mq/client/publisher.ts',
-    find: 'this.#waiting = [...lost, ...this.#waiting.slice(this.#next)]',
-    replace: 'this.#waiting = this.#waiting.slice(this.#next)',
+    find: '[lost, ...this.#undeclared.values()]',
+    replace: '[...this.#undeclared.values()]',
     why: 'A connection that breaks takes messages with it, and their senders wait for nothing.',
     tests: CLIENT,
     title: 'resent and flagged',

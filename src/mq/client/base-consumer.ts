@@ -19,6 +19,7 @@ import {
 } from './delivery-processor.ts'
 import { mqClientError } from './errors.ts'
 import { type ConnectionListener, closedError } from './recovering-connection.ts'
+import type { SubscriptionClaim } from './subscription-claim.ts'
 import type { Declaration } from './topology.ts'
 
 export interface BaseConsumerSetup extends ProcessorSetup {
@@ -28,6 +29,10 @@ export interface BaseConsumerSetup extends ProcessorSetup {
   readonly queueArguments?: FieldTable
   /** Maximum number of unacknowledged deliveries on a channel (`basic.qos`). */
   prefetch: number
+  /** Present for a subscription to a topic. */
+  readonly claim?: SubscriptionClaim
+  /** Called whenever the consumer has lost a channel, or has failed to subscribe. */
+  readonly onInterrupted?: (() => void) | undefined
 }
 
 /** The arguments of `BaseConsumer.run`. */
@@ -41,8 +46,8 @@ export const SETTLE_TIMEOUT_MS = 2_000
 /** Delay before consuming again after the broker closed the channel or refused the consumer, in ms. */
 const RESUBSCRIBE_DELAY_MS = 1_000
 /**
- * Time limit for a consumer's requests to a broker that still sends heartbeats, in ms. It is long, because after a
- * reconnect the declarations of all consumers run one at a time.
+ * Time limit for a consumer's requests to a broker that still sends heartbeats, in ms. It is long, because
+ * RabbitMQ takes over a minute to refuse a queue whose node is down.
  */
 export const REQUESTS_TIMEOUT_MS = 300_000
 
@@ -57,7 +62,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   /** Number of deliveries that are being processed. */
   running = 0
   isPaused = false
-  protected readonly setup: BaseConsumerSetup
+  readonly setup: BaseConsumerSetup
   protected readonly dependencies: ConsumerDependencies
   protected readonly processor: DeliveryProcessor
   /** The broker's last refusal, until a consumer has been accepted again. */
@@ -101,8 +106,10 @@ export abstract class BaseConsumer implements ConnectionListener {
 
   /** The reason why messages are not received or not settled; undefined if there is none. */
   get problem(): string | undefined {
-    if (this.refusal) return this.refusal.message
     const { link, problem } = this.dependencies.connection
+    const stalled = link?.topology.problem(this.setup.declaration)
+    if (stalled) return stalled
+    if (this.refusal) return this.refusal.message
     if (link) return this.processor.problem ?? this.#topology.problem
     return problem ? `not connected: ${problem}` : 'not connected'
   }
@@ -170,6 +177,7 @@ export abstract class BaseConsumer implements ConnectionListener {
 
   /** Handles a channel that has closed, or a consumer that the broker has refused. */
   protected resubscribeLater(link: BrokerLink, reason: FenbuError): void {
+    this.setup.onInterrupted?.()
     if (link.isClosed || this.#isClosing) return
     link.topology.forget(this.setup.declaration)
     this.refused(reason)
@@ -239,6 +247,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     try {
       await request(link)
     } catch (error) {
+      this.setup.onInterrupted?.()
       // The connection reports its own loss, and the next one wakes the subscription.
       if (!link.isClosed) throw error
     }

@@ -27,6 +27,8 @@ import {
 } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
 import { Liveness } from './liveness.ts'
+import { MarkerChannel } from './marker-channel.ts'
+import type { RecentSet } from './recent-set.ts'
 import { Topology } from './topology.ts'
 
 /** Events that a link reports to its `RecoveringConnection`. */
@@ -43,6 +45,8 @@ export interface LinkSetup {
   readonly handshake: HandshakeSettings
   readonly virtualHost: string
   readonly world: ConnectionWorld
+  /** See the constructor of `Topology`. */
+  readonly warned: RecentSet<string>
 }
 
 const HEARTBEAT = Uint8Array.of(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END)
@@ -60,6 +64,7 @@ export class BrokerLink implements ConnectionHandler {
   /** Number of servers that hold a fenbu broker's durable queues; undefined for other brokers. */
   replicas: number | undefined
   readonly topology: Topology
+  readonly markers: MarkerChannel
   readonly liveness: Liveness
   readonly #connection: Connection
   readonly #setup: LinkSetup
@@ -85,7 +90,8 @@ export class BrokerLink implements ConnectionHandler {
     this.#setup = setup
     this.#owner = owner
     this.liveness = new Liveness(setup.world.clock, connection.statistics)
-    this.topology = new Topology(this, setup.world.clock)
+    this.topology = new Topology(this, setup.world, setup.warned)
+    this.markers = new MarkerChannel((closed) => this.channel({ closed }), setup.world.unrefTimers)
     this.#whenDisconnected = new Promise((resolve) => {
       this.#disconnected = resolve
     })

@@ -11,6 +11,7 @@ import type { MessageProperties } from '../../protocols/amqp/index.ts'
 import type { BaseConsumer, BaseConsumerSetup } from './base-consumer.ts'
 import type { Batcher } from './batcher.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
+import { mqClientError } from './errors.ts'
 import { type HandlerLimit, HandlerTimeout } from './handler-timeout.ts'
 import { IsolationMutex } from './isolation.ts'
 import { type KeyAndDelay, resolveKeyAndDelay } from './key-and-delay.ts'
@@ -30,6 +31,7 @@ import type { Target } from './outgoing-message.ts'
 import { Publisher } from './publisher.ts'
 import { QueueConsumer } from './queue-consumer.ts'
 import type { QueueLayout } from './queue-layout.ts'
+import { RecentSet } from './recent-set.ts'
 import { type ConnectionSetup, closedError, RecoveringConnection } from './recovering-connection.ts'
 import type { SubscriptionClaim } from './subscription-claim.ts'
 import type { Declaration, TopologyLink } from './topology.ts'
@@ -74,8 +76,11 @@ export interface ConsumerSetup {
   readonly onDeadLetter?: (delivery: Delivery, error: unknown) => void
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
   readonly isReplyConsumer?: boolean
+  readonly onInterrupted?: BaseConsumerSetup['onInterrupted']
 }
 
+/** Minimum number of queues and exchanges for which the client does not repeat a warning. */
+const WARNED_MIN = 10_000
 const PLAIN: KeyAndDelay = { key: undefined, delayMs: 0 }
 const NO_LIMIT: HandlerLimit = (handler) => handler
 
@@ -91,6 +96,8 @@ export class ClientCore {
   readonly raw: RecoveringConnection
   readonly publisher: Publisher
   readonly consumers: Set<BaseConsumer> = new Set()
+  /** The reply queues of other clients for which the confirm of a reply is overdue. */
+  readonly stalledReplyQueues: Set<string> = new Set()
   readonly stamp: Stamp
   readonly world: MqClientWorld
   /** Random id of this client; the prefix of its message ids. */
@@ -211,7 +218,12 @@ export class ClientCore {
     setup.claim?.checkAgainst(this.#claims.values())
     const consumer = this.#consumer(setup, resolved, options.onDead ?? warnOfDead(setup.queue))
     const timedOut = (): never => {
-      throw this.consuming.unreachable(timeoutMs)
+      const problem = this.consuming.link?.topology.problem(setup.declaration)
+      if (problem === undefined) throw this.consuming.unreachable(timeoutMs)
+      throw mqClientError(
+        'MQ_UNREACHABLE',
+        `${where}: the consumer did not start within ${timeoutMs} ms: ${problem}`,
+      )
     }
     try {
       this.consuming.open()
@@ -223,11 +235,14 @@ export class ClientCore {
     return this.#handle(where, consumer, kind, { concurrency: size.concurrency, prefetch: options.prefetch })
   }
 
+  /** All consumers but those of replies. */
+  get applicationConsumers(): readonly BaseConsumer[] {
+    return [...this.consumers].filter((consumer) => !this.#replyConsumers.has(consumer))
+  }
+
   /** Closes the application's consumers. Publishing and replies to requests keep working. */
   stopConsuming(): Promise<void> {
-    this.#stopping ??= this.#endAll(
-      [...this.consumers].filter((consumer) => !this.#replyConsumers.has(consumer)),
-    )
+    this.#stopping ??= this.#endAll(this.applicationConsumers)
     return this.#stopping
   }
 
@@ -391,6 +406,7 @@ function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): Connecti
     reconnectDelayMsMax,
     // One message may be larger than the confirm window, and framing adds overhead.
     maxUnsentBytes: maxUnconfirmedBytes + 2 * maxWaitingBytes,
+    warned: new RecentSet(WARNED_MIN, () => new Set<string>()),
   }
 }
 

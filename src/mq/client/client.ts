@@ -1,5 +1,6 @@
 import type { AsyncClosable } from '../../platform/base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
+import type { Definitions, DefinitionsOptions } from './definitions.ts'
 import type { Queue, QueueOptions } from './queue.ts'
 import type { ConnectionState } from './recovering-connection.ts'
 import type { Topic, TopicOptions } from './topic.ts'
@@ -33,6 +34,8 @@ export interface MqClientStatus {
     readonly confirmed: number
     readonly resent: number
     readonly failed: number
+    /** Present while the broker does not answer the declaration of a destination. Other destinations are not affected. */
+    readonly problem?: string
   }
   readonly consumers: readonly ConsumerStatus[]
 }
@@ -71,6 +74,11 @@ export interface MqClient extends AsyncClosable {
    * ```
    */
   channel(handlers?: ChannelHandlers, options?: WaitOptions): Promise<Channel>
+  /**
+   * Returns the queues, exchanges, bindings and permissions that the running consumers and the senders in `sendsTo` need, as
+   * the content of a RabbitMQ definitions file. Does no I/O. Throws `OPTION_…`.
+   */
+  definitions(options: DefinitionsOptions): Definitions
   readonly status: MqClientStatus
   /** Resolves once the client is connected. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
   ready(options?: WaitOptions): Promise<void>

@@ -3,6 +3,7 @@ import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { ClientCore } from './client-core.ts'
+import { type Definitions, type DefinitionsOptions, definitionsOf } from './definitions.ts'
 import { type MqClientOptions, resolveMqClientOptions } from './options.ts'
 import { type Queue, QueueHandle, type QueueOptions } from './queue.ts'
 import { Requests } from './requests.ts'
@@ -65,13 +66,19 @@ class Client implements MqClient {
 
   get status(): MqClientStatus {
     const { publishing, consuming, raw, publisher, consumers } = this.#core
+    const stalled = publishing.link?.topology.problem()
     return {
       url: this.#url.shown,
       broker: publishing.product ?? consuming.product ?? raw.product,
       replicas: (publishing.link ?? consuming.link)?.replicas,
       state: publishing.state,
       problem: publishing.problem,
-      sending: { messages: publisher.waitingMessages, bytes: publisher.waitingBytes, ...publisher.counters },
+      sending: {
+        messages: publisher.waitingMessages,
+        bytes: publisher.waitingBytes,
+        ...publisher.counters,
+        ...(stalled && { problem: stalled }),
+      },
       consumers: [...consumers].map(({ queue, running, isPaused, counters, problem }) => ({
         queue,
         running,
@@ -88,6 +95,13 @@ class Client implements MqClient {
 
   topic<Event>(name: string, options: TopicOptions<Event> = {}): Topic<Event> {
     return new TopicHandle(this.#core, name, options)
+  }
+
+  definitions(options: DefinitionsOptions): Definitions {
+    return definitionsOf(
+      this.#core.applicationConsumers.map(({ setup }) => setup),
+      options,
+    )
   }
 
   async channel(handlers: ChannelHandlers = {}, options: WaitOptions = {}): Promise<Channel> {

@@ -4,6 +4,7 @@ import type { FieldValue } from '../../protocols/amqp/index.ts'
 import type { Channel } from './channel.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
+import type { MarkerChannel } from './marker-channel.ts'
 import type { Publisher } from './publisher.ts'
 
 /**
@@ -24,12 +25,19 @@ export interface Evidence {
 /** The services that all markers of one consumer share. */
 export interface MarkerOwner {
   readonly publisher: Publisher
-  /** Opens a channel to use the marker queue `name`. Rejects with `MQ_…`. */
-  openChannel(name: string): Promise<Channel>
+  /** Returns the channel on which to use the marker queue `name`. Rejects with `MQ_…`. */
+  channelFor(name: string): Promise<MarkerChannel>
   /** Deletes the marker queue `name` as soon as the broker can be reached. */
   deleteLater(name: string): void
   /** Receives the error of a failed read or write, and undefined after a successful one. */
   report(error: unknown): void
+}
+
+/** The record of a run, which this process has received and not acknowledged. */
+interface HeldRecord {
+  readonly channel: Channel
+  readonly deliveryTag: number
+  readonly kind: string
 }
 
 const MARKER_QUEUE_ARGUMENTS = new Map<string, FieldValue>([
@@ -40,6 +48,8 @@ const MARKER_QUEUE_ARGUMENTS = new Map<string, FieldValue>([
 const PUBLISH_TIMEOUT_MS = 5_000
 /** With `.run.`, fills the 17 bytes that a queue name leaves for a suffix. */
 const FINGERPRINT_CHARS = 12
+/** Matches the suffix of a marker's name. */
+export const MARKER_SUFFIX_PATTERN: string = `\\.run\\.[0-9a-f]{${FINGERPRINT_CHARS}}`
 const EMPTY_BODY = new Uint8Array(0)
 /**
  * Number of unfinished runs that make a message a suspect. One proves nothing: after a lost connection, the broker can
@@ -60,16 +70,18 @@ const SUSPECT_RUNS = 2
 export class CrashMarker {
   readonly #name: string
   readonly #owner: MarkerOwner
-  /** The marker has its own channel, so that a refusal by the broker does not close the consumer's. */
-  #channel: Channel | undefined
-  /** True from a successful `read` until `remove`. */
+  /** Defined from a successful `read` until `release`. */
+  #shared: MarkerChannel | undefined
+  /** Oldest first. */
+  #held: HeldRecord[] = []
+  /** True from a `read` that may have created the queue until `remove`. */
   #exists = false
   /** True if the last `read` found runs. */
   #hasEarlierRuns = false
   /** True if the marker may hold a record of this process's run. */
   #isRecorded = false
-  /** The delivery tag of that record on `#channel`. */
-  #recordTag: number | undefined
+  /** That record, while it is held. */
+  #ownRecord: HeldRecord | undefined
 
   constructor(queue: string, delivery: Delivery, owner: MarkerOwner) {
     this.#name = `${queue}.run.${fingerprintOf(delivery)}`
@@ -78,29 +90,32 @@ export class CrashMarker {
 
   /** Creates the marker queue if necessary, and evaluates the runs that it holds now. */
   async read(): Promise<Evidence> {
-    const runs: string[] = []
     await this.release()
     await this.#reporting(async () => {
-      const channel = await this.#owner.openChannel(this.#name)
-      this.#channel = channel
-      const fields = { queue: this.#name, durable: true, arguments: MARKER_QUEUE_ARGUMENTS }
-      const { messageCount } = await channel.call('queue.declare', fields)
-      this.#exists = true
-
-      while (runs.length < messageCount) {
-        const run = await channel.get(this.#name)
-        if (run === undefined) break
-        runs.push(run.properties.type ?? '')
+      const shared = await this.#owner.channelFor(this.#name)
+      const wasStalled = shared.isStalled
+      try {
+        this.#held = await shared.run(this.#name, async (channel) => {
+          const fields = { queue: this.#name, durable: true, arguments: MARKER_QUEUE_ARGUMENTS }
+          const { messageCount } = await channel.call('queue.declare', fields)
+          this.#exists = true
+          return await this.#receive(channel, messageCount)
+        })
+        this.#shared = shared
+      } finally {
+        // The broker may still execute the declaration.
+        this.#exists ||= shared.isStalled && !wasStalled
       }
     })
-    this.#hasEarlierRuns = runs.length > 0
-    return evidenceOf(runs)
+
+    this.#hasEarlierRuns = this.#held.length > 0
+    return evidenceOf(this.#held.map(({ kind }) => kind))
   }
 
   /** Records one more run; call `read` first. */
   async record(kind: RunKind): Promise<void> {
-    const channel = this.#channel
-    if (!channel?.isOpen) return
+    const shared = this.#shared
+    if (shared === undefined || shared.isStalled) return
 
     await this.#reporting(async () => {
       const { publisher } = this.#owner
@@ -115,7 +130,14 @@ export class CrashMarker {
         body: EMPTY_BODY,
         timeoutMs: PUBLISH_TIMEOUT_MS,
       })
-      this.#recordTag = (await channel.get(this.#name))?.method.fields.deliveryTag
+
+      // If the shared channel has closed since `read`, the earlier records are back in the queue, ahead of this one.
+      const earlier = this.#held
+      this.#held = await shared.run(this.#name, async (channel) => {
+        const kept = earlier.filter((record) => record.channel === channel)
+        return [...kept, ...(await this.#receive(channel, earlier.length - kept.length + 1))]
+      })
+      this.#ownRecord = this.#held[earlier.length]
     })
   }
 
@@ -123,9 +145,10 @@ export class CrashMarker {
   async retract(): Promise<void> {
     if (!this.#hasEarlierRuns) return await this.remove()
 
-    const deliveryTag = this.#recordTag
-    if (deliveryTag !== undefined && this.#channel?.isOpen) {
-      this.#channel.send('basic.ack', { deliveryTag })
+    const own = this.#ownRecord
+    if (own?.channel.isOpen) {
+      own.channel.send('basic.ack', { deliveryTag: own.deliveryTag })
+      this.#held.pop()
       this.#isRecorded = false
     }
     await this.release()
@@ -145,18 +168,39 @@ export class CrashMarker {
     this.#exists = false
     this.#isRecorded = false
 
-    try {
-      if (exists) await this.#channel!.call('queue.delete', { queue: this.#name })
-    } catch {
-      this.#owner.deleteLater(this.#name)
-    }
-    await this.release()
+    const shared = this.#shared
+    // The channel outlives the marker, and an unsettled record would run into the broker's consumer timeout.
+    this.#rejectHeld({ requeue: false })
+    if (!exists) return
+
+    const queue = this.#name
+    const later = (): void => this.#owner.deleteLater(queue)
+    if (shared) await shared.run(queue, (channel) => channel.call('queue.delete', { queue })).catch(later)
+    else later()
   }
 
   /** Leaves the recorded runs for the next consumer of the message. */
   async release(): Promise<void> {
-    this.#recordTag = undefined
-    await this.#channel?.close()
+    this.#rejectHeld({ requeue: true })
+  }
+
+  #rejectHeld({ requeue }: { readonly requeue: boolean }): void {
+    for (const { channel, deliveryTag } of this.#held)
+      if (channel.isOpen) channel.send('basic.reject', { deliveryTag, requeue })
+    this.#held = []
+    this.#ownRecord = undefined
+    this.#shared = undefined
+  }
+
+  /** Receives up to `count` records. */
+  async #receive(channel: Channel, count: number): Promise<HeldRecord[]> {
+    const records: HeldRecord[] = []
+    while (records.length < count) {
+      const run = await channel.get(this.#name)
+      if (run === undefined) break
+      records.push({ channel, deliveryTag: run.method.fields.deliveryTag, kind: run.properties.type ?? '' })
+    }
+    return records
   }
 
   async #reporting(work: () => Promise<void>): Promise<void> {

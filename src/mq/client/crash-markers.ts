@@ -1,9 +1,9 @@
 import { BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
-import type { Channel } from './channel.ts'
 import { CrashMarker, type MarkerOwner } from './crash-marker.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
+import type { MarkerChannel } from './marker-channel.ts'
 import type { Publisher } from './publisher.ts'
 import type { RecoveringConnection } from './recovering-connection.ts'
 import type { MqClientWorld } from './world.ts'
@@ -95,11 +95,17 @@ export class CrashMarkers implements MarkerOwner {
 
   // MarkerOwner
 
-  async openChannel(name: string): Promise<Channel> {
-    const channel = await this.#openChannel()
+  async channelFor(queue: string): Promise<MarkerChannel> {
+    const { link } = this.#connection
+    if (link === undefined) throw mqClientError('MQ_CONNECTION_LOST', 'the consumer is not connected')
+
     // A redelivery must not find the record that this process is about to withdraw.
-    if (this.#obsolete.has(name)) await this.#delete(channel, name)
-    return channel
+    if (this.#obsolete.has(queue))
+      await this.#deleted(
+        queue,
+        link.markers.run(queue, (channel) => channel.call('queue.delete', { queue })),
+      )
+    return link.markers
   }
 
   deleteLater(name: string): void {
@@ -120,35 +126,32 @@ export class CrashMarkers implements MarkerOwner {
     this.#mayWarn = false
   }
 
-  async #deleteObsolete(signal: AbortSignal): Promise<void> {
+  /** Returns the delay before the next run, if it has to wait. */
+  async #deleteObsolete(signal: AbortSignal): Promise<number | undefined> {
+    const { link } = this.#connection
     // The next connection wakes the task.
-    if (this.#connection.link === undefined) return
+    if (link === undefined) return undefined
+    // A declaration that waits on the stalled channel would create its marker again.
+    if (link.markers.isStalled) return DELETE_BACKOFF_MS
 
-    const channel = await this.#openChannel()
-    try {
-      for (const name of this.#obsolete) {
-        signal.throwIfAborted()
-        await this.#delete(channel, name)
-      }
-    } finally {
-      await channel.close()
+    // The node of these markers may be down, so their deletion must not block the channel of the others.
+    for (const name of this.#obsolete) {
+      signal.throwIfAborted()
+      await this.#deleted(
+        name,
+        link.topology.deleteQueue(name, () => this.#obsolete.has(name)),
+      )
     }
+    return undefined
   }
 
   /** RabbitMQ refuses while the node of the queue is down. The name then goes last, so that it delays no other. */
-  async #delete(channel: Channel, name: string): Promise<void> {
-    this.#obsolete.delete(name)
+  async #deleted(name: string, deletion: Promise<unknown>): Promise<void> {
     try {
-      await channel.call('queue.delete', { queue: name })
+      await deletion.finally(() => this.#obsolete.delete(name))
     } catch (error) {
       if (!isFenbuError(error, 'MQ_ACCESS_REFUSED')) this.deleteLater(name)
       throw error
     }
-  }
-
-  async #openChannel(): Promise<Channel> {
-    const { link } = this.#connection
-    if (link === undefined) throw mqClientError('MQ_CONNECTION_LOST', 'the consumer is not connected')
-    return await link.channel({})
   }
 }

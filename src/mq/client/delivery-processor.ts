@@ -17,6 +17,7 @@ import { Isolation, type IsolationMutex } from './isolation.ts'
 import type { Publisher } from './publisher.ts'
 import { type AttemptIdentity, RecentAttempts } from './recent-attempts.ts'
 import type { RecoveringConnection } from './recovering-connection.ts'
+import { queueLimitOf } from './refusals.ts'
 import { retryDecisionOf } from './retry-errors.ts'
 import { type Failure, type MessageCopy, RetryPolicy } from './retry-policy.ts'
 import { SeenMessages } from './seen-messages.ts'
@@ -422,6 +423,8 @@ export class DeliveryProcessor {
     }
     return new Promise((resolve) => {
       const onHeld = (): void => {
+        // The marker is a queue too, and may be the one that keeps the broker at its limit.
+        if (queueLimitOf(this.#failed.held.get(delivery)) !== undefined) void marker?.remove()
         this.#onHeld()
         resolve()
       }

@@ -38,7 +38,8 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   },
   MQ_UNREACHABLE: {
     outcome: 'not-executed',
-    meaning: 'The client could not connect to any host of the URL within the time limit.',
+    meaning:
+      'The client could not connect to any host of the URL within the time limit, or the queue of a new consumer was unavailable.',
     remedy: 'The cause is the error of the last attempt. Check the host, port, TLS, user and virtual host.',
   },
   MQ_UNCONFIRMED: {
@@ -50,7 +51,8 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_NOT_TAKEN: {
     outcome: 'not-executed',
     meaning: 'The broker rejected a message (`basic.nack`), for example because the queue is full.',
-    remedy: 'Send it again later. On a topic, other subscribers may already have their copy.',
+    remedy:
+      'Send it again later. If the outcome is `unknown`, as on a topic, some queues may have the message, so use the same `messageId`.',
   },
   MQ_TOO_MUCH_WAITING: {
     outcome: 'not-executed',

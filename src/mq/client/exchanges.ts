@@ -88,7 +88,8 @@ export function exchangeSteps(exchange: string, type: ExchangeType | undefined, 
 
 function declarationProblem(error: FenbuError, type: ExchangeType, howToSkip: string): string | undefined {
   const skip = `if another application declares it, ${howToSkip}`
-  if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) return `may not be declared by this user; ${skip}`
+  if (isFenbuError(error, 'MQ_ACCESS_REFUSED'))
+    return 'may not be declared by this user; create it first, or grant the configure permission'
   if (!isFenbuError(error, 'MQ_PRECONDITION_FAILED')) return undefined
   if (error.message.includes("inequivalent arg 'type'"))
     return `exists, but is not a ${type} exchange; give its type in the option exchangeType`

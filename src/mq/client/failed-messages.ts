@@ -2,6 +2,7 @@ import { backoffMs, isFenbuError, shownError, sleep, type Timers } from '../../p
 import type { Delivery } from './delivery.ts'
 import { HEADER, withHeaders, withShortError } from './message-headers.ts'
 import type { Publisher } from './publisher.ts'
+import { isUnavailable, queueLimitOf } from './refusals.ts'
 import type { Failure, MessageCopy, RetryPolicy } from './retry-policy.ts'
 
 /** The place that a failed message was copied to. */
@@ -14,7 +15,7 @@ const BACKOFF_MS_MAX = 30_000
 const TRANSIENT_CODES = ['MQ_UNCONFIRMED', 'MQ_TOO_MUCH_WAITING', 'MQ_CLOSED']
 
 /**
- * Publishes the copies of one consumer's failed messages. A retry that the broker refuses becomes a dead letter. If that
+ * Publishes the copies of one consumer's failed messages. A retry that is refused for good becomes a dead letter. If that
  * is refused too, the message is held unacknowledged and the publish is repeated: a requeue would run the handler again
  * without counting the attempt, and would use up the delivery limit of a quorum queue.
  */
@@ -80,7 +81,7 @@ export class FailedMessages {
     try {
       if (retry) return await this.#publishWithError(delivery, retry).then(() => 'retried' as const)
     } catch (error) {
-      if (!delivery.canSettle || TRANSIENT_CODES.some((code) => isFenbuError(error, code))) throw error
+      if (!delivery.canSettle || isTransient(error)) throw error
       refusal = error
     }
     try {
@@ -106,7 +107,9 @@ export class FailedMessages {
   }
 
   async #publish(delivery: Delivery, copy: MessageCopy): Promise<void> {
-    const mayBeDuplicate = isFenbuError(this.#held.get(delivery), 'MQ_UNCONFIRMED')
+    const last = this.#held.get(delivery)
+    const mayBeDuplicate =
+      isFenbuError(last) && (last.code === 'MQ_UNCONFIRMED' || last.outcome === 'unknown')
     const message = {
       destination: copy.destination,
       properties: mayBeDuplicate ? withHeaders(copy.properties, [[HEADER.RESENT, true]]) : copy.properties,
@@ -122,4 +125,10 @@ export class FailedMessages {
       await this.#publisher.send(message)
     }
   }
+}
+
+/** True if the same publish can succeed later, so that the message must keep its remaining attempts. */
+function isTransient(error: unknown): boolean {
+  if (isUnavailable(error) || queueLimitOf(error) !== undefined) return true
+  return TRANSIENT_CODES.some((code) => isFenbuError(error, code))
 }

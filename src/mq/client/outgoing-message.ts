@@ -24,6 +24,9 @@ export interface Target {
   destination(message: KeyAndDelay): Destination
 }
 
+/** The property of a queue or topic handle that holds its `Target`. */
+export const TARGET: unique symbol = Symbol('fenbu.mq.target')
+
 /** Estimated memory per message apart from its body, in bytes. */
 const COST_BYTES = 512
 

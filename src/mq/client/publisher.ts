@@ -9,6 +9,7 @@ import { HeldMessages } from './held-messages.ts'
 import { type Destination, type Envelope, OutgoingMessage } from './outgoing-message.ts'
 import { RecentSet } from './recent-set.ts'
 import { type ConnectionListener, closedError, type RecoveringConnection } from './recovering-connection.ts'
+import { rejectionOf } from './rejection.ts'
 import { UnconfirmedMessages } from './unconfirmed-messages.ts'
 import type { MqClientWorld } from './world.ts'
 
@@ -53,8 +54,8 @@ export class Publisher implements ConnectionListener {
   #bytes = 0
   #messages = 0
   #channel: Channel | undefined
-  /** The destination that is being declared for the first waiting message. */
-  #declaring: Destination | undefined
+  /** The messages that wait for the declaration of the first one, by `groupOf`. Those of other groups pass them. */
+  readonly #undeclared = new Map<string, OutgoingMessage[]>()
   /**
    * Number of messages to send one at a time. The broker closed the channel or connection because of one of them
    * without saying which; the one that is alone in flight when it happens again is the cause.
@@ -100,7 +101,7 @@ export class Publisher implements ConnectionListener {
         if (error === undefined) resolve()
         else reject(error)
       })
-      if (this.#bytes + message.cost > this.#limits.maxWaitingBytes) throw this.#bufferFull(message)
+      if (!this.#fitsBuffer(message) && !this.#makeRoom(message)) throw this.#bufferFull(message)
       const unwatch = signal && onAbort(signal, () => message.settle(signal.reason))
       this.#deadline.setBy(message.dueMs)
       this.#bytes += message.cost
@@ -131,7 +132,6 @@ export class Publisher implements ConnectionListener {
   // ConnectionListener
 
   opened(link: BrokerLink): void {
-    this.#declaring = undefined
     this.#openChannel(link)
   }
 
@@ -173,6 +173,7 @@ export class Publisher implements ConnectionListener {
         return
       }
       if (message.isSettled) this.#next++
+      else if (this.#undeclared.size > 0 && this.#joinUndeclared(message)) this.#next++
       else if (!this.#fitsWindow(message)) return
       else if (link.topology.isDeclared(message.destination)) {
         this.#next++
@@ -180,8 +181,8 @@ export class Publisher implements ConnectionListener {
         const { downstream } = message.destination
         if (downstream) link.topology.verify(downstream, this.#world.clock.monotonicMs())
       } else {
-        this.#declare(link, message.destination)
-        return
+        this.#next++
+        this.#declare(link, message)
       }
     }
   }
@@ -189,6 +190,25 @@ export class Publisher implements ConnectionListener {
   /** A broker that blocks publishers may take a message long after its queue was declared. The next message reports a refusal. */
   #renew(destination: Destination): void {
     this.#connection.link?.topology.declare(destination).catch(() => undefined)
+  }
+
+  #fitsBuffer({ cost }: OutgoingMessage): boolean {
+    return this.#bytes + cost <= this.#limits.maxWaitingBytes
+  }
+
+  /** Fails the newest messages for unavailable queues, so that they do not keep `message` out. Returns whether it fits now. */
+  #makeRoom(message: OutgoingMessage): boolean {
+    const topology = this.#connection.link?.topology
+    if (message.cost > this.#limits.maxWaitingBytes || topology?.problem(message.destination)) return false
+
+    for (const group of this.#undeclared.values()) {
+      for (let last = group.at(-1); last && topology?.problem(last.destination); last = group.at(-1)) {
+        group.pop()
+        last.settle(this.#bufferFull(last))
+        if (this.#fitsBuffer(message)) return true
+      }
+    }
+    return false
   }
 
   #fitsWindow({ cost }: OutgoingMessage): boolean {
@@ -208,23 +228,42 @@ export class Publisher implements ConnectionListener {
     this.#sent.add(message)
   }
 
-  /** Declares a destination. Later messages wait meanwhile, to preserve the order. */
-  #declare(link: BrokerLink, destination: Destination): void {
-    if (this.#declaring === destination) return
-    this.#declaring = destination
+  /** Returns false if no earlier message of its group waits for a declaration. */
+  #joinUndeclared(message: OutgoingMessage): boolean {
+    const group = this.#undeclared.get(groupOf(message.destination))
+    group?.push(message)
+    return group !== undefined
+  }
+
+  #declare(link: BrokerLink, first: OutgoingMessage): void {
+    const { destination } = first
+    const name = groupOf(destination)
+    const group = [first]
+    this.#undeclared.set(name, group)
+
     const end = (error?: FenbuError): void => {
-      // A new connection declares everything again.
-      if (link !== this.#connection.link) return
-      this.#declaring = undefined
+      // The channel has closed, and its successor starts again.
+      if (this.#undeclared.get(name) !== group) return
+      this.#undeclared.delete(name)
+      this.#requeue(group)
       if (error) this.#refuse(destination, error)
       this.#pump()
     }
     link.topology.declare(destination).then(() => end(), end)
   }
 
+  /** Returns messages to the head of the send queue. */
+  #requeue(messages: readonly OutgoingMessage[]): void {
+    this.#waiting = [...messages, ...this.#waiting.slice(this.#next)]
+    this.#next = 0
+  }
+
   #refuse(destination: Destination, error: FenbuError): void {
-    for (const message of this.#waiting.slice(this.#next))
-      if (message.destination.steps === destination.steps) message.settle(error)
+    for (const message of this.#waiting.slice(this.#next)) {
+      if (message.destination.steps !== destination.steps) continue
+      message.mayHaveArrived ||= message.wasWritten
+      message.settle(error)
+    }
   }
 
   #confirmed(tag: number, multiple: boolean, isAck: boolean): void {
@@ -237,13 +276,7 @@ export class Publisher implements ConnectionListener {
       if (message.destination.expires && !message.returned) this.#renew(message.destination)
       if (message.returned) message.settle(message.returned)
       else if (isAck) message.settle()
-      else
-        message.settle(
-          mqClientError(
-            'MQ_NOT_TAKEN',
-            `${message.destination.name}: the broker rejected the message (basic.nack); the queue may be full`,
-          ),
-        )
+      else message.settle(rejectionOf(message.envelope, this.#connection.link?.replicas !== undefined))
     }
     this.#pump()
   }
@@ -264,14 +297,16 @@ export class Publisher implements ConnectionListener {
     const isUnrelated = ['MQ_CONNECTION_LOST', 'MQ_CONNECTION_FORCED', 'MQ_CLOSED'].includes(reason.code)
     // An exchange may have been deleted; the next message declares it again.
     if (reason.code === 'MQ_NOT_FOUND') for (const { destination } of lost) link.topology.forget(destination)
-    if (!isUnrelated && lost.length === 1) lost.pop()!.settle(reason)
-    else if (!isUnrelated) this.#suspects = lost.length
     for (const message of lost) {
       message.returned = undefined
-      message.mayHaveArrived ||= isUnrelated
+      // The broker also closes a connection because of another channel, for example at the user's channel limit.
+      message.mayHaveArrived ||= isUnrelated || link.isClosed
     }
-    this.#waiting = [...lost, ...this.#waiting.slice(this.#next)]
-    this.#next = 0
+    if (!isUnrelated && lost.length === 1) lost.pop()!.settle(reason)
+    else if (!isUnrelated) this.#suspects = lost.length
+
+    this.#requeue([lost, ...this.#undeclared.values()].flat())
+    this.#undeclared.clear()
     if (!link.isClosed) this.#openChannel(link)
   }
 
@@ -299,6 +334,8 @@ export class Publisher implements ConnectionListener {
     // While the broker is unreachable, nothing else removes settled messages from the queue.
     this.#waiting = this.#waiting.slice(this.#next).filter((message) => !message.isSettled)
     this.#next = 0
+    for (const group of this.#undeclared.values())
+      for (const message of group.splice(0)) if (!message.isSettled) group.push(message)
     this.#deadline.setAt(nextMs)
   }
 
@@ -312,7 +349,8 @@ export class Publisher implements ConnectionListener {
   }
 
   #unsettled(): readonly OutgoingMessage[] {
-    return [...this.#sent, ...this.#waiting.slice(this.#next), ...this.#held].filter(
+    const undeclared = [...this.#undeclared.values()].flat()
+    return [...this.#sent, ...undeclared, ...this.#waiting.slice(this.#next), ...this.#held].filter(
       (message) => !message.isSettled,
     )
   }
@@ -327,7 +365,8 @@ export class Publisher implements ConnectionListener {
   }
 
   #unconfirmed({ envelope: { destination, timeoutMs }, wasWritten }: OutgoingMessage): FenbuError {
-    const { problem, lastFailure: cause } = this.#connection
+    const { link, lastFailure: cause } = this.#connection
+    const problem = this.#connection.problem ?? link?.topology.problem(destination)
     const why = problem ? ` (${problem})` : ''
     const what = wasWritten ? 'not confirmed' : 'not sent'
     return mqClientError('MQ_UNCONFIRMED', `${destination.name}: ${what} within ${timeoutMs} ms${why}`, {
@@ -335,4 +374,13 @@ export class Publisher implements ConnectionListener {
       ...(cause && { cause }),
     })
   }
+}
+
+/**
+ * Names the messages that must not overtake each other during a declaration. All topics form one group, because a queue may be
+ * bound to several exchanges, and because only the declaration of a queue depends on a single node.
+ */
+function groupOf({ exchange, routingKey, downstream }: Destination): string {
+  if (downstream) return `delay ${exchange}`
+  return exchange === '' ? `queue ${routingKey}` : 'topics'
 }

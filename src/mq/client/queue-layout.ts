@@ -123,7 +123,7 @@ export class QueueLayout {
     const checksDead = isReplicated && !name.endsWith('.dead') && !setup.arguments.has('x-expires')
     if (checksDead || limits.has('x-dead-letter-exchange')) steps.push(durableQueue(`${name}.dead`, type))
     this.declaration = {
-      steps,
+      steps: options.replicated === false ? steps.map((step) => ({ ...step, refusesQuorum: true })) : steps,
       explain: (error, queue) => explained(setup, { isReplicated, count }, error, queue),
       ...(isReplicated && { onDeclared: (link) => setup.onReplicated(where, link) }),
     }

@@ -15,7 +15,7 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { shortText } from './options.ts'
-import type { Target } from './outgoing-message.ts'
+import { TARGET, type Target } from './outgoing-message.ts'
 import { partitionOf } from './partitions.ts'
 import { LAYOUT_OPTIONS, type LayoutOptions, QueueLayout, type WhenFull } from './queue-layout.ts'
 import { type Requests, replyWithFailure, replyWithResult } from './requests.ts'
@@ -136,6 +136,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
         return delayMs > 0 ? ladder.entry(delayMs) : plain
       },
     }
+    Object.assign(this, { [TARGET]: this.#target })
   }
 
   send(body: Body, options?: SendOptions): Promise<void> {

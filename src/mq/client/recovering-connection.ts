@@ -13,6 +13,7 @@ import { brokerFrameBytes, PROTOCOL_HEADER } from '../../protocols/amqp/index.ts
 import { BrokerLink, isRefusal } from './broker-link.ts'
 import type { HandshakeSettings } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
+import type { RecentSet } from './recent-set.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
 
@@ -34,6 +35,8 @@ export interface ConnectionSetup {
   readonly reconnectDelayMsMax: number
   /** Maximum size of the socket's write buffer, in bytes. */
   readonly maxUnsentBytes: number
+  /** See the constructor of `Topology`. */
+  readonly warned: RecentSet<string>
 }
 
 /** `idle`: not used yet. `blocked`: connected, but the broker has blocked publishers. */
@@ -205,10 +208,10 @@ export class RecoveringConnection {
   }
 
   #startLink(host: Address, connection: Connection): void {
-    const { handshake, url } = this.#setup
+    const { handshake, url, warned } = this.#setup
     const link: BrokerLink = new BrokerLink(
       connection,
-      { handshake, virtualHost: url.virtualHost, world: this.#world },
+      { handshake, virtualHost: url.virtualHost, world: this.#world, warned },
       {
         opened: () => this.#opened(link),
         blocked: (reason) => this.#blocked(reason),

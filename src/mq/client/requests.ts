@@ -1,21 +1,24 @@
-import { invalidOption, isFenbuError, shownError, type Timer } from '../../platform/base/index.ts'
+import {
+  invalidOption,
+  isFenbuError,
+  shownError,
+  TIMER_MS_MAX,
+  type Timer,
+  withTimeout,
+} from '../../platform/base/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
-import type { ClientCore, Consumer } from './client-core.ts'
+import type { ClientCore } from './client-core.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
 import type { MessageFormat } from './message-format.ts'
 import { errorText, HEADER } from './message-headers.ts'
 import type { SendOptions } from './message-options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
-import { durableQueue } from './topology.ts'
+import { REPLIES_PREFIX, ReplyQueue } from './reply-queue.ts'
 
-/** The start of the name of a reply queue, in every release. */
-const REPLIES_PREFIX = 'fenbu.replies.'
-/** `x-expires` of the reply queue: the broker deletes it this long after its client has gone, in ms. */
-const REPLIES_EXPIRE_MS = 600_000
-/** Prefetch and concurrency of the reply consumer. */
-const REPLIES_PREFETCH = 1_000
+/** Longest time for which a handled request waits for the confirm of its reply on a working connection, in ms. */
+const REPLY_WAIT_MS = 2_000
 /** Maximum number of pending requests. */
 const REQUESTS_MAX = 10_000
 /** Maximum length of the error code in a failure reply. */
@@ -27,21 +30,18 @@ interface Waiting {
   readonly format: MessageFormat
 }
 
-/**
- * Request/reply over queues: tracks a client's pending requests and consumes their replies. The reply queue is durable,
- * so that a reply which arrives during a reconnect is not lost.
- */
+/** Request/reply over queues: tracks a client's pending requests and consumes their replies. */
 export class Requests {
   readonly #core: ClientCore
-  readonly #queue: string
   /** Pending requests by correlation id. */
   readonly #waiting = new Map<string, Waiting>()
-  #consumer: Promise<Consumer> | undefined
-  #isListening = false
+  #newestQueue: ReplyQueue | undefined
+  #queues = 0
+  /** True once a reply queue has been ready. From then on, the wait for another counts against a request's time limit. */
+  #hasListened = false
 
   constructor(core: ClientCore) {
     this.#core = core
-    this.#queue = `${REPLIES_PREFIX}${core.id}`
   }
 
   /** Rejects as `ClientCore.send` does, and with `MQ_REPLY_TIMEOUT` and `MQ_REQUEST_FAILED`. */
@@ -64,8 +64,10 @@ export class Requests {
       )
     // The caller may give one id to several requests.
     const correlationId = this.#waiting.has(messageId) ? this.#core.stamp.nextMessageId() : messageId
+    const queue = this.#replyQueue()
+    queue.retain()
     // A reply is lost unless its queue exists.
-    const ready = this.#isListening ? undefined : this.#listen()
+    const { ready } = queue
     let finish = (): void => {}
     const reply = new Promise<unknown>((answered, failed) => {
       const late = (): void =>
@@ -80,7 +82,7 @@ export class Requests {
       const startTimer = (): void => {
         if (!isFinished) timer = this.#core.world.timers.after(timeoutMs, late)
       }
-      if (ready) ready.then(startTimer, failed)
+      if (ready && !this.#hasListened) ready.then(startTimer, failed)
       else startTimer()
       const onAbort = (): void => failed(signal?.reason)
       signal?.addEventListener('abort', onAbort, { once: true })
@@ -95,11 +97,12 @@ export class Requests {
     try {
       // The request expires with its timeout, so that it is not handled after the caller has given up.
       const limits = { ...options, messageId, expiresMs: options.expiresMs ?? timeoutMs }
-      const more = { properties: { replyTo: this.#queue, correlationId }, ready }
+      const more = { properties: { replyTo: queue.name, correlationId }, ready }
       const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
       return answer
     } finally {
       finish()
+      queue.release()
     }
   }
 
@@ -109,23 +112,24 @@ export class Requests {
     for (const { failed } of this.#waiting.values()) failed(error)
   }
 
-  async #listen(): Promise<void> {
-    this.#consumer ??= this.#core.consume(
-      {
-        queue: this.#queue,
-        declaration: { steps: [durableQueue(this.#queue, new Map([['x-expires', REPLIES_EXPIRE_MS]]))] },
-        handle: async (delivery) => this.#received(delivery),
-        isReplyConsumer: true,
-      },
-      { concurrency: REPLIES_PREFETCH, retryDelaysMs: [] },
+  #replyQueue(): ReplyQueue {
+    if (this.#newestQueue?.takesRequests) return this.#newestQueue
+    this.#newestQueue?.release()
+
+    const core = this.#core
+    const timeoutMs = this.#hasListened ? TIMER_MS_MAX : core.timeoutMs('mq', {})
+    const queue = new ReplyQueue(core, `${core.id}${this.#queues++}`, timeoutMs, (reply) =>
+      this.#received(reply),
     )
-    try {
-      await this.#consumer
-      this.#isListening = true
-    } catch (error) {
-      this.#consumer = undefined
-      throw error
-    }
+    queue.ready?.then(
+      () => {
+        this.#hasListened = true
+      },
+      // The requests fail with this error.
+      () => undefined,
+    )
+    this.#newestQueue = queue
+    return queue
   }
 
   /** Settles the matching request; a reply without one is dropped. */
@@ -164,13 +168,23 @@ export async function replyWithResult(
   // `close` has abandoned the handler, and another consumer answers the request.
   if (isFenbuError(delivery.signal.reason, 'MQ_CLOSED')) return
 
-  try {
-    await reply(core, format, delivery, { value })
-  } catch (cause) {
+  const sent = reply(core, format, delivery, { value }).catch((cause: unknown) => {
     const what = `the request to ${JSON.stringify(delivery.routingKey)} was handled, but its reply was not sent: ${shownError(cause)}`
     warn(what, { type: 'FenbuConsumer' })
     replyWithFailure(core, format, delivery, Object.assign(new Error(what), { code: codeOf(cause) }))
-  }
+  })
+
+  // A reply queue on a node that hangs confirms nothing, and the requests of other clients must not wait for it.
+  const { stalledReplyQueues, publishing, world } = core
+  const queue = delivery.message.properties.replyTo!
+  if (publishing.state !== 'connected') return await sent
+  if (stalledReplyQueues.has(queue)) return
+  await withTimeout<unknown>(world.unrefTimers, REPLY_WAIT_MS, sent, () => {
+    if (publishing.state !== 'connected') return sent
+    stalledReplyQueues.add(queue)
+    void sent.then(() => stalledReplyQueues.delete(queue))
+    return undefined
+  })
 }
 
 /**

@@ -44,7 +44,7 @@ type Headers = readonly (readonly [string, FieldValue])[]
 export const POSTPONE_DELAYS_MS: readonly number[] = Array.from({ length: 22 }, (_, at) => 2 ** at * 1_000)
 
 /** The wait in the broker for a delay of less than a second, in ms. The consumer waits for the rest. */
-const SHORTEST_DELAY_MS = 1
+export const SHORTEST_DELAY_MS = 1
 
 /**
  * Decides where a failed message of one queue goes, and builds the copy. A retry waits in `<queue>.retry.<ms>`, whose TTL
@@ -70,7 +70,7 @@ export class RetryPolicy {
     this.#delaysMs = retryDelaysMs
     this.#clock = clock
     this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, lifetime))
-    this.#dead = temporaryDeadQueue(queue, lifetime) ?? plainQueue(`${queue}.dead`, deadArguments)
+    this.#dead = deadQueue(queue, deadArguments, lifetime)
   }
 
   /**
@@ -173,7 +173,15 @@ export class RetryPolicy {
   }
 }
 
-function retryQueue(queue: string, delayMs: number, lifetime: Lifetime | undefined): Destination {
+export function deadQueue(
+  queue: string,
+  args: FieldTable | undefined,
+  lifetime: Lifetime | undefined,
+): Destination {
+  return temporaryDeadQueue(queue, lifetime) ?? plainQueue(`${queue}.dead`, args ?? EMPTY_TABLE)
+}
+
+export function retryQueue(queue: string, delayMs: number, lifetime: Lifetime | undefined): Destination {
   if (lifetime) return temporaryRetryQueue(queue, delayMs, lifetime)
   return plainQueue(retryQueueName(queue, delayMs), waitingQueueArguments(delayMs, '', queue))
 }

@@ -19,6 +19,8 @@ interface Subscription {
 
 const DEAD = '.dead'
 const HASH_CHARS = 12
+/** Matches the suffix of the alternate exchange that identifies a subscription. */
+export const SUBSCRIPTION_HASH_PATTERN: string = `\\.[0-9a-f]{${HASH_CHARS}}`
 
 /**
  * Keeps two different subscriptions from using one queue silently. The name `<topic>:<subscriber>` is ambiguous: it lacks the
@@ -40,6 +42,16 @@ export class SubscriptionClaim {
       .update(JSON.stringify([exchange, topic, subscriber, ...(selector === undefined ? [] : [selector])]))
       .digest('hex')
       .slice(0, HASH_CHARS)
+  }
+
+  /** The name of the queue, and the names that a different subscription could use with the same arguments. */
+  get names(): readonly string[] {
+    const { queue, isOrdered } = this.#subscription
+    return [
+      queue,
+      ...(queue.endsWith(DEAD) ? [queue.slice(0, -DEAD.length)] : []),
+      ...(isOrdered ? [membersName(queue)] : []),
+    ]
   }
 
   /** Throws `MQ_SUBSCRIPTION_CONFLICT` if one of the client's running subscriptions would get this one's events. */
@@ -64,15 +76,8 @@ export class SubscriptionClaim {
    * and bound to the queue, so it is deleted with it.
    */
   readonly record = async (run: RunStep): Promise<void> => {
-    const { queue, isOrdered } = this.#subscription
-    // Also the names that a different subscription could use with the same arguments.
-    const names = [
-      queue,
-      ...(queue.endsWith(DEAD) ? [queue.slice(0, -DEAD.length)] : []),
-      ...(isOrdered ? [membersName(queue)] : []),
-    ]
-
-    for (const name of names) {
+    const { queue } = this.#subscription
+    for (const name of this.names) {
       const exchange = `${name}.owner`
       try {
         await run(this.#declaration(exchange))

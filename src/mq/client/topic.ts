@@ -20,7 +20,7 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { shortText } from './options.ts'
-import type { Destination, Target } from './outgoing-message.ts'
+import { type Destination, TARGET, type Target } from './outgoing-message.ts'
 import type { MessageHandler } from './queue.ts'
 import { type LayoutOptions, partitionCount, QueueLayout, type WhenFull } from './queue-layout.ts'
 import { SubscriptionClaim } from './subscription-claim.ts'
@@ -99,7 +99,8 @@ const WHEN_FULL: readonly WhenFull[] = ['dead-letter', 'drop-oldest']
 export class TopicHandle<Event> implements Topic<Event> {
   readonly name: string
   readonly ordered: boolean
-  readonly #isReplicated: boolean
+  /** Undefined if the application has not chosen. */
+  readonly #isReplicated: boolean | undefined
   readonly #partitions: number
   readonly #target: Target
   readonly #core: ClientCore
@@ -119,7 +120,10 @@ export class TopicHandle<Event> implements Topic<Event> {
       'partitions',
     ])
     this.ordered = booleanOption(this.#where, 'ordered', options.ordered, false)
-    this.#isReplicated = booleanOption(this.#where, 'replicated', options.replicated, false)
+    this.#isReplicated =
+      options.replicated === undefined
+        ? undefined
+        : booleanOption(this.#where, 'replicated', options.replicated, false)
     this.#partitions = partitionCount(this.#where, options.partitions, this.ordered)
     this.name = shortText('the name of a topic', name, SUFFIX_BYTES_MAX)
     this.#core = core
@@ -157,8 +161,8 @@ export class TopicHandle<Event> implements Topic<Event> {
         return this.#format.bodyBytes(json)
       },
     }
-    // Enumerable, so that a wrapper made with `{ ...topic }` keeps it.
-    Object.assign(this, { [TOPIC_CHECK]: check })
+    // Enumerable, so that a wrapper made with `{ ...topic }` keeps them.
+    Object.assign(this, { [TOPIC_CHECK]: check, [TARGET]: this.#target })
   }
 
   publish(event: Event, options?: SendOptions): Promise<void> {
@@ -234,7 +238,8 @@ export class TopicHandle<Event> implements Topic<Event> {
       },
       {
         ...given,
-        ...(replicated === undefined && { replicated: this.#isReplicated }),
+        ...(replicated === undefined &&
+          this.#isReplicated !== undefined && { replicated: this.#isReplicated }),
         ...(partitions === undefined && this.ordered && { partitions: this.#partitions }),
       },
     )

@@ -1,7 +1,12 @@
-import type { Clock, FenbuError } from '../../platform/base/index.ts'
-import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../protocols/amqp/index.ts'
+import { type Clock, type FenbuError, isFenbuError } from '../../platform/base/index.ts'
+import type { ConnectionWorld } from '../../platform/host/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
+import { EMPTY_TABLE, type FieldTable, type FieldValue, mqError } from '../../protocols/amqp/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
+import { DeclarationChannels } from './declaration-channels.ts'
 import type { CallableMethod, GivenFields } from './methods.ts'
+import type { RecentSet } from './recent-set.ts'
+import { conflictingQueueType, isUnavailable, queueLimitOf } from './refusals.ts'
 
 /** One idempotent declare or bind method. */
 export type Step = {
@@ -11,6 +16,8 @@ export type Step = {
   readonly explain?: (error: FenbuError) => FenbuError
   /** The number of the consumer's binding that alone needs this step. See `ConsumerTopology`. */
   readonly binding?: number
+  /** True if the application has given `replicated: false`, so that an existing quorum queue is a conflict. */
+  readonly refusesQuorum?: boolean
 }
 
 /** Sends one step to the broker. Rejects with its refusal, after which further steps can run. */
@@ -73,7 +80,7 @@ const VERIFY_INTERVAL_MS = 1_000
 const FRESH_MS = 1_000
 
 /**
- * Declares queues, exchanges and bindings once per connection. It uses its own channel, so that a refused declaration
+ * Declares queues, exchanges and bindings once per connection. It uses its own channels, so that a refused declaration
  * does not close a publisher's or consumer's.
  */
 export class Topology {
@@ -84,13 +91,25 @@ export class Topology {
   readonly #completed = new Map<string, number>()
   /** When each declaration may be verified next; infinite while it is being verified. */
   readonly #verifyAtMs = new Map<string, number>()
-  #channel: Channel | undefined
-  /** Declarations run one at a time, because a refusal would fail all that are pending on the channel. */
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #channels: DeclarationChannels
+  readonly #warned: RecentSet<string>
 
-  constructor(link: TopologyLink, clock: Clock) {
+  /** `warned` holds the queues and exchanges that the client has warned of, on any of its connections. */
+  constructor(link: TopologyLink, world: ConnectionWorld, warned: RecentSet<string>) {
     this.#link = link
-    this.#clock = clock
+    this.#clock = world.clock
+    this.#warned = warned
+    this.#channels = new DeclarationChannels({
+      timers: world.unrefTimers,
+      openChannel: () => link.channel({}),
+      warn: warnOfTopology,
+    })
+  }
+
+  /** Names the queues and exchanges for which the broker does not answer, of one declaration or of all. */
+  problem(declaration?: Declaration): string | undefined {
+    const all = this.#channels.problem()
+    return all && declaration ? this.#channels.problem(declaration.steps.map(subjectOf)) : all
   }
 
   isDeclared(declaration: Declaration): boolean {
@@ -103,10 +122,17 @@ export class Topology {
     if (declaration.expires) this.#forgetIfStale(declaration)
     const known = this.#declared.get(keyOf(declaration))
     if (known) return known
-    const declared = this.#last.then(() => this.#run(declaration))
-    this.#last = declared.catch(() => this.forget(declaration))
+    const declared = this.#run(declaration)
+    declared.catch(() => this.forget(declaration))
     this.#declared.set(keyOf(declaration), declared)
     return declared
+  }
+
+  /** Deletes the queue if it `isObsolete` still when a channel is free. Rejects with `MQ_…`. */
+  deleteQueue(queue: string, isObsolete: () => boolean = () => true): Promise<void> {
+    return this.#channels.run(queueSubject(queue), async (channel) => {
+      if (isObsolete()) await channel.call('queue.delete', { queue })
+    })
   }
 
   /** Makes the next `declare` go to the broker again, because the entity may have been deleted. */
@@ -127,11 +153,8 @@ export class Topology {
     if (atMs === undefined) end()
     if (atMs === undefined || nowMs < atMs) return
     this.#verifyAtMs.set(key, Number.POSITIVE_INFINITY)
-    const passive = declaration.steps
-      .filter(({ name }) => name.endsWith('.declare'))
-      .map(({ name, fields }) => ({ name, fields: { ...fields, passive: true } }) as Step)
-    this.#last = this.#last
-      .then(() => this.#call({ steps: passive }))
+    const passive = declaration.steps.filter(({ name }) => name.endsWith('.declare')).map(passiveOf)
+    void this.#call({ steps: passive })
       .catch(() => this.#call(declaration))
       // The next message to each destination declares it, and fails with the broker's refusal.
       .catch(() => {
@@ -156,24 +179,105 @@ export class Topology {
   }
 
   /** RabbitMQ restarts the `x-expires` of a quorum queue for `basic.get`, but not for a declaration. */
-  async #renewQuorumQueue(queue: string): Promise<void> {
-    const channel = this.#channel!
-    const first = await channel.get(queue)
-    if (first) channel.send('basic.reject', { deliveryTag: first.method.fields.deliveryTag, requeue: true })
+  #renewQuorumQueue(queue: string): Promise<void> {
+    return this.#channels.run(queueSubject(queue), async (channel) => {
+      const first = await channel.get(queue)
+      if (first) channel.send('basic.reject', { deliveryTag: first.method.fields.deliveryTag, requeue: true })
+    })
   }
 
-  async #call({ steps, explain }: Declaration): Promise<void> {
-    for (const step of steps)
-      await this.#runStep(step).catch((error: FenbuError) => {
-        if (step.explain) throw step.explain(error)
-        throw step.name === 'queue.declare' ? (explain?.(error, step.fields.queue!) ?? error) : error
+  async #call(declaration: Declaration): Promise<void> {
+    const unchecked: string[] = []
+    for (const step of declaration.steps) {
+      try {
+        if ((await this.#ensure(step)) === 'unchecked') unchecked.push(subjectOf(step))
+      } catch (error) {
+        throw explained(error as FenbuError, step, declaration)
+      }
+    }
+
+    this.#warnOnce(
+      unchecked,
+      'the user lacks the configure permission, so the client uses what exists, and its options are unchecked',
+    )
+  }
+
+  /** Runs a step, and uses the existing queue or exchange if the refusal shows no conflict with the application's options. */
+  async #ensure(step: Step): Promise<'unchecked' | undefined> {
+    try {
+      await this.#runStep(step)
+      return undefined
+    } catch (refusal) {
+      if ((step.name !== 'queue.declare' && step.name !== 'exchange.declare') || step.fields.passive)
+        throw refusal
+      if (!isFenbuError(refusal, 'MQ_ACCESS_REFUSED')) return await this.#acceptQueueType(step, refusal)
+
+      await this.#runStep(passiveOf(step)).catch((error: unknown) => {
+        throw isFenbuError(error, 'MQ_NOT_FOUND') && !isUnavailable(error) ? refusal : error
       })
+      return 'unchecked'
+    }
   }
 
-  readonly #runStep: RunStep = async ({ name, fields }) => {
-    if (!this.#channel?.isOpen) this.#channel = await this.#link.channel({})
-    await this.#channel.call(name, fields as GivenFields<typeof name>)
+  /** Rethrows `refusal`, unless the step gives no type and the queue has another one than the virtual host's default. */
+  async #acceptQueueType(step: Step, refusal: unknown): Promise<undefined> {
+    const type = conflictingQueueType(refusal)
+    const isAcceptable = type === 'classic' || (type === 'quorum' && !step.refusesQuorum)
+    if (!isAcceptable || step.fields.arguments?.has('x-queue-type')) throw refusal
+
+    // The broker reports only the first conflict, so a passive declaration alone would hide the others.
+    const fields = { ...step.fields, arguments: new Map(step.fields.arguments).set('x-queue-type', type) }
+    let others = ''
+    try {
+      await this.#runStep({ ...step, fields } as Step)
+    } catch (error) {
+      if (conflictingQueueType(error) !== type) throw error
+      await this.#runStep(passiveOf(step))
+      others = ', and its options are unchecked'
+    }
+    this.#warnOnce(
+      [subjectOf(step)],
+      `it is a ${type} queue, which is not the default type of its virtual host; the client uses it as it is${others}`,
+    )
   }
+
+  #warnOnce(subjects: readonly string[], problem: string): void {
+    const fresh = subjects.filter((subject) => !this.#warned.has(subject))
+    for (const subject of fresh) this.#warned.add(subject)
+    if (fresh.length > 0) warnOfTopology(`${fresh.join(', ')}: ${problem}`)
+  }
+
+  readonly #runStep: RunStep = (step) =>
+    this.#channels.run(subjectOf(step), (channel) =>
+      channel.call(step.name, step.fields as GivenFields<typeof step.name>),
+    )
+}
+
+function warnOfTopology(problem: string): void {
+  warn(problem, { type: 'FenbuTopology' })
+}
+
+function explained(cause: FenbuError, step: Step, { explain }: Declaration): FenbuError {
+  const limit = queueLimitOf(cause)
+  if (limit !== undefined) {
+    const what = `${subjectOf(step)} cannot be declared, because the broker has reached its limit ${limit}; raise it, or delete unused queues (${cause.message})`
+    return mqError('MQ_PRECONDITION_FAILED', what, { cause })
+  }
+  if (step.explain) return step.explain(cause)
+  return step.name === 'queue.declare' && explain ? explain(cause, step.fields.queue!) : cause
+}
+
+function passiveOf({ name, fields }: Step): Step {
+  return { name, fields: { ...fields, passive: true } } as Step
+}
+
+function subjectOf({ name, fields }: Step): string {
+  if (name === 'queue.declare' || name === 'queue.bind') return queueSubject(fields.queue!)
+  return `exchange ${JSON.stringify(name === 'exchange.bind' ? fields.destination : fields.exchange)}`
+}
+
+function queueSubject(queue: string): string {
+  return `queue ${JSON.stringify(queue)}`
 }
 
 const keys = new WeakMap<readonly Step[], string>()
