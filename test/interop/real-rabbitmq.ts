@@ -10,6 +10,8 @@ import { engineFolder } from './engine-folder.ts'
 
 const PROGRAM = '/usr/lib/rabbitmq/bin/rabbitmq-server'
 const START_TIMEOUT_MS = 180_000
+/** Erlang's schedulers otherwise spin while they are idle, and take a core from the tests. */
+const NO_BUSY_WAITING = '+sbwt none +sbwtdcpu none +sbwtdio none'
 
 /** Whether Debian's package `rabbitmq-server` is installed. */
 export const realRabbitMqInstalled: boolean = existsSync(PROGRAM)
@@ -30,6 +32,10 @@ export interface RealRabbitMq {
     password: string,
     permissions: Record<'configure' | 'write' | 'read', string>,
   ): Promise<void>
+  /** Enters or leaves maintenance mode, in which the node closes its connections and leads no quorum queue. */
+  setDrained(isDrained: boolean): Promise<void>
+  /** Stops or continues the node's processes. Their sockets stay open. */
+  setFrozen(isFrozen: boolean): void
   kill(): Promise<void>
   start(): Promise<void>
   stop(): Promise<void>
@@ -44,11 +50,11 @@ interface Membership {
 }
 
 /** Three nodes of RabbitMQ 4. Stop them in reverse order. */
-export async function startRealRabbitMqCluster(): Promise<RealRabbitMq[]> {
+export async function startRealRabbitMqCluster(erlangFlags = ''): Promise<RealRabbitMq[]> {
   const [mapperPort, cookie, nodes] = [await freePort(), randomUUID(), [] as RealRabbitMq[]]
   while (nodes.length < 3) {
     const ports = [...nodes.map(({ port }) => port), await freePort()]
-    nodes.push(await startRealRabbitMq(false, 'conda', { mapperPort, cookie, ports }))
+    nodes.push(await startRealRabbitMq(false, 'conda', { mapperPort, cookie, ports }, erlangFlags))
   }
   return nodes
 }
@@ -77,14 +83,15 @@ export async function startRealRabbitMq(
   )
   await writeFile(
     join(folder, 'rabbit.conf'),
-    `disk_free_limit.absolute = 50MB\n${listening}${peers?.join('') ?? ''}`,
+    `disk_free_limit.absolute = 50MB\ndistribution.listener.interface = 127.0.0.1\n${listening}${peers?.join('') ?? ''}`,
   )
   if (cluster) await writeFile(join(folder, '.erlang.cookie'), cluster.cookie, { mode: 0o400 })
   const env = {
     PATH: `${erlang}:${process.env['PATH']}`,
-    // Erlang's schedulers otherwise spin while they are idle, and take a core from the tests.
-    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `+sbwt none +sbwtdcpu none +sbwtdio none ${erlangFlags}`,
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `${NO_BUSY_WAITING} ${erlangFlags}`,
     HOME: folder,
+    RABBITMQ_CTL_ERL_ARGS: `${NO_BUSY_WAITING} -kernel inet_dist_use_interface {127,0,0,1}`,
+    ERL_EPMD_ADDRESS: '127.0.0.1',
     ERL_EPMD_PORT: String(mapperPort),
     RABBITMQ_NODENAME: `fenbu-${port}@localhost`,
     RABBITMQ_NODE_IP_ADDRESS: '127.0.0.1',
@@ -121,6 +128,10 @@ export async function startRealRabbitMq(
       await promisify(execFile)(control, ['add_user', name, password], { env })
       await promisify(execFile)(control, ['set_permissions', name, configure, write, read], { env })
     },
+    async setDrained(isDrained) {
+      await promisify(execFile)(join(scripts, 'rabbitmq-upgrade'), [isDrained ? 'drain' : 'revive'], { env })
+    },
+    setFrozen: (isFrozen) => void process.kill(-running.pid!, isFrozen ? 'SIGSTOP' : 'SIGCONT'),
     kill: () => end(running),
     async start() {
       running = await start(server, env)

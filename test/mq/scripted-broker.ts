@@ -29,11 +29,14 @@ export class ScriptedPeer {
   }
 
   /** A message without a body. */
-  deliver(channel: number, given: { deliveryTag: number; messageId?: string; redelivered?: boolean }): void {
-    const { messageId = '', redelivered = false, deliveryTag } = given
+  deliver(
+    channel: number,
+    given: { deliveryTag: number; messageId?: string; redelivered?: boolean; replyTo?: string },
+  ): void {
+    const { messageId = '', redelivered = false, deliveryTag, ...properties } = given
     const fields = { consumerTag: 'fenbu', exchange: '', routingKey: 'q', deliveryTag, redelivered }
     this.send(channel, 'basic.deliver', fields)
-    writeHeader(this.connection.writer, channel, { messageId }, 0, FRAME_BYTES_MAX)
+    writeHeader(this.connection.writer, channel, { messageId, ...properties }, 0, FRAME_BYTES_MAX)
   }
 
   raw(...bytes: number[]): void {

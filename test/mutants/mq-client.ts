@@ -5,9 +5,37 @@ const BEHAVIOUR = ['test/mq/client-behaviour.long.test.ts']
 const FEATURES = ['test/mq/client-features.sim.long.test.ts']
 const ORDER = ['test/mq/client-order.sim.long.test.ts']
 const ATTEMPTS = ['test/mq/attempts.sim.test.ts']
+const UNAVAILABLE = ['test/mq/unavailable-queues.sim.test.ts']
 const HOSTILE = ['test/mq/client.hostile.test.ts']
 
 export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
+  {
+    id: 'mq client waits behind a stalled declaration',
+    file: 'src/mq/client/declaration-channels.ts',
+    find: 'const CHANNELS_PER_STALL = 2',
+    replace: 'const CHANNELS_PER_STALL = 0',
+    why: 'One dead node stalls the replicated queues.',
+    tests: UNAVAILABLE,
+    title: 'forty such queues',
+  },
+  {
+    id: 'mq client keeps a stalled reply queue',
+    file: 'src/mq/client/reply-queue.ts',
+    find: 'this.takesRequests = false',
+    replace: 'this.takesRequests = true',
+    why: 'No request gets a reply while one node is down.',
+    tests: UNAVAILABLE,
+    title: 'a new reply queue',
+  },
+  {
+    id: 'mq client reports a delivered event as not executed',
+    file: 'src/mq/client/rejection.ts',
+    find: "destination.exchange !== '' ||",
+    replace: '',
+    why: 'The publisher repeats an event that subscribers have.',
+    tests: UNAVAILABLE,
+    title: 'may have its copy',
+  },
   {
     id: 'mq client lets a message overtake one whose schema is running',
     file: 'src/mq/client/held-messages.ts',

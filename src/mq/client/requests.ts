@@ -177,14 +177,14 @@ export async function replyWithResult(
   // A reply queue on a node that hangs confirms nothing, and the requests of other clients must not wait for it.
   const { stalledReplyQueues, publishing, world } = core
   const queue = delivery.message.properties.replyTo!
-  if (publishing.state !== 'connected') return await sent
-  if (stalledReplyQueues.has(queue)) return
-  await withTimeout<unknown>(world.unrefTimers, REPLY_WAIT_MS, sent, () => {
-    if (publishing.state !== 'connected') return sent
+  // While the whole connection is down or blocked, the wait keeps replies from filling the send buffer.
+  while (publishing.state !== 'connected' || !stalledReplyQueues.has(queue)) {
+    const isOverdue = await withTimeout<unknown>(world.unrefTimers, REPLY_WAIT_MS, sent, () => true)
+    if (!isOverdue) return
+    if (publishing.state !== 'connected') continue
     stalledReplyQueues.add(queue)
     void sent.then(() => stalledReplyQueues.delete(queue))
-    return undefined
-  })
+  }
 }
 
 /**

@@ -1,0 +1,4 @@
+import { defaultBuild } from '../interop/conda.ts'
+import { describeManagedPlan } from './managed-plan.ts'
+
+describeManagedPlan(defaultBuild)

@@ -1,0 +1,71 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { startServer } from '../../src/testing/index.ts'
+import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
+import { logged } from '../server/logged.ts'
+import { open, printDefinitions, runUnderDefinitions } from './managed-plan.ts'
+import { virtualScene } from './virtual-scene.ts'
+
+it('an application runs under the definitions that it has printed', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'fenbu-definitions-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const definitions = join(folder, 'definitions.json')
+  const users = [{ name: 'shop', password: 'secret', tags: '' }]
+  await writeFile(definitions, JSON.stringify({ users, ...(await printDefinitions({ user: 'shop' })) }))
+
+  const server = await startServer({ only: ['mq'], definitions })
+  onTestFinished(() => server.close())
+  await runUnderDefinitions(`amqp://shop:secret@${new URL(server.amqpUrl).host}`)
+})
+
+it('definitions refuse invalid options, and leave out what another application declares', async () => {
+  const mq = (await virtualScene('definitions')).client()
+  const of = (entry) => () => mq.definitions({ user: 'shop', sendsTo: [entry] })
+  expect(() => mq.definitions({})).toThrow('user')
+  expect(of('jobs')).toThrow('sendsTo[0]')
+  expect(of({ to: mq.queue('q'), delay: 1 })).toThrow('delay')
+  expect(of({ to: mq.queue('q'), delayMs: -1 })).toThrow('delayMs')
+  expect(of({ to: mq.queue('q', { ordered: true }), delayMs: 1 })).toThrow('ordered')
+  expect(of(mq.queue('q', { arguments: { bytes: new Uint8Array(1) } }))).toThrow('JSON')
+  expect(of(mq.queue('q', { declare: false }))().queues).toEqual([])
+  expect(of(mq.topic('t', { exchange: 'e', declareExchange: false }))()).toMatchObject({
+    exchanges: [],
+    permissions: [{ configure: '^$', read: '^$' }],
+  })
+})
+
+it('a queue of another type is used only if the options give no type and conflict with nothing else', async () => {
+  const { client, run } = await virtualScene('types')
+  await run(client().queue('t:s', { replicated: true }).send(1))
+  const warnings = logged('warning')
+  const mq = client()
+  await run(mq.queue('t:s').send(2))
+  await run(mq.topic('t').subscribe('s', () => {}))
+  expect(warnings).toMatchObject([
+    { type: 'FenbuTopology', problem: expect.stringContaining('is a quorum queue') },
+  ])
+
+  for (const options of [
+    { replicated: false },
+    { arguments: { 'x-queue-type': 'classic' } },
+    { maxLength: 5 },
+  ])
+    await expect(run(mq.queue('t:s', options).send(3))).rejects.toMatchObject({
+      code: 'MQ_PRECONDITION_FAILED',
+    })
+})
+
+it("a failed message is kept at the broker's limit of queues, which the problem names", async () => {
+  const broker = await startEmbeddedBroker({ mq: { maxObjects: 20 } })
+  onTestFinished(() => broker.stop())
+  const mq = open(`amqp://127.0.0.1:${broker.port}`)
+  const jobs = mq.queue('jobs', { keepExpired: true })
+  await jobs.consume(() => Promise.reject(new Error('busy')))
+  await Promise.allSettled(Array.from({ length: 20 }, (_, at) => mq.queue(`other-${at}`).send(1)))
+
+  await jobs.send(1)
+  await expect.poll(() => mq.status.consumers[0].problem).toContain('its limit maxObjects')
+  expect(mq.status.consumers[0].dead).toBe(0)
+})
