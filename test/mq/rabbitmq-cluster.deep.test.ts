@@ -170,8 +170,8 @@ async function startRedeliveredJob(producer, worker, handled) {
 async function brokerRecovery({ port }, queues) {
   const mq = open(port)
   const probe = async () => {
-    let confirm
-    const channel = await mq.channel({ confirmed: () => confirm(), closed: () => confirm?.() })
+    let confirm = () => {}
+    const channel = await mq.channel({ confirmed: () => confirm(), closed: () => confirm() })
     await channel.call('queue.declare', { exclusive: true })
     await channel.call('confirm.select')
     for (const routingKey of queues) {
