@@ -40,6 +40,8 @@ const REPEATING_TIMERS = {
     'governance/guard/loop-delay.ts',
     'lock/session/expiry.ts',
     'mq/client/batcher.ts',
+    'mq/client/declaration-channels.ts',
+    'mq/client/marker-channel.ts',
     'rpc/deadline-timer.ts',
     'server/storage/group-commit.ts',
   ],

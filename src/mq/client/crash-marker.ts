@@ -50,6 +50,8 @@ const PUBLISH_TIMEOUT_MS = 5_000
 const FINGERPRINT_CHARS = 12
 /** Matches the suffix of a marker's name. */
 export const MARKER_SUFFIX_PATTERN: string = `\\.run\\.[0-9a-f]{${FINGERPRINT_CHARS}}`
+/** Maximum number of records that are read from one marker. No message has as many attempts. */
+const RECORDS_MAX = 2_000
 const EMPTY_BODY = new Uint8Array(0)
 /**
  * Number of unfinished runs that make a message a suspect. One proves nothing: after a lost connection, the broker can
@@ -97,9 +99,10 @@ export class CrashMarker {
       try {
         this.#held = await shared.run(this.#name, async (channel) => {
           const fields = { queue: this.#name, durable: true, arguments: MARKER_QUEUE_ARGUMENTS }
-          const { messageCount } = await channel.call('queue.declare', fields)
+          await channel.call('queue.declare', fields)
           this.#exists = true
-          return await this.#receive(channel, messageCount)
+          // The reply's message count can lack records that were just released: RabbitMQ counts before it requeues.
+          return await this.#receive(channel, RECORDS_MAX)
         })
         this.#shared = shared
       } finally {
