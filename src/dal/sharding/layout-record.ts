@@ -6,7 +6,7 @@ import type { BaseEngine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { isOutage } from '../runtime/server-health.ts'
-import { createOwnTable, isEmptyTable, run, runUnindexed, tableExists } from './own-tables.ts'
+import { createOwnTable, rowCountOf, run, runUnindexed, tableExists } from './own-tables.ts'
 
 const { raw, value } = ast
 
@@ -150,14 +150,22 @@ export class LayoutGuard {
   /** A test suite empties the tables of all sources. If only some lack their record, those have lost their data and stay refused. */
   async #recordIfEmptied(): Promise<void> {
     // A source that cannot be read may have its record, and the caller's next check reports the mismatch.
-    if (await this.#isEmptyEverywhere('fenbu_layout').catch(() => false)) await this.#write(this.#id!)
+    const count = await this.#commonRowCount('fenbu_layout').catch(() => undefined)
+    if (count === 0) await this.#write(this.#id!)
+    if (count !== 1) return
+
+    // Another process may have recorded the layout first, under a new id.
+    const records = await Promise.all(this.#cluster.sources.map(({ control }) => control.use(readRecord)))
+    const id = records[0]?.id
+    if (id !== undefined && records.every((record) => record?.id === id)) this.#id = id
   }
 
-  async #isEmptyEverywhere(table: string): Promise<boolean> {
-    const answers = await Promise.all(
-      this.#cluster.sources.map(({ control }) => control.use((session) => isEmptyTable(session, table))),
+  /** Undefined unless every source has the table, with the same number of rows. */
+  async #commonRowCount(table: string): Promise<number | undefined> {
+    const counts = await Promise.all(
+      this.#cluster.sources.map(({ control }) => control.use((session) => rowCountOf(session, table))),
     )
-    return answers.every(Boolean)
+    return new Set(counts).size === 1 ? counts[0] : undefined
   }
 
   /** Compares the records that were read. True if there is one, and all have the whole layout. */
@@ -227,8 +235,9 @@ export class LayoutGuard {
   /** A table that was unsharded until now is in the first source, where the new placement would hide its rows. */
   async #checkUnused(name: string): Promise<void> {
     const spec = this.#wanted.tables[name]!
-    // A dump of the schema alone has the copies of a broadcast table, and no record.
-    if (spec.type === 'broadcast' && (await this.#isEmptyEverywhere(name))) return
+    // The copies of a broadcast table outlive an emptied record, and a test suite may have filled them again.
+    const wasEmptied = spec.type === 'broadcast' && (await this.#commonRowCount('fenbu_layout')) === 0
+    if (wasEmptied && (await this.#commonRowCount(name)) !== undefined) return
 
     for (const [source, { control }] of this.#cluster.sources.entries()) {
       const isInPlace =

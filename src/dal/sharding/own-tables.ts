@@ -33,10 +33,10 @@ export async function tableExists(session: Session, table: string): Promise<bool
   return (await session.scalar(rulesOf(session.engine.name).tableExistsSql, table)) !== undefined
 }
 
-/** False for a missing table. */
-export async function isEmptyTable(session: Session, table: string): Promise<boolean> {
-  if (!(await tableExists(session, table))) return false
-  return (await session.scalar(`select 1 from ${quoted(session.engine.name, table)} limit 1`)) === undefined
+/** Undefined for a missing table. */
+export async function rowCountOf(session: Session, table: string): Promise<number | undefined> {
+  if (!(await tableExists(session, table))) return undefined
+  return Number(await session.scalar(`select count(*) from ${quoted(session.engine.name, table)}`))
 }
 
 /** Fails with `ENGINE_TABLE_MISSING` unless the source has all of these tables, so that none will be created. */

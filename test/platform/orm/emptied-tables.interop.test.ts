@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import { Kysely } from 'kysely'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sharded } from '../../../src/dal/index.ts'
+import { RECHECK_MS } from '../../../src/dal/sharding/layout-record.ts'
 import { connect as connectIds } from '../../../src/id/index.ts'
 import { connect as connectSessions } from '../../../src/session/index.ts'
 import { connect, openInbox, openOutbox, openSqlite } from '../../../src/transaction/index.ts'
@@ -129,8 +130,16 @@ describe.each(['postgres', 'mysql', 'sqlite'])('after all tables were emptied on
     expect(await layouts()).toEqual(recorded)
 
     await Promise.all([first.empty(), second.empty()])
+    await first.query('insert into kind values (1)')
+    await expect(read(open())).rejects.toThrow('kind is newly configured as broadcast')
+    await second.query('insert into kind values (1)')
     const started = open()
-    expect(await read(started)).toEqual([])
+    expect(await read(started)).toEqual([{ id: 1 }])
+
+    // The running process accepts the new one's record at its next check.
+    const nowMs = performance.now.bind(performance)
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs() + RECHECK_MS)
+    expect(await read(running).finally(() => clock.mockRestore())).toEqual([{ id: 1 }])
 
     await first.empty()
     await expect
