@@ -113,9 +113,9 @@ it('entries that share a statement get increasing tokens, also if the clock is b
   expect(await offsetOf('d')).toBe(4n)
   expect(await offsetOf('b')).toBe(2n)
 
-  // A try-lock selects another statement.
+  // A try-lock selects another statement. Like the retry, it leaves a gap in the tokens.
   const refused = session.enqueue('sku', entry('try'), { isTry: true })
-  expect(await Promise.all(['e', 'f'].map(offsetOf))).toEqual([6n, 7n])
+  expect(await Promise.all(['e', 'f'].map(offsetOf))).toEqual([7n, 8n])
   expect((await refused).token).toBeUndefined()
 })
 

@@ -196,7 +196,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: 'isTry: false',
     why: 'Refused attempts would refuse each other, and nobody would get the free lock.',
     tests: ['test/lock/engines.interop.test.ts'],
-    title: 'PostgreSQL adds the entry of a try-lock only',
+    title: 'adds the entry of a try-lock only',
   },
   {
     id: 'lock queues a refused try-lock on Redis',
@@ -205,7 +205,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Refused attempts would refuse each other, and nobody would get the free lock.',
     tests: ['test/lock/engines.interop.test.ts'],
-    title: 'Redis adds the entry of a try-lock only',
+    title: 'adds the entry of a try-lock only',
   },
   {
     id: 'lock queues a refused try-lock on etcd',
@@ -214,7 +214,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: 'if (false)',
     why: 'Refused attempts would refuse each other, and nobody would get the free lock.',
     tests: ['test/lock/engines.interop.test.ts'],
-    title: 'etcd adds the entry of a try-lock only',
+    title: 'adds the entry of a try-lock only',
   },
   {
     id: 'lock queues a refused try-lock on znodes',
@@ -237,8 +237,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     id: 'lock fails all rows of a statement for one',
     file: 'src/lock/engines/postgres/row-batcher.ts',
-    find: 'batch.size > 1 &&',
-    replace: 'false &&',
+    find: ", 'other']",
+    replace: ']',
     why: 'One refused row would fail unrelated locks.',
     tests: ['test/lock/row-batcher.interop.test.ts'],
     title: 'fail no other row',
@@ -278,6 +278,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     why: 'During an upgrade, a handover would take up to 5 s.',
     tests: ['test/lock/postgres.interop.test.ts'],
     title: 'notifies the channels',
+    hangs: true,
   },
   {
     id: 'lock keeps its token domain after the tables were emptied',
