@@ -224,11 +224,12 @@ it('gives the whole pool to inbox handlers that wait for each other', async () =
   expect(await failuresOf(3, (at) => handle(at, { messageId: `${at}` }))).toEqual([])
 })
 
-it('lends the reserve to transactions that wait for each other although a step is defined', async () => {
-  const { transactions, write, step } = await shopOn('PostgreSQL', 3, { timeoutMs: 4_500 })
-  step(async () => {})
+it('lends the reserve to transactions and guarded steps that wait for each other', async () => {
+  const { transactions, write, step, first } = await shopOn('PostgreSQL', 3, { timeoutMs: 6_000 })
   const meet = meetingOf(3)
-  expect(await failuresOf(3, () => transactions.run((tx) => write(tx).then(meet)))).toEqual([])
+  const guarded = step((await closing(openInbox(first))).guarded(meet))
+  const work = (at) => (tx) => (at < 2 ? write(tx).then(meet) : tx.call(guarded, null))
+  expect(await failuresOf(3, (at) => transactions.run(work(at)))).toEqual([])
 })
 
 it('completes a burst that nests four deep, once a transaction has nested three deep', async () => {

@@ -8,6 +8,7 @@ import type { TransactionOf } from '../../platform/orm/internal.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { HandlerBypassWarning } from '../run/bypass-warning.ts'
+import type { WorkLimits } from '../run/holders.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { oncePerDatabase } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
@@ -118,7 +119,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     return async (message, context) => {
       const delivery = { consumer, messageId: context.messageId, message }
       const key = `message ${consumer} ${delivery.messageId}`
-      await this.#transaction(key, signalOf(context), (tx) =>
+      await this.#transaction(key, { signal: signalOf(context) }, (tx) =>
         this.#once(tx, delivery, () => handler(message, tx, context), true),
       )
     }
@@ -161,8 +162,9 @@ class LocalInbox<Client> implements Inbox<Client> {
     checkFunction('inbox.guarded', 'work', work)
     return async (...values) => {
       const step = currentStep()
+      const limits = { signal: signalOf(step.attempt), timeoutMs: step.attempt?.timeoutMs }
       const result = await oncePerDatabase(step, this.#database, () =>
-        this.#transaction(`step ${step.number} ${step.gid}`, signalOf(step.attempt), async (tx) =>
+        this.#transaction(`step ${step.number} ${step.gid}`, limits, async (tx) =>
           this.#barrier.step(await this.#database.within('inbox.guarded', tx, true), step, () =>
             this.#bypass.watch(() => work(tx, ...values)),
           ),
@@ -194,10 +196,10 @@ class LocalInbox<Client> implements Inbox<Client> {
 
   #transaction<Result>(
     key: string,
-    signal: AbortSignal | undefined,
+    limits: WorkLimits,
     work: (tx: TransactionOf<Client>) => Promise<Result>,
   ): Promise<Result> {
-    return this.#transactions.run({ key, signal, inTurn: (begin) => this.#inTurn(begin) }, (tx) =>
+    return this.#transactions.run({ key, ...limits, inTurn: (begin) => this.#inTurn(begin) }, (tx) =>
       work(tx as TransactionOf<Client>),
     )
   }

@@ -248,6 +248,10 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     return controller.signal
   }
 
+  get timeoutMs(): number {
+    return this.#limits.timeoutMs
+  }
+
   get isWorking(): boolean {
     return !this.hasReturned && !this.#isRevoked
   }

@@ -73,6 +73,8 @@ export interface RunningStep {
 export interface Attempt {
   /** Aborts when the attempt has timed out or is abandoned. */
   readonly signal?: unknown
+  /** Its time limit, if this process sets one, in ms. */
+  readonly timeoutMs?: number
 }
 
 /** The context of a message may come from another library, in which `signal` need not be an `AbortSignal`. */

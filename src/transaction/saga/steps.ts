@@ -249,7 +249,7 @@ export class Steps {
         throw txError('TX_UNAVAILABLE', 'its action is still running')
       })
 
-    const attempt = new AbortController()
+    const attempt = Object.assign(new AbortController(), { timeoutMs: this.#timeoutMs })
     // A function that returns no promise has succeeded too. Each gets a copy of the context, which its siblings share.
     const done = Promise.resolve(
       AsyncContext.current().run(() =>

@@ -60,14 +60,15 @@ export class Attempts {
 
   async step(call: Call): Promise<Attempt> {
     const { steps, leaseMs } = this.#tools
-    const graceMs = Math.max(leaseMs, this.#function.effectAt(call.index).operation.timeoutMs)
+    const { timeoutMs } = this.#function.effectAt(call.index).operation
+    const graceMs = Math.max(leaseMs, timeoutMs)
     if (call.step.operation === 'cancel') await steps.endOfActions(call.step)
 
     return this.#attempt(call, async (signal) => {
       const result = await steps.run(
         call.step,
         (argument) => this.#invokeStep(call, argument),
-        signal,
+        { signal, timeoutMs },
         graceMs,
       )
       return this.#encoded(call, result)

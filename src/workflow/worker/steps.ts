@@ -13,12 +13,11 @@ export class Steps {
   run(
     step: Call['step'],
     work: (call: FlowCall) => unknown,
-    signal: AbortSignal,
+    attempt: { readonly signal: AbortSignal; readonly timeoutMs: number },
     graceMs: number,
   ): Promise<unknown> {
-    const running = runStep({ ...step, attempt: { signal } }, async ({ metadata }) =>
-      work({ metadata, signal }),
-    )
+    const { signal } = attempt
+    const running = runStep({ ...step, attempt }, async ({ metadata }) => work({ metadata, signal }))
     if (step.operation === 'action')
       signal.addEventListener('abort', () => this.#abandon(step, running, graceMs))
     return running
