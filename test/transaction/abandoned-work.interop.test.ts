@@ -6,11 +6,14 @@ import { repeatsInDeepRun } from '../effort.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { openClient } from '../platform/orm/clients.mjs'
-import { closing, openShop, restrictedUrl } from '../platform/orm/databases.ts'
+import { closing, expectFailure, openShop, restrictedUrl } from '../platform/orm/databases.ts'
 import { gate } from './manual-timeout.ts'
 import { provideHere } from './pool-load.ts'
 
 const STEP = { 'fenbu-step': 'action 1 order' }
+/** The words of fenbu and of the ORMs for a statement after the end of its transaction. */
+const ENDED =
+  /TX_OVER|already (complete|released|committed|rolled back)|rollback has been called|TRANSACTION_CLOSED/
 const timeoutMs = 1_500
 
 const inboxOf = (client) => closing(openInbox(client))
@@ -165,7 +168,7 @@ it.each(ROWS)(
     const unlock = wait === 'a lock' ? await lockItem(shop) : undefined
 
     const giveUp = new AbortController()
-    const failed = expect(attempt(giveUp.signal)).rejects.toThrow()
+    const failed = expectFailure(attempt(giveUp.signal), /was aborted|TX_ABORTED|TIMEOUT|DEADLINE/)
     await written.opened
     if (unlock) await expect.poll(blocked).toBe(1)
     giveUp.abort()
@@ -184,7 +187,7 @@ it.each(ROWS)(
     // The retry needs the locks of the first attempt, whose function has not ended.
     await attempt(new AbortController().signal)
     answered.open()
-    await expect(late).rejects.toThrow()
+    await expectFailure(late, ENDED)
     await expect.poll(shop.ids).toEqual([1])
   },
 )

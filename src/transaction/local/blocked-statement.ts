@@ -2,9 +2,12 @@
 // for a lock, and keeps the transaction's locks. The functions here end such a statement. Both act only on a connection that
 // has been closed, so they cannot affect a later user of it.
 import { runDetached } from '../../platform/async-context/index.ts'
-import { shownError } from '../../platform/base/index.ts'
+import { runWithTimeout, shownError } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import { mysqlQuery, pgQuery, replaceMethod, type StatementStopper } from '../../platform/orm/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
+import { txError } from '../errors.ts'
+import type { Session } from '../resource/session.ts'
 import type { LocalDatabase } from './local-database.ts'
 
 /** Interval at which PostgreSQL checks during a statement that its client is still connected, in ms. */
@@ -73,16 +76,21 @@ async function hostOf(connection: object, id: number): Promise<string | undefine
 /** The pool may lead to several servers, or to one that has restarted, so the id alone does not identify the session. */
 async function kill(database: LocalDatabase, id: number, host: string): Promise<void> {
   const find = `select 1 from information_schema.processlist where id = ${id} and host = $1`
-  try {
-    await database.ownTransaction(async (query) => {
-      const exists = async (): Promise<boolean> => (await query(find, [host])).length > 0
-      if (!(await exists())) return
+  const killIfFound = async (query: Session['query']): Promise<void> => {
+    const exists = async (): Promise<boolean> => (await query(find, [host])).length > 0
+    if (!(await exists())) return
 
-      // The session may end by itself in the meantime.
-      await query(`kill ${id}`).catch(async (error) => {
-        if (await exists()) throw error
-      })
-    }, AbortSignal.timeout(KILL_MS))
+    // The session may end by itself in the meantime.
+    await query(`kill ${id}`).catch(async (error) => {
+      if (await exists()) throw error
+    })
+  }
+
+  const timedOut = (): Error => txError('TX_UNAVAILABLE', `no answer within ${KILL_MS} ms`)
+  try {
+    await runWithTimeout(nodeTimers, { timeoutMs: KILL_MS, timedOut }, (signal) =>
+      database.ownTransaction(killIfFound, signal),
+    )
   } catch (error) {
     const text = `the session ${id} of an aborted transaction could not be killed (${shownError(error)}); it keeps its locks until its statement ends`
     warn(text, { type: 'FenbuAbandonedStatement' })

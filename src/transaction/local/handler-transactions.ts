@@ -1,6 +1,7 @@
 import { abortable, onAbort } from '../../platform/base/index.ts'
 import type { StatementStopper } from '../../platform/orm/internal.ts'
 import { ApplicationPool } from '../resource/application-pool.ts'
+import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { admitted, type WorkLimits } from '../run/holders.ts'
 import { statementStopperOf } from './blocked-statement.ts'
 import type { LocalDatabase } from './local-database.ts'
@@ -30,7 +31,7 @@ export class HandlerTransactions {
   readonly #rollbacks = new Map<string, Promise<unknown>>()
 
   constructor(database: LocalDatabase) {
-    this.pool = ApplicationPool.ofOrm(database.client as object, database.orm)
+    this.pool = poolOf(database)
     this.#database = database
     this.#stopper = statementStopperOf(database)
   }
@@ -71,4 +72,11 @@ export class HandlerTransactions {
     })
     this.#rollbacks.set(key, rollback)
   }
+}
+
+function poolOf({ client, orm }: LocalDatabase): ApplicationPool | undefined {
+  if (orm.dialect === 'sqlite') return undefined
+  return ApplicationPool.of(client as object, orm.checkout, (work) =>
+    inContext(OWN_CHECKOUT, () => orm.transaction(work)),
+  )
 }

@@ -7,9 +7,8 @@ import {
 } from '../../platform/base/index.ts'
 import { nodeClock, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import { hidesPool, type Method, type Orm } from '../../platform/orm/internal.ts'
+import { hidesPool, type Method } from '../../platform/orm/internal.ts'
 import { txError } from '../errors.ts'
-import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
 import { shareOf } from './shared-pool.ts'
@@ -59,8 +58,7 @@ export class ApplicationPool {
       { size: size ?? 1, refusal: tooSmall, onWait, reserve },
     )
 
-    const occupyAsOwn: Occupy = (work) => inContext(OWN_CHECKOUT, () => occupy(work))
-    this.#probe = onWait && new PoolSizeProbe(this.admission, occupyAsOwn, nodeUnrefTimers)
+    this.#probe = onWait && new PoolSizeProbe(this.admission, occupy, nodeUnrefTimers)
   }
 
   /** `checkout` is the method by which the client takes a connection. `occupy` is used if the pool's size cannot be read. */
@@ -80,12 +78,6 @@ export class ApplicationPool {
     if (share) created.admission.seesOtherWork = true
     pools.set(identityOf(pool), created)
     return created
-  }
-
-  /** The pool of a client with that adapter. Undefined for SQLite, which has none. */
-  static ofOrm(client: object, orm: Orm): ApplicationPool | undefined {
-    if (orm.dialect === 'sqlite') return undefined
-    return ApplicationPool.of(client, orm.checkout, (work) => orm.transaction(work))
   }
 
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */

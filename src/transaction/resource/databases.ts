@@ -76,7 +76,9 @@ export function databasesOf(
     const database = orm ? databaseOfOrm(name, handle, orm) : databaseOf(name, handle)
     const pool = database.file
       ? undefined
-      : ApplicationPool.of(handle, database.checkout, (work) => withSession(database, work))
+      : ApplicationPool.of(handle, database.checkout, (work) =>
+          inContext(OWN_CHECKOUT, () => withSession(database, work)),
+        )
     const open = withinShare(handle, database.open)
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
     databases.set(handle, { ...database, pool, open: () => inContext(OWN_CHECKOUT, open) })
