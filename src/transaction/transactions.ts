@@ -32,15 +32,17 @@ import type { DatabaseHandle } from './resource/handle.ts'
 import { openMarkers } from './resource/operations.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
 import { locateTables } from './resource/table-names.ts'
+import { AbandonedAttempts } from './run/abandoned-attempts.ts'
 import { warnOfBypass } from './run/bypass-warning.ts'
 import { firstMemberOf } from './run/database-group.ts'
+import type { WorkLimits } from './run/holders.ts'
 import { IdempotencyKeys } from './run/idempotency-keys.ts'
 import { OpenTransaction } from './run/open-transaction.ts'
 import { transactionToJoin } from './run/propagation.ts'
 import { Runner, SETTLE_MS } from './run/runner.ts'
 import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
-import { oncePerDatabase } from './saga/guard.ts'
+import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
 import { type Step, type StepFunctions, signalOf } from './saga/step.ts'
@@ -72,6 +74,7 @@ export class Transactions implements AsyncClosable {
   readonly #inDoubt: InDoubtBranches
   readonly #overdue: OverdueWork
   readonly #logging: BackgroundTask
+  readonly #abandoned = new AbandonedAttempts()
   readonly #runner: Runner
   readonly #barriers: ReadonlyMap<ResourceManager, Barrier<ResourceManager>>
   readonly #pivots: Pivots
@@ -290,20 +293,28 @@ export class Transactions implements AsyncClosable {
     barrier: Barrier<ResourceManager>,
     pass: (branch: Branch, perform: () => Promise<Result>) => Promise<Result | undefined>,
     work: Work<Result>,
-    signal: AbortSignal | undefined,
+    { signal, outlivesCaller }: WorkLimits,
   ): Promise<Result | undefined> {
+    const { database } = barrier
     let hasStarted = false
-    const attempt = async (tx: OpenTransaction) =>
-      pass(await tx.beginWithStatement(barrier.database), () => {
+    let reportEnd: (() => void) | undefined
+    const attempt = async (tx: OpenTransaction) => {
+      const branch = tx.beginWithStatement(database)
+      reportEnd = database.pool?.reportToCaller(signal, tx.holder, () => tx.poolWait)
+      return pass(await branch, () => {
         hasStarted = true
         return tx.perform(work)
       })
+    }
+
     for (let attempts = 1; ; attempts++) {
       try {
-        return await this.#start(attempt, signal)
+        return await this.#start(attempt, outlivesCaller ? undefined : signal)
       } catch (error) {
         const isStale = error instanceof TxAborted && isSerializationFailure(error.cause)
         if (hasStarted || !isStale || attempts === BARRIER_ATTEMPTS_MAX) throw error
+      } finally {
+        reportEnd?.()
       }
     }
   }
@@ -341,7 +352,7 @@ export class Transactions implements AsyncClosable {
         barrier,
         (branch, handle) => barrier.message(branch, messageId, name, message, handle),
         (tx) => handle(message, tx, context),
-        signalOf(context),
+        { signal: signalOf(context) },
       )
     }
   }
@@ -383,13 +394,18 @@ export class Transactions implements AsyncClosable {
       const step = runningStep()
       if (step === undefined) throw txError('TX_NO_STEP', 'a guarded function was called outside of a step')
       await barrier.table.open()
-      const result = await oncePerDatabase(step, barrier.database, () =>
+
+      const limits = limitsOf(step)
+      const attempt = () =>
         this.#behindBarrier(
           barrier,
           (branch, perform) => barrier.step(branch, step, perform),
           (tx) => work(tx, ...values),
-          signalOf(step.attempt),
-        ),
+          limits,
+        )
+      const key = `${barrier.database.name} ${retryKeyOf(step)}`
+      const result = await oncePerDatabase(step, barrier.database, () =>
+        limits.outlivesCaller ? this.#abandoned.after(key, limits.signal, attempt) : attempt(),
       )
       // Only `confirm` and `cancel` are skipped, and their results are not used.
       return result as Result

@@ -197,7 +197,10 @@ it('rolls back a guarded confirm at its time limit, so that its retry succeeds',
   const inbox = await inboxOf(client)
   const transactions = await managerOf(client, { timeoutMs })
   let attempts = 0
-  const confirm = inbox.guarded((tx) => insert(tx, ++attempts).then(() => attempts === 1 && gate().opened))
+  const confirm = transactions.guarded(
+    client,
+    using(client, (tx) => insert(tx, ++attempts).then(() => attempts === 1 && gate().opened)),
+  )
   const step = transactions.step('step', { action: inbox.guarded(async () => {}), confirm, cancel() {} })
 
   await transactions.run((tx) => tx.call(step, null))

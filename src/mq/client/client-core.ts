@@ -340,7 +340,7 @@ export class ClientCore {
   ): HandlerLimit {
     if (handlerTimeoutMs === undefined) return NO_LIMIT
     const timeoutMs = wholeNumberOption(where, 'handlerTimeoutMs', handlerTimeoutMs, 0, 1, TIMER_MS_MAX)
-    const timeout = new HandlerTimeout(where, timeoutMs, isOrdered, this.world.unrefTimers)
+    const timeout = new HandlerTimeout(where, timeoutMs, isOrdered, this.world)
     if (batcher === undefined) return timeout.limit
     batcher.timeout = timeout
     return NO_LIMIT

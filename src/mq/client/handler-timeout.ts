@@ -1,9 +1,10 @@
 import { setMaxListeners } from 'node:events'
-import { onAbort, type Timers, withTimeout } from '../../platform/base/index.ts'
+import { AttemptTimer, abortableWait, onAbort, withTimeout } from '../../platform/base/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
 import { mqClientError } from './errors.ts'
 import type { DeliveryHandler } from './message-format.ts'
+import type { MqClientWorld } from './world.ts'
 
 /** Returns the handler with the consumer's time limit, or the same handler if there is none. */
 export type HandlerLimit = <Body>(handler: DeliveryHandler<Body>) => DeliveryHandler<Body>
@@ -13,7 +14,7 @@ const ORDERED_WAIT_MS_MIN = 5_000
 
 /**
  * Enforces the `handlerTimeoutMs` of one consumer. A handler cannot be stopped, so its signal aborts, its attempt fails, and
- * whatever it returns or throws later is ignored.
+ * whatever it returns or throws later is ignored. A wait for admission to a connection pool does not count: see `AttemptTimer`.
  *
  * In an ordered queue, the failure releases the key. It is therefore reported only when the handler has ended, or with a
  * warning once it has ignored its signal for another timeout: a handler that never ends must not block its key for ever.
@@ -22,13 +23,13 @@ export class HandlerTimeout {
   readonly #where: string
   readonly #timeoutMs: number
   readonly #isOrdered: boolean
-  readonly #timers: Timers
+  readonly #world: MqClientWorld
 
-  constructor(where: string, timeoutMs: number, isOrdered: boolean, timers: Timers) {
+  constructor(where: string, timeoutMs: number, isOrdered: boolean, world: MqClientWorld) {
     this.#where = where
     this.#timeoutMs = timeoutMs
     this.#isOrdered = isOrdered
-    this.#timers = timers
+    this.#world = world
   }
 
   /** Returns the handler of single messages with the time limit. */
@@ -48,8 +49,8 @@ export class HandlerTimeout {
       begin = resolve
     })
 
-    const timedOut = async (): Promise<never> => {
-      const what = `${this.#where}: the handler did not finish within ${this.#timeoutMs} ms (handlerTimeoutMs)`
+    const timedOut = async (poolAdvice: string): Promise<never> => {
+      const what = `${this.#where}: the handler did not finish within ${this.#timeoutMs} ms (handlerTimeoutMs)${poolAdvice}`
       const error = mqClientError('MQ_HANDLER_TIMEOUT', what)
       signals.abort(error)
       if (this.#isOrdered) await this.#waitFor(handled, contexts)
@@ -57,7 +58,15 @@ export class HandlerTimeout {
     }
 
     // The timer starts first, so that the handler's synchronous part counts too.
-    const outcome = withTimeout(this.#timers, this.#timeoutMs, handled, timedOut)
+    const outcome = abortableWait(undefined, (resolve, reject) => {
+      const { unrefTimers: timers, clock } = this.#world
+      const timer = new AttemptTimer({ timers, clock }, this.#timeoutMs, (advice) =>
+        resolve(timedOut(advice)),
+      )
+      for (const { signal } of limited) timer.attachTo(signal)
+      handled.then(resolve, reject)
+      return () => timer.cancel()
+    })
     begin((async () => handle(limited))())
     try {
       return await outcome
@@ -68,7 +77,7 @@ export class HandlerTimeout {
 
   async #waitFor(handled: Promise<unknown>, contexts: readonly MessageContext[]): Promise<void> {
     const waitMs = Math.max(this.#timeoutMs, ORDERED_WAIT_MS_MIN)
-    await withTimeout<unknown>(this.#timers, waitMs, Promise.allSettled([handled]), () => {
+    await withTimeout<unknown>(this.#world.unrefTimers, waitMs, Promise.allSettled([handled]), () => {
       const more = contexts.length > 1 ? ` and ${contexts.length - 1} more` : ''
       warn(
         `${this.#where}: the handler of key ${JSON.stringify(contexts[0]!.key ?? '')}${more} still runs ${waitMs} ms after its timeout. The key continues, so the effects of that handler may come out of order; make it stop when its signal aborts`,

@@ -67,7 +67,8 @@ export interface ConsumeOptions extends ConsumerSize {
   readonly retryDelaysMs?: readonly number[]
   /**
    * Time limit for each call of the handler, in ms. After it the handler's signal aborts, and the attempt fails with
-   * `MQ_HANDLER_TIMEOUT`. A request is then not retried. Default: none but the broker's consumer timeout.
+   * `MQ_HANDLER_TIMEOUT`. A request is then not retried. The time for which an `idempotent` handler or a `stepHandler` waits
+   * for admission to its connection pool does not count. Default: none but the broker's consumer timeout.
    */
   readonly handlerTimeoutMs?: number
   /** Called for each dead-lettered message. Default: a process warning. */

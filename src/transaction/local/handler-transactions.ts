@@ -1,10 +1,16 @@
-import { abortable, onAbort } from '../../platform/base/index.ts'
+import { abortable, onAbort, type Timer } from '../../platform/base/index.ts'
+import { nodeUnrefTimers } from '../../platform/engines/index.ts'
 import type { StatementStopper } from '../../platform/orm/internal.ts'
+import { txError } from '../errors.ts'
 import { ApplicationPool } from '../resource/application-pool.ts'
+import { AbandonedAttempts } from '../run/abandoned-attempts.ts'
 import { inContext, OWN_CHECKOUT } from '../run/context.ts'
 import { admitted, type WorkLimits } from '../run/holders.ts'
 import { statementStopperOf } from './blocked-statement.ts'
 import type { LocalDatabase } from './local-database.ts'
+
+/** Time for which the transaction of a confirm or a cancel may run after its caller has given up, in ms. */
+const GRACE_MS = 30_000
 
 export interface HandlerAttempt extends WorkLimits {
   /** The same for an attempt and its retries. */
@@ -19,16 +25,14 @@ export interface HandlerAttempt extends WorkLimits {
  * Runs the functions of an inbox or a workflow in transactions of the application's client.
  *
  * An attempt whose signal aborts fails at once, and is rolled back without waiting for its function. On a client that hides its
- * connection, that rollback has to wait for a statement in flight. A retry then waits here, because it would otherwise take
- * another connection only to wait for the locks of the first.
+ * connection, that rollback has to wait for a statement in flight. A confirm or a cancel is rolled back only after `GRACE_MS`.
  */
 export class HandlerTransactions {
   /** Undefined for SQLite. */
   readonly pool: ApplicationPool | undefined
   readonly #database: LocalDatabase
   readonly #stopper: StatementStopper | undefined
-  /** By key: resolves when the aborted attempts have returned their connections. */
-  readonly #rollbacks = new Map<string, Promise<unknown>>()
+  readonly #abandoned = new AbandonedAttempts()
 
   constructor(database: LocalDatabase) {
     this.pool = poolOf(database)
@@ -37,23 +41,16 @@ export class HandlerTransactions {
   }
 
   async run<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
-    const { key, signal } = attempt
-    const rollback = this.#rollbacks.get(key)
-    if (rollback) await abortable(rollback, signal)
-    signal?.throwIfAborted()
+    const { key, signal, outlivesCaller } = attempt
+    if (!outlivesCaller) signal?.throwIfAborted()
+    const running = this.#abandoned.after(key, signal, () => this.#admit(attempt, handler))
 
-    const running = this.#admit(attempt, handler)
-    const removeListener = onAbort(signal, () => this.#delayRetries(key, running))
-    try {
-      // A shared connection stays in the transaction until the function ends, so the caller must not go on to use it.
-      return await abortable(running, this.#database.orm.sharesConnection ? undefined : signal)
-    } finally {
-      removeListener()
-    }
+    // A shared connection stays in the transaction until the function ends, so the caller must not go on to use it.
+    return abortable(running, outlivesCaller || this.#database.orm.sharesConnection ? undefined : signal)
   }
 
   #admit<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
-    const { signal, refusesCommit = false } = attempt
+    const { signal, outlivesCaller, refusesCommit = false } = attempt
     const stopper = signal && this.#stopper
 
     const begin = (onConnected?: () => void): Promise<Result> => {
@@ -61,16 +58,31 @@ export class HandlerTransactions {
         onConnected?.()
         return handler(tx)
       }
-      return this.#database.transaction(connected, { signal, refusesCommit, stopper })
+      const transact = (limit: AbortSignal | undefined): Promise<Result> =>
+        this.#database.transaction(connected, { signal: limit, refusesCommit, stopper })
+      return signal && outlivesCaller ? withGrace(signal, transact) : transact(signal)
     }
     return this.pool ? admitted(this.pool, this.#database.orm.name, begin, attempt) : attempt.inTurn(begin)
   }
+}
 
-  #delayRetries(key: string, aborted: Promise<unknown>): void {
-    const rollback = Promise.allSettled([this.#rollbacks.get(key), aborted]).then(() => {
-      if (this.#rollbacks.get(key) === rollback) this.#rollbacks.delete(key)
-    })
-    this.#rollbacks.set(key, rollback)
+/** Gives `work` a signal that aborts `GRACE_MS` after the caller's, or after the start if that one has already aborted. */
+async function withGrace<Result>(
+  caller: AbortSignal,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const limit = new AbortController()
+  let timer: Timer | undefined
+  const removeListener = onAbort(caller, (cause) => {
+    const text = `a guarded confirm or cancel still ran ${GRACE_MS} ms after its caller had given up, and was rolled back: raise the caller's time limit`
+    timer = nodeUnrefTimers.after(GRACE_MS, () => limit.abort(txError('TX_ABORTED', text, { cause })))
+  })
+
+  try {
+    return await work(limit.signal)
+  } finally {
+    removeListener()
+    timer?.cancel()
   }
 }
 

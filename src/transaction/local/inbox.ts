@@ -10,7 +10,7 @@ import { txError } from '../errors.ts'
 import { HandlerBypassWarning } from '../run/bypass-warning.ts'
 import type { WorkLimits } from '../run/holders.ts'
 import { Barrier } from '../saga/barrier.ts'
-import { oncePerDatabase } from '../saga/guard.ts'
+import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
 import { type RunningStep, signalOf } from '../saga/step.ts'
 import { NODE_WORLD } from '../world.ts'
@@ -162,9 +162,8 @@ class LocalInbox<Client> implements Inbox<Client> {
     checkFunction('inbox.guarded', 'work', work)
     return async (...values) => {
       const step = currentStep()
-      const limits = { signal: signalOf(step.attempt), timeoutMs: step.attempt?.timeoutMs }
       const result = await oncePerDatabase(step, this.#database, () =>
-        this.#transaction(`step ${step.number} ${step.gid}`, limits, async (tx) =>
+        this.#transaction(retryKeyOf(step), limitsOf(step), async (tx) =>
           this.#barrier.step(await this.#database.within('inbox.guarded', tx, true), step, () =>
             this.#bypass.watch(() => work(tx, ...values)),
           ),

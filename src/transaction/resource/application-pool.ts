@@ -1,6 +1,8 @@
 import {
+  AttemptTimer,
   type ConnectionHolder,
   invalidOption,
+  onAbort,
   optionError,
   type Permit,
   PoolAdmission,
@@ -8,10 +10,13 @@ import {
 import { nodeClock, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
 import { hidesPool, type Method } from '../../platform/orm/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
 import { shareOf } from './shared-pool.ts'
+
+type Problem = 'stall' | 'reserve' | 'abort'
 
 /** By the driver's pool, or by the client that hides it. Managers, inboxes and database names that share a pool share this. */
 const pools = new WeakMap<object, ApplicationPool>()
@@ -49,13 +54,31 @@ export class ApplicationPool {
   readonly admission: PoolAdmission
   readonly #waitMs: number | undefined
   readonly #probe: PoolSizeProbe | undefined
+  readonly #warned = new Set<Problem>()
 
   private constructor({ size, waitMs }: PoolSettings, occupy: Occupy, reserve?: number) {
     this.#waitMs = waitMs
     const onWait = size === undefined ? () => this.#probe!.measure() : undefined
     this.admission = new PoolAdmission(
       { timers: nodeUnrefTimers, clock: nodeClock },
-      { size: size ?? 1, refusal: tooSmall, onWait, reserve },
+      {
+        size: size ?? 1,
+        refusal: tooSmall,
+        onWait,
+        reserve,
+        onLongStall: (name, stalledMs) =>
+          this.#warnOnce(
+            'stall',
+            name,
+            `has had no connection returned for ${stalledMs} ms, while work without a time limit waits for it: if running transactions await that work, give it a pool of its own; otherwise raise the size, or set handlerTimeoutMs`,
+          ),
+        onLargeReserve: (name) =>
+          this.#warnOnce(
+            'reserve',
+            name,
+            `keeps at least half of its connections in reserve until the process ends, because one transaction has needed ${this.admission.depth} or more at once: raise its size, nest less deeply, or combine the calls that one transaction makes to a participant`,
+          ),
+      },
     )
 
     this.#probe = onWait && new PoolSizeProbe(this.admission, occupy, nodeUnrefTimers)
@@ -90,6 +113,46 @@ export class ApplicationPool {
   /** Reports that the holder of a permit has got its connection from the driver. */
   connected(permit: Permit): void {
     this.#probe?.connected(permit)
+  }
+
+  /** Names this pool and the remedy, if the holder or work that it has started is waiting for admission. */
+  waitOf(holder: ConnectionHolder, name: string): string | undefined {
+    const { size, granted, waiting } = this.admission
+    if (![...waiting].some((request) => request.holder.isWithin(holder))) return undefined
+    return `it was waiting for the pool of ${name} (size ${size}), with ${granted.size} in use by transactions: raise its size, or shorten the transactions`
+  }
+
+  /**
+   * Reports a holder that has just requested its first connection to the time limit behind its caller's signal. Returns the
+   * function to call when the holder has ended.
+   */
+  reportToCaller(
+    signal: AbortSignal | undefined,
+    holder: ConnectionHolder,
+    poolWait: () => string | undefined,
+  ): (() => void) | undefined {
+    const [permit] = holder.permits
+    if (!signal || !permit) return undefined
+
+    const timer = AttemptTimer.of(signal)
+    if (timer) return timer.track({ admitted: holder.held() === 0 ? permit.granted : undefined, poolWait })
+    if (permit.isGranted) return undefined
+
+    // The error of this caller, such as an RPC client, cannot name the pool.
+    return onAbort(signal, () => {
+      if (!permit.isGranted)
+        this.#warnOnce(
+          'abort',
+          permit.label,
+          'had not admitted a transaction when its caller timed out or gave up: raise its size, or shorten the transactions',
+        )
+    })
+  }
+
+  #warnOnce(problem: Problem, name: string, text: string): void {
+    if (this.#warned.has(problem)) return
+    this.#warned.add(problem)
+    warn(`the pool of ${name} (size ${this.admission.size}) ${text}`, { type: 'FenbuPool' })
   }
 
   /** The pool's own time limit of a checkout also applies here, unless the reserve alone keeps the request waiting. */

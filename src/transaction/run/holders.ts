@@ -52,6 +52,8 @@ export interface WorkLimits {
   readonly signal?: AbortSignal | undefined
   /** The time after which `signal` aborts at the latest, if that is known, in ms. */
   readonly timeoutMs?: number | undefined
+  /** True for a confirm or a cancel. It must commit eventually, so it continues when `signal` aborts. */
+  readonly outlivesCaller?: boolean
 }
 
 /** Runs `work`, which takes one connection and then calls `onConnected`, as a holder of its own in the current chain. */
@@ -59,14 +61,15 @@ export async function admitted<Result>(
   pool: ApplicationPool,
   name: string,
   work: (onConnected: () => void) => Promise<Result>,
-  { signal, timeoutMs }: WorkLimits = {},
+  { signal, timeoutMs, outlivesCaller }: WorkLimits = {},
 ): Promise<Result> {
   const holder = TransactionHolder.inCurrentChain()
   if (timeoutMs !== undefined) holder.limitTo(timeoutMs)
 
   const permit = pool.request(holder, name)
+  const reportEnd = pool.reportToCaller(signal, holder, () => pool.waitOf(holder, name))
   try {
-    if (permit.granted) await abortable(permit.granted, signal)
+    if (permit.granted) await abortable(permit.granted, outlivesCaller ? undefined : signal)
     holder.isConnecting = true
     const onConnected = (): void => {
       holder.isConnecting = false
@@ -74,6 +77,7 @@ export async function admitted<Result>(
     }
     return await inContext({ ...currentContext(), holder }, () => work(onConnected))
   } finally {
+    reportEnd?.()
     holder.end()
     permit.cancel(signal?.reason)
     permit.release()

@@ -14,9 +14,8 @@ export function poolWaitOf(
 ): string | undefined {
   const pooled = [...databases].filter(({ pool }) => pool)
   for (const { name, pool } of pooled) {
-    const { size, granted, waiting } = pool!.admission
-    if ([...waiting].some((request) => request.holder.isWithin(holder)))
-      return `it was waiting for the pool of ${name} (size ${size}), with ${granted.size} in use by transactions: raise its size, or shorten the transactions`
+    const wait = pool!.waitOf(holder, name)
+    if (wait) return wait
   }
 
   const silent = pooled.filter(({ name }) => starting.includes(name))

@@ -1,7 +1,8 @@
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
-import type { RunningStep } from './step.ts'
+import type { WorkLimits } from '../run/holders.ts'
+import { type RunningStep, signalOf } from './step.ts'
 
 /**
  * Whether the operation of a step must run: only once, no action after its compensation, and no empty compensation.
@@ -19,6 +20,16 @@ export async function passesBarrier(
   if (verdict === 'forgotten')
     throw txError('TX_STEP_FORGOTTEN', `${name} is confirmed, but this database has no record of its action`)
   return verdict === 'do'
+}
+
+/** The limits of the transaction of a guarded function. */
+export function limitsOf({ attempt, operation }: RunningStep): WorkLimits {
+  return { signal: signalOf(attempt), timeoutMs: attempt?.timeoutMs, outlivesCaller: operation !== 'action' }
+}
+
+/** The same for a call of a guarded function and its retries. */
+export function retryKeyOf({ gid, number, method = '' }: RunningStep): string {
+  return `step ${number} ${gid} ${method}`
 }
 
 const guardedIn = new WeakMap<RunningStep, Set<TableDatabase>>()

@@ -18,8 +18,11 @@ export function stepHandler<Message>(
     const step = stepIn(context.headers)
     if (step === undefined)
       throw txError('TX_NO_STEP', 'a message names no step: send it with { headers: call.metadata }')
+
+    // The context may be an HTTP request. Fastify aborts the signal of one as soon as its body has been read.
+    const signal = 'messageId' in context ? signalOf(context) : undefined
     try {
-      await runStep({ ...step, attempt: { signal: signalOf(context) } }, () => guarded(message))
+      await runStep({ ...step, attempt: { signal } }, () => guarded(message))
     } catch (error) {
       // A duplicate or late action is acknowledged: no caller waits for the error, and the broker would redeliver it.
       if (!isFenbuError(error, 'TX_STEP_OVER')) throw error

@@ -1,5 +1,5 @@
-import { abortable, isFenbuError } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { AttemptTimer, abortable, isFenbuError } from '../../platform/base/index.ts'
+import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
 import { isObservable, log } from '../../platform/telemetry/index.ts'
 import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
 import {
@@ -107,12 +107,15 @@ export class Attempts {
 
     const current = new AbortController()
     this.#current = current
-    const timer = nodeTimers.after(operation.timeoutMs, () => {
-      const pool =
-        operation.kind === 'transaction' ? ', which includes the wait for a connection of the pool' : ''
-      const text = `${labelOf(operation)} has passed its timeoutMs of ${operation.timeoutMs}${pool}`
+    const isTransaction = operation.kind === 'transaction'
+    const timedOut = (poolAdvice: string): void => {
+      const pool = isTransaction ? ', which includes the wait for a connection of the pool' : ''
+      const text = `${labelOf(operation)} has passed its timeoutMs of ${operation.timeoutMs}${pool}${poolAdvice}`
       current.abort(workflowError('WORKFLOW_TIMEOUT', text))
-    })
+    }
+    const world = { timers: nodeTimers, clock: nodeClock }
+    const timer = new AttemptTimer(world, operation.timeoutMs, timedOut, !isTransaction)
+    timer.attachTo(current.signal)
 
     const name = `${isAction ? operation.kind : 'compensate'} ${operation.name}`
     const limited = (): Promise<Encoded> => abortable(work(current.signal), current.signal)
@@ -122,7 +125,7 @@ export class Attempts {
       return { type: 'succeeded', value }
     } catch (error) {
       // An ORM may report a lost connection while the application's work is still running.
-      if (operation.kind === 'transaction') current.abort(error)
+      if (isTransaction) current.abort(error)
       if (error instanceof DefectError) return { type: 'defect', defect: error.defect }
 
       const reason = this.#reasonOf(error, operation.kind)

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { below, seededRandom, VirtualTime } from '../../../sim/simulator/index.ts'
-import { ConnectionHolder, PoolAdmission, Semaphore } from '../../../src/platform/base/index.ts'
+import { AttemptTimer, ConnectionHolder, PoolAdmission, Semaphore } from '../../../src/platform/base/index.ts'
 import { PoolSizeProbe } from '../../../src/transaction/resource/pool-size-probe.ts'
 import { effort, firstSeed } from '../../effort.ts'
+import { gate } from '../../transaction/manual-timeout.ts'
 
 const NEVER = 600_000
 
@@ -29,7 +30,7 @@ function openPools(...sizes: number[]) {
   const runUntil = (atMs: number) => {
     while (time.nowMs < atMs) time.runNext()
   }
-  return { time, askLimited, runUntil, pools, ask, askFor, timeOf }
+  return { world, time, askLimited, runUntil, pools, ask, askFor, timeOf }
 }
 
 const granted = (permits) => permits.map(({ isGranted }) => Number(isGranted)).join('')
@@ -78,11 +79,10 @@ describe('the reserve', () => {
     ['a chain has used another pool', (_, root, other) => root.nest(other).release()],
     ['the pool was queried directly', (pool) => pool.noteOtherWork()],
     ['direct queries cannot be seen', (pool) => Object.assign(pool, { seesOtherWork: false })],
-  ])('is lent only to a request that is about to time out if %s', (_, prepare) => {
+  ])('is kept until a request is about to time out if %s', (_, prepare) => {
     const { pools, ask, askLimited, timeOf } = openPools(3, 3)
     prepare(pools[0], ask(), pools[1])
-    const unlimited = ask()
-    expect([askLimited(), unlimited].map(timeOf)).toEqual([20_000, NEVER])
+    expect([askLimited(), ask()].map(timeOf)).toEqual([20_000, NEVER])
   })
 
   it('is lent only after a third of the time limit without a release, except that of a loan', () => {
@@ -96,6 +96,41 @@ describe('the reserve', () => {
       expect(timeOf(waiter)).toBe(25_000)
       waiter.release()
     }
+  })
+
+  it.each([
+    [1, [20_000, NEVER]],
+    [2, [NEVER, NEVER]],
+  ])('is lent without a time limit only beyond a depth of %i and one direct query', (depth, times) => {
+    const { pools, askFor, timeOf } = openPools(10)
+    const [root] = askFor(8)
+    pools[0].noteOtherWork()
+    if (depth === 2) root.nest().release()
+    expect(askFor(2).map(timeOf)).toEqual(times)
+  })
+
+  it.each([
+    [2, 'no other work', 2],
+    [3, 'no other work', 3],
+    [3, 'no time limit', 2],
+    [3, 'direct queries', 2],
+    [3, 'nesting', 1],
+    [7, 'no other work', 6],
+    [8, 'no other work', 6],
+  ])('of a pool of %i with a backlog and %s leaves room for %i', (size, kind, running) => {
+    const { time, pools, ask, askLimited } = openPools(size)
+    const permits = Array.from({ length: 20 }, () => (kind === 'no time limit' ? ask() : askLimited()))
+    if (kind === 'direct queries') pools[0].noteOtherWork()
+    if (kind === 'nesting') permits[0].nest().release()
+    for (const permit of permits.slice(0, 4)) {
+      time.runNext()
+      permit.release()
+    }
+    expect(pools[0].granted.size).toBe(running)
+
+    for (const permit of permits) permit.release()
+    for (let count = 0; count < size; count++) askLimited()
+    expect(pools[0].granted.size).toBe(Math.max(1, size - 2))
   })
 
   it('is not given up while connections are released', () => {
@@ -132,6 +167,19 @@ describe('several pools', () => {
     expect(granted([second[0].nest(pools[0]), first[0].nest(pools[1])])).toBe('11')
   })
 
+  it.each([2, 3])('of %i admit work beside a long transaction, and both can reach the other pool', (size) => {
+    const { pools, ask, timeOf } = openPools(size, size)
+    pools[0].link(pools[1])
+    for (const pool of pools) pool.expectNesting()
+    const [long, short] = pools.map((pool) => ask(undefined, pool))
+    expect(timeOf(short)).toBe(500)
+
+    const crossing = [long.nest(pools[1]), short.nest(pools[0])]
+    expect(crossing[0].isGranted).toBe(true)
+    for (const permit of [crossing[0], long]) permit.release()
+    expect(crossing[1].isGranted).toBe(true)
+  })
+
   it('take turns in the order of arrival if they are linked', () => {
     const { pools, ask, askFor } = openPools(1, 1)
     pools[0].link(pools[1])
@@ -162,6 +210,27 @@ describe('a refusal', () => {
     const nested = roots.map((root) => root.nest())
     expect([timeOf(nested[1]), pools[0].waiting.size]).toEqual([NEVER, 2])
   })
+})
+
+it('pauses the time limit of an attempt only while all of its transactions wait for admission', async () => {
+  const { world, time } = openPools()
+  const pass = (delayMs) => {
+    time.timers.after(delayMs, () => {})
+    time.runNext()
+  }
+  const timeouts = []
+  const timer = new AttemptTimer(world, 1_000, () => timeouts.push(time.nowMs))
+  const admission = gate()
+
+  const endHolder = timer.track({ admitted: undefined, poolWait() {} })
+  timer.track({ admitted: admission.opened, poolWait() {} })
+  pass(300)
+  endHolder()
+  pass(5_000)
+  admission.open()
+  await admission.opened
+  time.runNext()
+  expect(timeouts).toEqual([6_000])
 })
 
 it('measures a hidden size within a few seconds of the end of a long busy start', async () => {

@@ -12,6 +12,10 @@ export interface AdmissionOptions {
   readonly onWait?: (() => void) | undefined
   /** The reserve before any nesting. Default `RESERVE`. */
   readonly reserve?: number | undefined
+  /** Called, perhaps repeatedly, when a request without a time limit has waited for `stalledMs` without a release. */
+  onLongStall?(label: string, stalledMs: number): void
+  /** Called, perhaps repeatedly, when deep nesting has raised the reserve to half of the pool or more. */
+  onLargeReserve?(label: string): void
 }
 
 interface World {
@@ -24,6 +28,11 @@ const RESERVE = 2
 const TICK_MS = 250
 /** Time without a release after which a pool without nested work gives up its reserve, in ms. */
 const STALL_MS = 500
+/** Time without a release after which a request without a time limit may use a part of the reserve, in ms. */
+const LONG_STALL_MS = 20_000
+/** The largest pools of which a reserve of two connections, and of one, is more than a quarter. */
+const SMALL_SIZE = 7
+const TINY_SIZE = 3
 /** A request is about to time out when this share of its time limit is left. */
 const LAST_SHARE = 1 / 3
 /** Wait of a chain without a time limit that needs more than the whole pool, in ms. */
@@ -44,7 +53,10 @@ interface Group {
  *
  * 1. A connection is granted only if one chain can then still get its claim in every pool of the group.
  * 2. A pool that has never had nested work gives up its reserve after `STALL_MS` without a release, until it is next idle.
- * 3. Otherwise the reserve is lent only to a request that is about to time out while nothing is released.
+ * 3. Otherwise the reserve is lent only while nothing is released: to a request that is about to time out, and in part to one
+ *    without a time limit after `LONG_STALL_MS`.
+ * 4. A small pool whose chains have never needed a second connection lowers its reserve when a request has waited for
+ *    `STALL_MS`, until it is next idle.
  *
  * A holder asks for a permit before it takes a connection from the driver's pool, and releases both together. Work that
  * holds nothing else and needs nothing more may take a connection without a permit.
@@ -61,6 +73,11 @@ export class PoolAdmission implements PoolState {
   #expectsNesting = false
   #hasNestedWork = false
   #hasGivenUpReserve = false
+  /** Whether a chain has needed a connection of this pool and a second one, here or elsewhere. */
+  #hasLongChains = false
+  #hasReleased = false
+  /** Whether a request has waited as rule 4 demands, since the pool was last idle. */
+  #hasBacklog = false
   #ownGroup: Group = { contended: new Set(), requests: 0 }
   /** All waiting requests, oldest first. */
   readonly #queue = new Set<Request>()
@@ -88,7 +105,7 @@ export class PoolAdmission implements PoolState {
   }
 
   get claim(): number {
-    const claim = Math.min(this.#size, 1 + this.#reserve)
+    const claim = Math.min(this.#size, 1 + this.#reserve, this.#hasLoweredReserve ? 2 : FULL_CLAIM)
     if (!this.#hasGivenUpReserve) return claim
 
     // An overloaded pool keeps one connection. It would gain little from it, and its holders may yet nest for the first time.
@@ -145,7 +162,7 @@ export class PoolAdmission implements PoolState {
   /** Asks for a connection. The caller bounds the wait with `Permit.cancel`. */
   request(holder: ConnectionHolder, label: string): Permit {
     const nearest = holder.nearestWithPermit
-    this.#noteChain(holder)
+    this.#noteChain(holder, label)
     const request = new Request(this, holder, label, ++this.#group.requests)
     holder.permits.push(request)
 
@@ -156,10 +173,15 @@ export class PoolAdmission implements PoolState {
 
   /** Takes back a permit or a request. Only `Request` calls it. */
   remove(request: Request): void {
+    this.#hasReleased ||= this.granted.has(request)
+
     // The end of a loan does not show that the other holders make progress.
     if (!this.granted.delete(request)) this.#dequeue(request)
     else if (this.#queue.size > 0 && !request.isLoan) this.#stalledSinceMs = this.#nowMs
-    if (this.granted.size + this.#queue.size === 0) this.#hasGivenUpReserve = false
+    if (this.granted.size + this.#queue.size === 0) {
+      this.#hasGivenUpReserve = false
+      this.#hasBacklog = false
+    }
 
     this.#update()
     this.#dispatch()
@@ -175,6 +197,21 @@ export class PoolAdmission implements PoolState {
     return this.#ownGroup
   }
 
+  get #hasLoweredReserve(): boolean {
+    return this.#hasBacklog && !this.#hasLongChains && this.#size <= SMALL_SIZE
+  }
+
+  get #mayHaveNestedWork(): boolean {
+    return this.#hasNestedWork || !this.seesOtherWork
+  }
+
+  #noteLongChain(): void {
+    if (this.#hasLongChains) return
+    this.#hasLongChains = true
+    this.#noteNestedWork()
+    this.#update()
+  }
+
   #noteNestedWork(): void {
     if (this.#hasNestedWork) return
     this.#hasNestedWork = true
@@ -183,19 +220,26 @@ export class PoolAdmission implements PoolState {
   }
 
   /** Records the pools and the depth of a chain that asks for one more connection. */
-  #noteChain(holder: ConnectionHolder): void {
-    if (holder.hasRemoteCaller || holder.nearestWithPermit) this.#noteNestedWork()
+  #noteChain(holder: ConnectionHolder, label: string): void {
+    if (holder.hasRemoteCaller || holder.nearestWithPermit) this.#noteLongChain()
     for (let each: ConnectionHolder | undefined = holder; each; each = each.parent)
       for (const permit of each.permits) {
         const pool = permit.pool as PoolAdmission
         this.link(pool)
-        pool.#noteNestedWork()
+        pool.#noteLongChain()
       }
 
     const depth = holder.held(this) + 1
     if (depth <= this.#depth) return
     this.#depth = depth
     this.keepInReserve(depth)
+
+    // A size that is only a lower bound is checked when requests have waited, and the owner has had time to raise it.
+    if (!this.#options.onWait) this.#reportLargeReserve(label)
+  }
+
+  #reportLargeReserve(label: string): void {
+    if (this.#reserve > RESERVE && 2 * this.#reserve >= this.#size) this.#options.onLargeReserve?.(label)
   }
 
   #enqueue(request: Request, nearest: ConnectionHolder | undefined): void {
@@ -253,10 +297,17 @@ export class PoolAdmission implements PoolState {
         open
           .map((pool) => firstOf(pool.#queue))
           .sort((a, b) => a.number - b.number)
-          .find((request) => request.pool.#isSafeAfter(request, FULL_CLAIM))
+          .find((request) => request.pool.#isSafeAfter(request, request.pool.#claimMaxInTurn(request)))
       if (next === undefined) return
       next.pool.#grant(next)
     }
+  }
+
+  /** Rule 4 keeps no reserve from the first holder of a pool, or from one whose time limit would end a deadlock. */
+  #claimMaxInTurn({ holder }: Request): number {
+    if (!this.#hasLoweredReserve) return FULL_CLAIM
+    const mayFill = this.#size <= TINY_SIZE && !this.#mayHaveNestedWork && holder.timeLimit !== undefined
+    return mayFill || this.granted.size === 0 ? KNOWN_DEPTH : FULL_CLAIM
   }
 
   /** A request that may be granted ahead of its turn, if there is one. */
@@ -300,28 +351,45 @@ export class PoolAdmission implements PoolState {
       if (nearest) this.#nest(request, nearest)
     }
 
-    const mayGiveUp = this.seesOtherWork && !this.#hasNestedWork
-    if (mayGiveUp && this.#nowMs - this.#stalledSinceMs >= STALL_MS) this.#hasGivenUpReserve = true
+    const stalledMs = this.#nowMs - this.#stalledSinceMs
+    if (!this.#mayHaveNestedWork && stalledMs >= STALL_MS) this.#hasGivenUpReserve = true
+
+    const [oldest] = this.#queue
+    if (oldest && this.#nowMs - oldest.queuedAtMs >= STALL_MS) {
+      // The very first holders of a pool have not yet shown whether they nest.
+      this.#hasBacklog ||= this.#hasReleased || this.granted.size === 0
+      this.#reportLargeReserve(oldest.label)
+    }
+
+    const unlimited = stalledMs >= LONG_STALL_MS && [...this.#queue].find(({ holder }) => !holder.timeLimit)
+    if (unlimited) this.#options.onLongStall?.(unlimited.label, LONG_STALL_MS)
 
     this.#dispatch()
     this.#lendReserve()
     this.#refuseOversizedChains()
   }
 
-  /**
-   * The holders may be waiting for a queued request in a way that no chain shows, such as for a lock or an HTTP call. If the
-   * loan causes a deadlock instead, the time limit of the borrower ends it.
-   */
+  /** The holders may be waiting for a queued request in a way that no chain shows, such as for a lock or an HTTP call. */
   #lendReserve(): void {
     const stalledMs = this.#nowMs - this.#stalledSinceMs
     for (const request of new Set([...this.#firstNested(), ...this.#remote, ...this.#queue])) {
       if (freeIn(this) <= 0) return
-      const limit = request.holder.timeLimit && request.holder.firstTimeLimit
-      if (!limit || !this.#isAboutToEnd(limit) || stalledMs < LAST_SHARE * limit.timeoutMs) continue
+      if (!this.#mayBorrow(request, stalledMs)) continue
 
       request.isLoan = true
       this.#grant(request)
     }
+  }
+
+  #mayBorrow(request: Request, stalledMs: number): boolean {
+    // If the loan causes a deadlock, the time limit of the borrower ends it.
+    const limit = request.holder.timeLimit && request.holder.firstTimeLimit
+    if (limit) return this.#isAboutToEnd(limit) && stalledMs >= LAST_SHARE * limit.timeoutMs
+
+    // Nothing would end that deadlock, so enough must be left for the known depth and one direct query.
+    if (stalledMs < LONG_STALL_MS || freeIn(this) <= 1) return false
+    const depths = [...this.#group.contended].map(({ depth }) => depth)
+    return this.#isSafeAfter(request, Math.max(this.#depth, ...depths) + 1)
   }
 
   /** The refusal comes late, because a holder that does not await the work that it has started makes room for it by ending. */
