@@ -31,6 +31,7 @@ async function openShop(max) {
       return ending.opened
     }
     const ended = inbox.idempotent('holder', hold)(0, { messageId: 'm' })
+    onTestFinished(ending.open)
     await begun.opened
     return () => Promise.all([ending.open(), ended])
   }
