@@ -264,6 +264,15 @@ export function describeLocks(
       await held.close()
     })
 
+    it('takes no free lock for a joint try-lock that a held one refuses', async () => {
+      const [free, busy] = [name(), name()].sort()
+      const locks = open()
+      await locks.lock(busy)
+      const refused = failure(locks.lockAll([free, busy], { timeoutMs: 0 }))
+      expect((await locks.lock(free, { timeoutMs: 0 })).isHeld()).toBe(true)
+      expect(await refused).toMatchObject({ code: 'LOCK_TIMEOUT' })
+    })
+
     it('is reentrant for its owner, and free for others only when the last lease is closed', async () => {
       const sku = name()
       const locks = open()

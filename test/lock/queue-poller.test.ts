@@ -18,8 +18,8 @@ function polling(ids) {
   const poller = new QueuePoller({ read, isOwn: ({ id }) => id.startsWith('own') }, world)
 
   const woken = []
-  const wait = (id, queue = 'sku', signal = undefined) =>
-    poller.waitForTurn(queue, entry(id), signal).then(() => woken.push(id))
+  const wait = (id, queue = 'sku', signal = undefined, deadlineMs = Infinity) =>
+    poller.waitForTurn(queue, entry(id), signal, deadlineMs).then(() => woken.push(id))
   const pass = async (ms) => {
     let hasPassed = false
     time.after(ms, () => {
@@ -47,6 +47,15 @@ it.each([
   state.entries.shift()
   await pass(delayMs + 1)
   expect(woken).toEqual(['own1'])
+})
+
+it("sees a release shortly before the waiter's deadline", async () => {
+  const { state, woken, wait, pass } = polling(['holder', 'own'])
+  void wait('own', 'sku', undefined, 10_400)
+  await pass(10_380)
+  state.entries.shift()
+  await pass(15)
+  expect(woken).toEqual(['own'])
 })
 
 it('polls quickly again once a waiter has advanced', async () => {

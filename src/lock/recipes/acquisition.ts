@@ -136,7 +136,7 @@ async function wait(
     if (status.state === 'waiting' && waitLimit.timeoutMs !== 0) {
       const turn =
         'waitForTurn' in engine
-          ? engine.waitForTurn(queue, entry, signal)
+          ? engine.waitForTurn(queue, entry, signal, waitLimit.deadlineMs)
           : watchForTurn(engine, request, entries, signal, world)
       status = statusOf(await turn, entry.id)
     }

@@ -100,8 +100,10 @@ export class QueueLocks implements Locks<FencedLease> {
       await Promise.all(leases.map((lease) => lease.close()))
     }
     try {
+      const isTry = waitLimit.timeoutMs === 0 && spec.length > 1
+      const order = isTry ? await waitLimit.await(this.#busyFirst(spec, resolved.ttlMs)) : spec
       while (taken.size < spec.length) {
-        const next = spec[taken.size]!
+        const next = order[taken.size]!
         taken.set(next.name, await this.#leaseWithin(next, resolved, waitLimit))
         // Start again from the first: waiting for a lost lock while holding later ones could deadlock.
         if ([...taken.values()].some((lease) => !lease.isHeld())) await waitLimit.await(releaseAll())
@@ -206,6 +208,18 @@ export class QueueLocks implements Locks<FencedLease> {
     await Promise.all(this.#holds.values().map((hold) => hold.close()))
     await this.#sessions.close()
     await this.#engine.close()
+  }
+
+  /**
+   * Puts the locks that are in use first, so that a refused attempt has not held the free ones meanwhile. Try-locks cannot
+   * deadlock in any order. A failed read changes no position, and the attempt itself then reports the engine's failure.
+   */
+  async #busyFirst(locks: readonly LockSpec[], ttlMs: number): Promise<readonly LockSpec[]> {
+    this.#closed.throwIfCancelled()
+    const { engine } = await this.#sessions.get(ttlMs)
+    const queues = await Promise.all(locks.map(({ queue }) => engine.list(queue).catch(() => [])))
+    const busy = locks.filter((_, at) => queues[at]!.length > 0)
+    return [...new Set([...busy, ...locks])]
   }
 
   /** Rejects when the locks close, or when a signal of the caller aborts. */

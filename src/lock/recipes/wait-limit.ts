@@ -6,6 +6,8 @@ import { CancellationToken } from './cancellation-token.ts'
 export class WaitLimit {
   readonly cancellation: CancellationToken = new CancellationToken()
   readonly timeoutMs: number
+  /** The monotonic time of the timeout. */
+  readonly deadlineMs: number
   /** True once the request waits behind others. A timeout then means contention, not an unreachable engine. */
   queued = false
   /** The error of the latest attempt to enqueue. */
@@ -29,6 +31,7 @@ export class WaitLimit {
     if (timeoutMs > 0 && Number.isFinite(timeoutMs))
       this.#timer = world.timers.after(timeoutMs, () => cancel(timeoutError(this)))
     this.timeoutMs = timeoutMs
+    this.deadlineMs = world.clock.monotonicMs() + timeoutMs
   }
 
   /** Settles like the promise, or rejects if the wait is cancelled first. */

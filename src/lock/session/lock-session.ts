@@ -80,7 +80,12 @@ export interface NotifyingSession extends BaseSession {
 /** A session that reads the queues on behalf of its waiters. */
 export interface PollingSession extends BaseSession {
   /** Resolves with the queue once the entry no longer waits in it. Rejects only with the signal's reason. */
-  waitForTurn(queue: string, entry: QueueEntry, signal: AbortSignal): Promise<readonly QueueEntry[]>
+  waitForTurn(
+    queue: string,
+    entry: QueueEntry,
+    signal: AbortSignal,
+    deadlineMs: number,
+  ): Promise<readonly QueueEntry[]>
 }
 
 interface BaseSession {

@@ -98,8 +98,13 @@ export class PostgresLockSession implements PollingSession {
     return this.#queues.read(queue)
   }
 
-  waitForTurn(queue: string, entry: QueueEntry, signal: AbortSignal): Promise<readonly QueueEntry[]> {
-    return this.#queues.poller.waitForTurn(queue, entry, signal)
+  waitForTurn(
+    queue: string,
+    entry: QueueEntry,
+    signal: AbortSignal,
+    deadlineMs: number,
+  ): Promise<readonly QueueEntry[]> {
+    return this.#queues.poller.waitForTurn(queue, entry, signal, deadlineMs)
   }
 
   async markGranted(queue: string, entry: QueueEntry): Promise<void> {

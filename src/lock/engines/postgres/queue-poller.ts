@@ -17,9 +17,15 @@ export interface PolledQueues {
   isOwn(entry: QueueEntry): boolean
 }
 
+interface Waiter {
+  /** The monotonic time at which it gives up. */
+  readonly deadlineMs: number
+  readonly wake: (entries: readonly QueueEntry[]) => void
+}
+
 interface Watch {
   /** By the id of the waiter's entry. */
-  readonly waiters: Map<string, (entries: readonly QueueEntry[]) => void>
+  readonly waiters: Map<string, Waiter>
   /** The first of these waiters, with its position and the time at which it got there. */
   first?: { readonly id: string; readonly position: number; readonly sinceMs: number }
   timer?: Timer
@@ -41,11 +47,16 @@ export class QueuePoller {
   }
 
   /** Resolves with the queue once the entry no longer waits in it. Rejects with the signal's reason. */
-  waitForTurn(queue: string, { id }: QueueEntry, signal: AbortSignal): Promise<readonly QueueEntry[]> {
+  waitForTurn(
+    queue: string,
+    { id }: QueueEntry,
+    signal: AbortSignal,
+    deadlineMs: number,
+  ): Promise<readonly QueueEntry[]> {
     return abortableWait(signal, (resolve) => {
       const watch: Watch = this.#watches.get(queue) ?? { waiters: new Map() }
       this.#watches.set(queue, watch)
-      watch.waiters.set(id, resolve)
+      watch.waiters.set(id, { deadlineMs, wake: resolve })
       if (watch.waiters.size === 1) this.#schedule(queue, watch, POLL_MS_PER_TURN)
 
       return () => {
@@ -63,17 +74,17 @@ export class QueuePoller {
     if (watch === undefined) return
 
     const present = new Set(entries.map(({ id }) => id))
-    for (const [id, wake] of watch.waiters) if (!present.has(id)) wake(entries)
+    for (const [id, { wake }] of watch.waiters) if (!present.has(id)) wake(entries)
 
     for (const [position, { id }] of entries.entries()) {
-      const wake = watch.waiters.get(id)
-      if (wake === undefined) continue
+      const waiter = watch.waiters.get(id)
+      if (waiter === undefined) continue
       if (statusOf(entries, id).state === 'waiting') {
         // No entry is granted behind one that waits.
         this.#schedule(queue, watch, this.#intervalMs(watch, id, entries.slice(0, position)))
         return
       }
-      wake(entries)
+      waiter.wake(entries)
     }
   }
 
@@ -87,7 +98,11 @@ export class QueuePoller {
 
     // Readers can all leave at once, and so can the holders of a semaphore.
     const turns = ahead.reduce((sum, { kind, permits = 1 }) => sum + (kind === 'shared' ? 0 : 1 / permits), 0)
-    return Math.max(POLL_MS_PER_TURN * Math.max(1, turns), POLL_SHARE_OF_WAIT * (nowMs - watch.first.sinceMs))
+    const soonestMs = POLL_MS_PER_TURN * Math.max(1, turns)
+
+    // The interval shrinks again towards the deadline, or the waiter would time out on a lock that was released in time.
+    const leftMs = watch.waiters.get(id)!.deadlineMs - nowMs
+    return Math.max(soonestMs, Math.min(POLL_SHARE_OF_WAIT * (nowMs - watch.first.sinceMs), leftMs / 2))
   }
 
   #schedule(queue: string, watch: Watch, intervalMs: number): void {
