@@ -79,6 +79,10 @@ export async function runUnderDefinitions(url) {
   expect(warnings.filter(({ problem }) => problem.includes('queue "jobs (eu)",'))).toMatchObject([
     { type: 'FenbuTopology', problem: expect.stringContaining('options are unchecked') },
   ])
+  const repartitioned = open(url).topic('steps', { ordered: true, partitions: 4 })
+  await expect(repartitioned.subscribe('ledger', () => {})).rejects.toMatchObject({
+    code: 'MQ_PARTITIONS_MISMATCH',
+  })
   await expect(mq.queue('unlisted').send(1)).rejects.toMatchObject({ code: 'MQ_ACCESS_REFUSED' })
 }
 

@@ -116,6 +116,31 @@ describe('a queue whose node is down', () => {
     expect(seen.unanswered).toHaveLength(40)
   })
 
+  it("exceeds the user's channel limit only once, and then keeps a channel for replicated queues", async () => {
+    const opened = new Map()
+    const { mq, run, pause } = start((queue) => queue.startsWith('classic'), {
+      'channel.open'(peer, channel) {
+        opened.set(peer, (opened.get(peer) ?? 0) + 1)
+        if (opened.get(peer) <= 3) peer.send(channel, 'channel.open-ok', { channelId: new Uint8Array() })
+        else
+          peer.send(
+            0,
+            'connection.close',
+            refusal(530, "NOT_ALLOWED - number of channels opened for user 'a'"),
+          )
+      },
+    })
+    for (const _ of range(3)) {
+      for (const at of range(6))
+        mq.queue(`classic-${at}`)
+          .send(1)
+          .catch(() => {})
+      await pause(5_000)
+    }
+    await run(mq.queue('payments', { replicated: true }).send(1, { timeoutMs: 500 }))
+    expect(opened.size).toBe(2)
+  })
+
   it('delays a message by only five seconds if it is its crash marker', async () => {
     const { mq, seen, run, pause } = start((queue) => queue.includes('.run.'))
     await run(mq.queue('q').consume(() => {}))

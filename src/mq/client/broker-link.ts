@@ -28,8 +28,7 @@ import {
 import { mqClientError } from './errors.ts'
 import { Liveness } from './liveness.ts'
 import { MarkerChannel } from './marker-channel.ts'
-import type { RecentSet } from './recent-set.ts'
-import { Topology } from './topology.ts'
+import { Topology, type TopologyHistory } from './topology.ts'
 
 /** Events that a link reports to its `RecoveringConnection`. */
 export interface LinkOwner {
@@ -45,8 +44,7 @@ export interface LinkSetup {
   readonly handshake: HandshakeSettings
   readonly virtualHost: string
   readonly world: ConnectionWorld
-  /** See the constructor of `Topology`. */
-  readonly warned: RecentSet<string>
+  readonly history: TopologyHistory
 }
 
 const HEARTBEAT = Uint8Array.of(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END)
@@ -90,7 +88,7 @@ export class BrokerLink implements ConnectionHandler {
     this.#setup = setup
     this.#owner = owner
     this.liveness = new Liveness(setup.world.clock, connection.statistics)
-    this.topology = new Topology(this, setup.world, setup.warned)
+    this.topology = new Topology(this, setup.world, setup.history)
     this.markers = new MarkerChannel((closed) => this.channel({ closed }), setup.world.unrefTimers)
     this.#whenDisconnected = new Promise((resolve) => {
       this.#disconnected = resolve

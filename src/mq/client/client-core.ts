@@ -406,7 +406,7 @@ function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): Connecti
     reconnectDelayMsMax,
     // One message may be larger than the confirm window, and framing adds overhead.
     maxUnsentBytes: maxUnconfirmedBytes + 2 * maxWaitingBytes,
-    warned: new RecentSet(WARNED_MIN, () => new Set<string>()),
+    history: { warned: new RecentSet(WARNED_MIN, () => new Set<string>()), hasMetChannelLimit: false },
   }
 }
 

@@ -6,6 +6,9 @@ export interface DeclarationChannelsSetup {
   readonly timers: Timers
   openChannel(): Promise<Channel>
   warn(problem: string): void
+  hasMetChannelLimit(): boolean
+  /** True if the subject does not depend on a single node. */
+  isReplicated(subject: string): boolean
 }
 
 interface Request {
@@ -29,6 +32,7 @@ const CHANNELS_PER_STALL = 2
  *
  * RabbitMQ takes over a minute to refuse a request for a queue whose node is down (`rabbit_amqqueue:with/4`), and AMQP cannot
  * cancel a request. So a stalled request keeps its channel, and the requests for other subjects continue on further ones.
+ * A client that has met the channel limit uses at most two: one for replicated subjects, and one for the others.
  */
 export class DeclarationChannels {
   readonly #setup: DeclarationChannelsSetup
@@ -63,11 +67,17 @@ export class DeclarationChannels {
   #dispatch(): void {
     for (const request of this.#waiting) {
       if (this.#running.size >= this.#channelsMax) return
-      if (this.#running.has(request.subject)) continue
+      if (this.#mustWait(request.subject)) continue
       this.#waiting.delete(request)
       this.#running.add(request.subject)
       void this.#execute(request)
     }
+  }
+
+  #mustWait(subject: string): boolean {
+    const { hasMetChannelLimit, isReplicated } = this.#setup
+    if (!hasMetChannelLimit()) return this.#running.has(subject)
+    return [...this.#running].some((other) => isReplicated(other) === isReplicated(subject))
   }
 
   async #execute({ subject, work, resolve, reject }: Request): Promise<void> {

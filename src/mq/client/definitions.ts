@@ -1,5 +1,6 @@
 // Describes the topology and the permissions of an application in the format of RabbitMQ's definitions file.
-import { checkKnownOptions, invalidOption, stringOption } from '../../platform/base/index.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { checkKnownOptions, invalidOption, optionError, stringOption } from '../../platform/base/index.ts'
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../protocols/amqp/index.ts'
 import type { BaseConsumerSetup } from './base-consumer.ts'
 import { MARKER_SUFFIX_PATTERN } from './crash-marker.ts'
@@ -122,24 +123,31 @@ class DefinitionsBuilder {
     }
   }
 
-  #addStep({ name, fields }: Step): void {
-    if (name === 'queue.declare') this.#addQueue(fields)
+  #addStep({ name, fields, needsClient = false }: Step): void {
+    if (name === 'queue.declare') this.#addQueue(fields, needsClient)
     else if (name === 'exchange.declare') this.#addExchange(fields)
-    else if (name === 'exchange.bind') this.#addBinding('exchange', fields)
-    else this.#addBinding('queue', { ...fields, source: fields.exchange!, destination: fields.queue! })
+    else if (name === 'exchange.bind') this.#addBinding('exchange', fields, needsClient)
+    else
+      this.#addBinding(
+        'queue',
+        { ...fields, source: fields.exchange!, destination: fields.queue! },
+        needsClient,
+      )
   }
 
-  #addQueue({ queue = '', passive, durable, arguments: args = EMPTY_TABLE }: Fields<'queue.declare'>): void {
+  #addQueue(
+    { queue = '', passive, durable, arguments: args = EMPTY_TABLE }: Fields<'queue.declare'>,
+    needsClient: boolean,
+  ): void {
     // Since RabbitMQ 4.2.7, a passive declaration needs some permission. This one allows nothing else but a binding.
     this.#permissions.grant(['write'], queue)
     if (passive) return
 
-    if (durable && !args.has('x-expires')) {
-      this.#queues.set(queue, this.#declared(queue, args))
-      return
-    }
+    const isPermanent = durable && !args.has('x-expires')
+    if (isPermanent) addOnce(this.#queues, queue, this.#declared(queue, args))
+    else this.#temporary.add(queue)
+    if (isPermanent && !needsClient) return
 
-    this.#temporary.add(queue)
     this.#permissions.grant(ALL_ACCESS, queue)
     const deadLetterExchange = args.get('x-dead-letter-exchange')
     if (typeof deadLetterExchange === 'string')
@@ -147,15 +155,16 @@ class DefinitionsBuilder {
   }
 
   #addExchange({ exchange = '', passive, type, arguments: args }: Fields<'exchange.declare'>): void {
-    if (!passive) this.#exchanges.set(exchange, { ...this.#declared(exchange, args), type, internal: false })
+    if (!passive)
+      addOnce(this.#exchanges, exchange, { ...this.#declared(exchange, args), type, internal: false })
   }
 
-  #addBinding(type: 'queue' | 'exchange', fields: Fields<'exchange.bind'>): void {
+  #addBinding(type: 'queue' | 'exchange', fields: Fields<'exchange.bind'>, needsClient: boolean): void {
     const { source = '', destination = '', routingKey = '', arguments: args = EMPTY_TABLE } = fields
     // AMQP cannot check that a binding exists, so the client makes it again.
     this.#permissions.grant(['read'], source)
     this.#permissions.grant(['write'], destination)
-    if (type === 'queue' && this.#temporary.has(destination)) return
+    if (needsClient || (type === 'queue' && this.#temporary.has(destination))) return
 
     const binding = {
       vhost: this.#vhost,
@@ -171,6 +180,17 @@ class DefinitionsBuilder {
   #declared(name: string, args: FieldTable = EMPTY_TABLE): Entry {
     return { vhost: this.#vhost, name, durable: true, auto_delete: false, arguments: jsonOf(args, name) }
   }
+}
+
+/** Refuses a second definition that differs, because a client without the configure permission could not notice the conflict. */
+function addOnce(entries: Map<string, Entry>, name: string, entry: Entry): void {
+  const known = entries.get(name) ?? entry
+  if (!isDeepStrictEqual(known, entry))
+    throw optionError(
+      'OPTION_INVALID',
+      `${WHERE}: ${JSON.stringify(name)} is used with different options (${JSON.stringify(known)} and ${JSON.stringify(entry)}); give all its handles the same ones`,
+    )
+  entries.set(name, entry)
 }
 
 /** The destinations of one entry of `sendsTo`. That of the longest delay declares the queues of all shorter ones. */

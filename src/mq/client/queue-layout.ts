@@ -114,7 +114,7 @@ export class QueueLayout {
     this.deadArguments = type
     const steps: Step[] = isOrdered
       ? [
-          partitionRecord(name, count, type),
+          { ...partitionRecord(name, count, type), needsClient: true },
           durableQueue(membersName(name), type),
           ...this.partitions.map((one) => durableQueue(one, this.arguments)),
         ]
@@ -140,6 +140,8 @@ export class QueueLayout {
         : {
             name: 'exchange.bind',
             binding,
+            // Before the slots are bound, every event would go to the first partition, out of order with later ones.
+            needsClient: true,
             fields: { destination: `${name}.slots`, source: exchange, routingKey, arguments: args },
           },
     ])
@@ -154,6 +156,7 @@ export class QueueLayout {
       const queue = partitions[slot % partitions.length]!
       return {
         name: 'queue.bind',
+        needsClient: true,
         fields: { queue, exchange: bySlot, arguments: new Map([[HEADER.SLOT, `${slot}`]]) },
       }
     })

@@ -13,7 +13,8 @@ import { brokerFrameBytes, PROTOCOL_HEADER } from '../../protocols/amqp/index.ts
 import { BrokerLink, isRefusal } from './broker-link.ts'
 import type { HandshakeSettings } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
-import type { RecentSet } from './recent-set.ts'
+import { isChannelLimit } from './refusals.ts'
+import type { TopologyHistory } from './topology.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
 
@@ -35,8 +36,7 @@ export interface ConnectionSetup {
   readonly reconnectDelayMsMax: number
   /** Maximum size of the socket's write buffer, in bytes. */
   readonly maxUnsentBytes: number
-  /** See the constructor of `Topology`. */
-  readonly warned: RecentSet<string>
+  readonly history: TopologyHistory
 }
 
 /** `idle`: not used yet. `blocked`: connected, but the broker has blocked publishers. */
@@ -208,10 +208,10 @@ export class RecoveringConnection {
   }
 
   #startLink(host: Address, connection: Connection): void {
-    const { handshake, url, warned } = this.#setup
+    const { handshake, url, history } = this.#setup
     const link: BrokerLink = new BrokerLink(
       connection,
-      { handshake, virtualHost: url.virtualHost, world: this.#world, warned },
+      { handshake, virtualHost: url.virtualHost, world: this.#world, history },
       {
         opened: () => this.#opened(link),
         blocked: (reason) => this.#blocked(reason),
@@ -241,6 +241,8 @@ export class RecoveringConnection {
 
   #lost(host: Address, reason: FenbuError): void {
     if (reason.code !== 'MQ_CONNECTION_LOST') this.#brokerClose = { host, reason }
+    if (isChannelLimit(reason)) this.#setup.history.hasMetChannelLimit = true
+
     const wasOpen = this.#isOpen
     this.#link = undefined
     this.#isOpen = false

@@ -23,6 +23,11 @@ export function queueLimitOf(error: unknown): string | undefined {
   return [...QUEUE_LIMITS].find(([text]) => error.message.includes(text))?.[1]
 }
 
+/** True if RabbitMQ has closed a connection for the channel limit of its user or node. */
+export function isChannelLimit(error: unknown): boolean {
+  return isFenbuError(error, 'MQ_NOT_ALLOWED') && error.message.includes('number of channels opened')
+}
+
 /** The type of the existing queue, if a declaration was refused for its type. */
 export function conflictingQueueType(error: unknown): string | undefined {
   if (!isFenbuError(error, 'MQ_PRECONDITION_FAILED')) return undefined

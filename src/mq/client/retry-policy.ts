@@ -6,7 +6,7 @@ import {
   type MessageProperties,
   withWireTypes,
 } from '../../protocols/amqp/index.ts'
-import { advancingWallClock } from './advancing-clock.ts'
+import { advancingWallMs } from './advancing-clock.ts'
 import type { Delivery } from './delivery.ts'
 import { expiresAtMs } from './expiry.ts'
 import {
@@ -55,7 +55,6 @@ export class RetryPolicy {
   readonly #queue: string
   readonly #delaysMs: readonly number[]
   readonly #clock: Clock
-  readonly #nowMs: () => number
   readonly #retryQueues: readonly Destination[]
   readonly #dead: Destination
   readonly #lifetime: Lifetime | undefined
@@ -71,7 +70,8 @@ export class RetryPolicy {
     this.#queue = queue
     this.#delaysMs = retryDelaysMs
     this.#clock = clock
-    this.#nowMs = advancingWallClock(clock)
+    // A frozen clock advances from its first reading, which must precede the wait of a delayed message.
+    advancingWallMs(clock)
     this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, lifetime))
     this.#dead = deadQueue(queue, deadArguments, lifetime)
   }
@@ -84,7 +84,7 @@ export class RetryPolicy {
     const { headers } = properties
     if (headers === undefined || (isOrdered && key !== undefined)) return 0
     const dueMs = Math.max(timeOf(headers.get(HEADER.RETRY_AT)), timeOf(headers.get(HEADER.DUE_AT)))
-    return dueMs > 0 ? dueMs - this.#nowMs() : 0
+    return dueMs > 0 ? dueMs - advancingWallMs(this.#clock) : 0
   }
 
   /** A copy that waits for the largest power of two of seconds within `earlyMs`, so that few queues serve all delays. */
@@ -126,7 +126,7 @@ export class RetryPolicy {
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
       [HEADER.ERROR, errorText(failure.error)],
       [HEADER.ATTEMPT, attempt],
-      [HEADER.RETRY_AT, Math.floor(this.#nowMs()) + delayMs],
+      [HEADER.RETRY_AT, Math.floor(advancingWallMs(this.#clock)) + delayMs],
       ...this.#expiryHeader(delivery),
     ])
     return { destination: this.#retryQueue(delayMs), properties }

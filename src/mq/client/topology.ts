@@ -18,6 +18,16 @@ export type Step = {
   readonly binding?: number
   /** True if the application has given `replicated: false`, so that an existing quorum queue is a conflict. */
   readonly refusesQuorum?: boolean
+  /** True for the steps that check and apply the number of partitions, which no definitions file can do in the client's place. */
+  readonly needsClient?: boolean
+}
+
+/** The state that all connections of a client share, and that outlasts a reconnect. */
+export interface TopologyHistory {
+  /** The queues and exchanges that the client has warned of. */
+  readonly warned: RecentSet<string>
+  /** True once the broker has closed a connection because it had too many channels. */
+  hasMetChannelLimit: boolean
 }
 
 /** Sends one step to the broker. Rejects with its refusal, after which further steps can run. */
@@ -93,16 +103,19 @@ export class Topology {
   readonly #verifyAtMs = new Map<string, number>()
   readonly #channels: DeclarationChannels
   readonly #warned: RecentSet<string>
+  /** The subjects of the queues that were declared as quorum queues. */
+  readonly #quorumQueues = new Set<string>()
 
-  /** `warned` holds the queues and exchanges that the client has warned of, on any of its connections. */
-  constructor(link: TopologyLink, world: ConnectionWorld, warned: RecentSet<string>) {
+  constructor(link: TopologyLink, world: ConnectionWorld, history: TopologyHistory) {
     this.#link = link
     this.#clock = world.clock
-    this.#warned = warned
+    this.#warned = history.warned
     this.#channels = new DeclarationChannels({
       timers: world.unrefTimers,
       openChannel: () => link.channel({}),
       warn: warnOfTopology,
+      hasMetChannelLimit: () => history.hasMetChannelLimit,
+      isReplicated: (subject) => subject.startsWith('exchange') || this.#quorumQueues.has(subject),
     })
   }
 
@@ -189,6 +202,7 @@ export class Topology {
   async #call(declaration: Declaration): Promise<void> {
     const unchecked: string[] = []
     for (const step of declaration.steps) {
+      if (step.fields.arguments?.get('x-queue-type') === 'quorum') this.#quorumQueues.add(subjectOf(step))
       try {
         if ((await this.#ensure(step)) === 'unchecked') unchecked.push(subjectOf(step))
       } catch (error) {

@@ -29,11 +29,21 @@ it('definitions refuse invalid options, and leave out what another application d
   expect(of({ to: mq.queue('q'), delayMs: -1 })).toThrow('delayMs')
   expect(of({ to: mq.queue('q', { ordered: true }), delayMs: 1 })).toThrow('ordered')
   expect(of(mq.queue('q', { arguments: { bytes: new Uint8Array(1) } }))).toThrow('JSON')
+  const sendsTo = [mq.queue('q', { replicated: true }), mq.queue('q')]
+  expect(() => mq.definitions({ user: 'shop', sendsTo })).toThrow('"q" is used with different options')
   expect(of(mq.queue('q', { declare: false }))().queues).toEqual([])
   expect(of(mq.topic('t', { exchange: 'e', declareExchange: false }))()).toMatchObject({
     exchanges: [],
     permissions: [{ configure: '^$', read: '^$' }],
   })
+})
+
+it('definitions bind no slot to a partition, because an import with other partitions would duplicate events', async () => {
+  const { client, run } = await virtualScene('slots')
+  const mq = client()
+  await run(mq.topic('t', { ordered: true }).subscribe('s', () => {}))
+  const sources = mq.definitions({ user: 'shop' }).bindings.map(({ source }) => source)
+  expect(sources).toEqual(['t:s.keyless'])
 })
 
 it('a queue of another type is used only if the options give no type and conflict with nothing else', async () => {
