@@ -267,7 +267,8 @@ export function describeLocks(
     it('takes no free lock for a joint try-lock that a held one refuses', async () => {
       const [free, busy] = [name(), name()].sort()
       const locks = open()
-      await locks.lock(busy)
+      await locks.lock(busy, { owner: locks })
+      await (await locks.lockAll([free, busy], { timeoutMs: 0, owner: locks })).close()
       const refused = failure(locks.lockAll([free, busy], { timeoutMs: 0 }))
       expect((await locks.lock(free, { timeoutMs: 0 })).isHeld()).toBe(true)
       expect(await refused).toMatchObject({ code: 'LOCK_TIMEOUT' })

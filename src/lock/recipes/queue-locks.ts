@@ -100,10 +100,9 @@ export class QueueLocks implements Locks<FencedLease> {
       await Promise.all(leases.map((lease) => lease.close()))
     }
     try {
-      const isTry = waitLimit.timeoutMs === 0 && spec.length > 1
-      const order = isTry ? await waitLimit.await(this.#busyFirst(spec, resolved.ttlMs)) : spec
+      if (waitLimit.timeoutMs === 0 && spec.length > 1) await waitLimit.await(this.#checkFree(spec, resolved))
       while (taken.size < spec.length) {
-        const next = order[taken.size]!
+        const next = spec[taken.size]!
         taken.set(next.name, await this.#leaseWithin(next, resolved, waitLimit))
         // Start again from the first: waiting for a lost lock while holding later ones could deadlock.
         if ([...taken.values()].some((lease) => !lease.isHeld())) await waitLimit.await(releaseAll())
@@ -211,15 +210,18 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   /**
-   * Puts the locks that are in use first, so that a refused attempt has not held the free ones meanwhile. Try-locks cannot
-   * deadlock in any order. A failed read changes no position, and the attempt itself then reports the engine's failure.
+   * Refuses a joint try-lock before it takes any lock, because holding the free ones meanwhile would refuse other callers.
+   * After a failed read, the attempt itself reports the engine's failure.
    */
-  async #busyFirst(locks: readonly LockSpec[], ttlMs: number): Promise<readonly LockSpec[]> {
+  async #checkFree(locks: readonly LockSpec[], { ttlMs, owner }: ResolvedLockOptions): Promise<void> {
     this.#closed.throwIfCancelled()
     const { engine } = await this.#sessions.get(ttlMs)
-    const queues = await Promise.all(locks.map(({ queue }) => engine.list(queue).catch(() => [])))
-    const busy = locks.filter((_, at) => queues[at]!.length > 0)
-    return [...new Set([...busy, ...locks])]
+    const wanted = locks.filter((lock) => !this.#reentrant.has(lock, owner))
+    const queues = await Promise.all(wanted.map(({ queue }) => engine.list(queue, true).catch(() => [])))
+
+    // The same owner may have taken a lock during the read.
+    const busy = wanted.find((lock, at) => queues[at]!.length > 0 && !this.#reentrant.has(lock, owner))
+    if (busy) throw lockError('LOCK_TIMEOUT', `${busy.what} is already held`)
   }
 
   /** Rejects when the locks close, or when a signal of the caller aborts. */

@@ -24,6 +24,11 @@ type Acquire = (onQueued: () => void) => Promise<Hold>
 export class ReentrantHolds {
   readonly #byLock = new Map<string, Map<unknown, Acquisition>>()
 
+  /** True if this owner holds the lock or is acquiring it. */
+  has(lock: LockSpec, owner: unknown): boolean {
+    return this.#byLock.get(keyOf(lock))?.has(owner) === true
+  }
+
   /** Returns a lease, and acquires the lock first unless this owner holds it. */
   async lease(lock: LockSpec, owner: unknown, acquire: Acquire, waitLimit: WaitLimit): Promise<FencedLease> {
     for (;;) {

@@ -97,8 +97,8 @@ interface BaseSession {
   readonly records: RecordStore | undefined
   /** Appends an entry in one round trip. Idempotent: a retry with the same id returns the existing entry. */
   enqueue(queue: string, entry: QueueEntry, options?: EnqueueOptions): Promise<Enqueued>
-  /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session. */
-  list(queue: string): Promise<readonly QueueEntry[]>
+  /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session, or with `isCurrent` to any. */
+  list(queue: string, isCurrent?: boolean): Promise<readonly QueueEntry[]>
   /** Marks a semaphore entry as granted, which notifies the waiter behind it. */
   markGranted(queue: string, entry: QueueEntry): Promise<void>
   /** Removes an entry, also one whose enqueue had an unknown outcome. Idempotent. */

@@ -35,7 +35,7 @@ export function withRequestLimit(session: LockSession, world: LockWorld): LockSe
       store: (key, text, version) => limited(() => records.store(key, text, version)),
     },
     enqueue: (...args) => limited(() => session.enqueue(...args)),
-    list: (queue) => limited(() => session.list(queue)),
+    list: (...args) => limited(() => session.list(...args)),
     markGranted: (queue, entry) => limited(() => session.markGranted(queue, entry)),
     dequeue: (queue, entry) => limited(() => session.dequeue(queue, entry)),
     waitFor: (...args) => session.waitFor(...args),

@@ -100,8 +100,9 @@ export class QueuePoller {
     const turns = ahead.reduce((sum, { kind, permits = 1 }) => sum + (kind === 'shared' ? 0 : 1 / permits), 0)
     const soonestMs = POLL_MS_PER_TURN * Math.max(1, turns)
 
-    // The interval shrinks again towards the deadline, or the waiter would time out on a lock that was released in time.
-    const leftMs = watch.waiters.get(id)!.deadlineMs - nowMs
+    // The interval shrinks again towards a deadline, or its waiter would time out on a lock that was released in time.
+    let leftMs = Number.POSITIVE_INFINITY
+    for (const { deadlineMs } of watch.waiters.values()) leftMs = Math.min(leftMs, deadlineMs - nowMs)
     return Math.max(soonestMs, Math.min(POLL_SHARE_OF_WAIT * (nowMs - watch.first.sinceMs), leftMs / 2))
   }
 

@@ -84,8 +84,7 @@ export class ZooKeeperLockSession implements NotifyingSession {
     }
 
     if (isTry) {
-      // Without the sync, a follower could still list an entry whose removal another client has seen confirmed.
-      const [, entries] = await Promise.all([this.#client().sync(folder), this.list(queue)])
+      const entries = await this.list(queue, true)
       if (refusesTryLock(entries, entry)) return { entries, token: undefined }
     }
 
@@ -97,7 +96,11 @@ export class ZooKeeperLockSession implements NotifyingSession {
     throw lockError('LOCK_UNREACHABLE', `${folder} was deleted ${FOLDERS_MAX} times while a lock was taken`)
   }
 
-  async list(queue: string): Promise<readonly NodeEntry[]> {
+  async list(queue: string, isCurrent = false): Promise<readonly NodeEntry[]> {
+    // Without the sync, a follower could still list an entry whose removal another client has seen confirmed.
+    if (isCurrent)
+      return (await Promise.all([this.#client().sync(folderOf(this.#root, queue)), this.list(queue)]))[1]
+
     const folder = folderOf(this.#root, queue)
     const listed = await unlessCode(this.#client().children(folder), 'COORDINATION_NO_NODE')
     return entriesOf(folder, listed?.children ?? [])
