@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/testing/index.ts'
 import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
-import { logged } from '../server/logged.ts'
+import { emittedWarnings } from './emitted-warnings.ts'
 import { open, printDefinitions, runUnderDefinitions } from './managed-plan.ts'
 import { virtualScene } from './virtual-scene.ts'
 
@@ -49,7 +49,7 @@ it('definitions bind no slot to a partition, because an import with other partit
 it('a queue of another type is used only if the options give no type and conflict with nothing else', async () => {
   const { client, run } = await virtualScene('types')
   await run(client().queue('t:s', { replicated: true }).send(1))
-  const warnings = logged('warning')
+  const warnings = emittedWarnings()
   const mq = client()
   await run(mq.queue('t:s').send(2))
   await run(mq.topic('t').subscribe('s', () => {}))

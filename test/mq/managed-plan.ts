@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { connect, nonRetryable, retryAfter } from '../../src/mq/index.ts'
 import { sharedRabbitMq } from '../interop/shared-engines.ts'
 import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
-import { logged } from '../server/logged.ts'
+import { emittedWarnings } from './emitted-warnings.ts'
 
 const WAIT = { timeout: 60_000 }
 
@@ -51,7 +51,7 @@ export async function printDefinitions(options) {
 
 /** Runs it as the user of the imported definitions. */
 export async function runUnderDefinitions(url) {
-  const warnings = logged('warning')
+  const warnings = emittedWarnings()
   const mq = open(url)
   const { seen, jobs, events, steps, consumer } = await startApplication(mq, 'host-7')
 

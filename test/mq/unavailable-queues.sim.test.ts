@@ -1,5 +1,6 @@
-import { describe, expect, it, onTestFinished } from 'vitest'
-import { logged } from '../server/logged.ts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { BrokerLink } from '../../src/mq/client/broker-link.ts'
+import { emittedWarnings } from './emitted-warnings.ts'
 import { scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 import { virtualScene } from './virtual-scene.ts'
@@ -55,7 +56,7 @@ function start(isDown, script = {}, options = {}) {
   const resetLinks = () => {
     for (const link of broker.network.links) if (!link.closed) link.reset()
   }
-  return { mq, seen, run, resetLinks, pause: (ms) => run(broker.pause(ms)), warnings: logged('warning') }
+  return { mq, seen, run, resetLinks, pause: (ms) => run(broker.pause(ms)), warnings: emittedWarnings() }
 }
 
 describe('a queue whose node is down', () => {
@@ -262,4 +263,18 @@ describe('the outcome of a rejected message', () => {
       outcome: 'unknown',
     })
   })
+})
+
+it('a connection that is lost refuses a new channel, which nothing would answer', async () => {
+  const opening = vi.spyOn(BrokerLink.prototype, 'channel')
+  onTestFinished(() => opening.mockRestore())
+  const { mq, run, pause, resetLinks } = start(() => false)
+  await run(mq.channel())
+  const [link] = opening.mock.contexts
+  resetLinks()
+  await pause(100)
+
+  const outcome = link.channel({}).catch(({ code }) => code)
+  await pause(100)
+  expect(await Promise.race([outcome, 'unanswered'])).toBe('MQ_CONNECTION_LOST')
 })

@@ -77,9 +77,9 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     file: 'src/mq/client/broker-link.ts',
     find: 'if (this.#lost) throw this.#lost',
     replace: '',
-    why: 'A consumer whose declaration was waiting for its turn never consumes again.',
-    tests: ORDER,
-    title: 'while they declare their queues',
+    why: 'A declaration that was waiting for its turn never ends.',
+    tests: ['test/mq/unavailable-queues.sim.test.ts'],
+    title: 'refuses a new channel',
   },
   {
     id: 'mq client trusts input that follows a silence',
