@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
-import { AttemptTimer, abortableWait, onAbort, withTimeout } from '../../platform/base/index.ts'
+import { abortableWait, onAbort, withTimeout } from '../../platform/base/index.ts'
+import { AttemptTimer } from '../../platform/base/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
 import { mqClientError } from './errors.ts'

@@ -1,5 +1,4 @@
 export { recogniseAcrossCopies } from './across-copies.ts'
-export { AttemptTimer } from './admission/attempt-timer.ts'
 export { ConnectionHolder, type Permit } from './admission/holder.ts'
 export { PoolAdmission } from './admission/pool-admission.ts'
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'

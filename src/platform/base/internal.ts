@@ -1,2 +1,3 @@
 // Helpers that few modules need. Every thread loads `index.ts` when it starts, so they are not in it.
+export { AttemptTimer } from './admission/attempt-timer.ts'
 export { type CommandFlags, commandHint, shellCommand } from './shell-command.ts'

@@ -1,5 +1,4 @@
 import {
-  AttemptTimer,
   type ConnectionHolder,
   invalidOption,
   onAbort,
@@ -7,6 +6,7 @@ import {
   type Permit,
   PoolAdmission,
 } from '../../platform/base/index.ts'
+import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
 import { hidesPool, type Method } from '../../platform/orm/internal.ts'

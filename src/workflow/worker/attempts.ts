@@ -1,4 +1,5 @@
-import { AttemptTimer, abortable, isFenbuError } from '../../platform/base/index.ts'
+import { abortable, isFenbuError } from '../../platform/base/index.ts'
+import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
 import { isObservable, log } from '../../platform/telemetry/index.ts'
 import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
