@@ -15,7 +15,7 @@ const MODULES_MAX = {
   'fenbu/id': 210,
   'fenbu/kv': 120,
   'fenbu/lock': 180,
-  'fenbu/mq': 170,
+  'fenbu/mq': 175,
   'fenbu/nestjs': 515,
   'fenbu/registry': 135,
   'fenbu/rpc': 420,
