@@ -30,6 +30,8 @@ const TICK_MS = 250
 const STALL_MS = 500
 /** Time without a release after which a request without a time limit may use a part of the reserve, in ms. */
 const LONG_STALL_MS = 20_000
+/** Time after which an unused pool of one connection no longer keeps it for the holder of another pool, in ms. */
+const SINGLE_STALL_MS = 3_000
 /** The largest pools of which a reserve of two connections, and of one, is more than a quarter. */
 const SMALL_SIZE = 7
 const TINY_SIZE = 3
@@ -382,6 +384,10 @@ export class PoolAdmission implements PoolState {
   }
 
   #mayBorrow(request: Request, stalledMs: number): boolean {
+    // Rules 2 and 4 free nothing in a pool of one connection, whose claim is already 1.
+    const isSingle = this.#size === 1 && !this.#hasLongChains
+    if (isSingle && request.holder.timeLimit && stalledMs >= SINGLE_STALL_MS) return true
+
     // If the loan causes a deadlock, the time limit of the borrower ends it.
     const limit = request.holder.timeLimit && request.holder.firstTimeLimit
     if (limit) return this.#isAboutToEnd(limit) && stalledMs >= LAST_SHARE * limit.timeoutMs
