@@ -2,8 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
+import { mqClientError } from '../../src/mq/client/errors.ts'
 import { nodeClock, nodeUnrefTimers } from '../../src/platform/engines/index.ts'
 import { connect, openInbox, stepHandler } from '../../src/transaction/index.ts'
+import { ApplicationPool } from '../../src/transaction/resource/application-pool.ts'
+import { admitted, waitingHolder } from '../../src/transaction/run/holders.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { closing } from '../platform/orm/databases.ts'
@@ -134,6 +137,31 @@ describe('a wait for admission', () => {
       expect.stringMatching(/size 1.*a pool of its own/),
       expect.stringMatching(/gave up: raise its size/),
     ])
+  })
+
+  it('causes no warning when a consumer loses its broker', async () => {
+    const { pool, inbox, occupy } = await openShop(1)
+    const { admission } = ApplicationPool.of(pool)
+    const warnings = poolWarnings()
+    const end = await occupy()
+    const lost = new AbortController()
+    const waiting = inbox.idempotent('c', async () => {})(0, { messageId: 'm', signal: lost.signal })
+    await expect.poll(() => admission.waiting.size).toBe(1)
+
+    lost.abort(mqClientError('MQ_CONNECTION_LOST', 'the broker restarts'))
+    await expect(waiting).rejects.toMatchObject({ code: 'MQ_CONNECTION_LOST' })
+    await end()
+    expect(warnings()).toEqual([])
+  })
+
+  it.each([
+    [false, 1_000],
+    [true, undefined],
+  ])('with outlivesCaller %s has the time limit %s for a loan', async (outlivesCaller, expected) => {
+    const { pool } = await openShop(1)
+    const limitOf = async () => waitingHolder().timeLimit?.timeoutMs
+    const limits = { timeoutMs: 1_000, outlivesCaller }
+    expect(await admitted(ApplicationPool.of(pool), 'pool', limitOf, limits)).toBe(expected)
   })
 })
 

@@ -1,6 +1,7 @@
 import {
   type ConnectionHolder,
   invalidOption,
+  isFenbuError,
   onAbort,
   optionError,
   type Permit,
@@ -106,12 +107,14 @@ export class ApplicationPool {
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */
   request(holder: ConnectionHolder, name: string): Permit {
     const permit = this.admission.request(holder, name)
+    permit.isConnecting = true
     if (permit.granted && this.#waitMs) this.#limitWait(permit, this.#waitMs)
     return permit
   }
 
   /** Reports that the holder of a permit has got its connection from the driver. */
   connected(permit: Permit): void {
+    permit.isConnecting = false
     this.#probe?.connected(permit)
   }
 
@@ -139,8 +142,10 @@ export class ApplicationPool {
     if (permit.isGranted) return undefined
 
     // The error of this caller, such as an RPC client, cannot name the pool.
-    return onAbort(signal, () => {
-      if (!permit.isGranted)
+    return onAbort(signal, (reason) => {
+      // A consumer without a time limit aborts only because it closes or has lost its broker.
+      const isConsumer = isFenbuError(reason) && reason.code.startsWith('MQ_')
+      if (!permit.isGranted && !isConsumer)
         this.#warnOnce(
           'abort',
           permit.label,

@@ -64,7 +64,8 @@ export async function admitted<Result>(
   { signal, timeoutMs, outlivesCaller }: WorkLimits = {},
 ): Promise<Result> {
   const holder = TransactionHolder.inCurrentChain()
-  if (timeoutMs !== undefined) holder.limitTo(timeoutMs)
+  // Only a limit that ends the work can end a deadlock, and so permits a loan from the reserve.
+  if (timeoutMs !== undefined && !outlivesCaller) holder.limitTo(timeoutMs)
 
   const permit = pool.request(holder, name)
   const reportEnd = pool.reportToCaller(signal, holder, () => pool.waitOf(holder, name))

@@ -74,15 +74,32 @@ describe('the reserve', () => {
     expect(roots[0].nest().isGranted).toBe(true)
   })
 
+  it('is not given up while a holder is connecting', () => {
+    const { askFor, runUntil, timeOf } = openPools(2)
+    const [first, second] = askFor(2)
+    first.isConnecting = true
+    runUntil(5_000)
+    first.isConnecting = false
+    expect(timeOf(second)).toBe(5_500)
+  })
+
   it.each([
     ['a step is defined', (pool) => pool.expectNesting()],
-    ['a chain has nested', (_, root) => root.nest().release()],
-    ['a chain has used another pool', (_, root, other) => root.nest(other).release()],
     ['the pool was queried directly', (pool) => pool.noteOtherWork()],
     ['direct queries cannot be seen', (pool) => Object.assign(pool, { seesOtherWork: false })],
-  ])('is kept until a request is about to time out if %s', (_, prepare) => {
+  ])('keeps one connection after 3 s if no chain has needed a second one, but %s', (_, prepare) => {
+    const { pools, ask, askFor, timeOf } = openPools(3)
+    ask()
+    prepare(pools[0])
+    expect(askFor(2).map(timeOf)).toEqual([3_000, NEVER])
+  })
+
+  it.each([
+    ['nested', 0],
+    ['used another pool', 1],
+  ])('is kept until a request is about to time out if a chain has %s', (_, index) => {
     const { pools, ask, askLimited, timeOf } = openPools(3, 3)
-    prepare(pools[0], ask(), pools[1])
+    ask().nest(pools[index]).release()
     expect([askLimited(), ask()].map(timeOf)).toEqual([20_000, NEVER])
   })
 
@@ -100,47 +117,20 @@ describe('the reserve', () => {
   })
 
   it.each([
-    [1, [20_000, NEVER]],
-    [2, [NEVER, NEVER]],
-  ])('is lent without a time limit only beyond a depth of %i and one direct query', (depth, times) => {
-    const { pools, askFor, timeOf } = openPools(10)
-    const [root] = askFor(8)
-    pools[0].noteOtherWork()
-    if (depth === 2) root.nest().release()
-    expect(askFor(2).map(timeOf)).toEqual(times)
-  })
-
-  it.each([
-    [2, 'no other work', 2],
-    [3, 'no other work', 3],
-    [3, 'no time limit', 2],
-    [3, 'direct queries', 2],
-    [3, 'nesting', 1],
-    [7, 'no other work', 6],
-    [8, 'no other work', 6],
-  ])('of a pool of %i with a backlog and %s leaves room for %i', (size, kind, running) => {
-    const { time, pools, ask, askLimited } = openPools(size)
-    const permits = Array.from({ length: 20 }, () => (kind === 'no time limit' ? ask() : askLimited()))
+    ['no nested work', [9, 9, 10]],
+    ['direct queries', [8, 9, 9]],
+    ['nesting', [8, 8, 8]],
+  ])('of a pool of 10 with a backlog and %s leaves room for %j after 0.5, 3 and 20 s', (kind, running) => {
+    const { time, pools, askLimited } = openPools(10)
+    const permits = Array.from({ length: 200 }, askLimited)
     if (kind === 'direct queries') pools[0].noteOtherWork()
     if (kind === 'nesting') permits[0].nest().release()
-    for (const permit of permits.slice(0, 4)) {
-      time.runNext()
-      permit.release()
-    }
-    expect(pools[0].granted.size).toBe(running)
 
-    for (const permit of permits) permit.release()
-    for (let count = 0; count < size; count++) askLimited()
-    expect(pools[0].granted.size).toBe(Math.max(1, size - 2))
-  })
-
-  it('is not given up while connections are released', () => {
-    const { time, askFor } = openPools(2)
-    for (const permit of askFor(20)) {
-      time.runNext()
-      expect(permit.pool.granted.size).toBe(1)
-      permit.release()
+    const runningAt = (atMs) => {
+      for (; time.nowMs < atMs; time.runNext()) permits.shift().release()
+      return pools[0].granted.size
     }
+    expect([500, 3_000, 20_000].map(runningAt)).toEqual(running)
   })
 
   it('runs one call of another process ahead of the queue, and no more', () => {
@@ -173,7 +163,7 @@ describe('several pools', () => {
     pools[0].link(pools[1])
     for (const pool of pools) pool.expectNesting()
     const [long, short] = pools.map((pool) => ask(undefined, pool))
-    expect(timeOf(short)).toBe(500)
+    expect(timeOf(short)).toBe(3_000)
 
     const crossing = [long.nest(pools[1]), short.nest(pools[0])]
     expect(crossing[0].isGranted).toBe(true)

@@ -5,6 +5,8 @@ export interface Permit {
   /** The name by which the requester knows the pool, for messages. */
   readonly label: string
   readonly isGranted: boolean
+  /** Set by an owner that knows that the driver has not yet provided the connection. */
+  isConnecting: boolean
   /** Undefined if it was granted at once. Rejects if the request is refused or cancelled. */
   readonly granted: Promise<void> | undefined
   /** Returns a granted permit. Further calls do nothing. */

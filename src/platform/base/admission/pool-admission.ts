@@ -26,15 +26,12 @@ interface World {
 const RESERVE = 2
 /** Interval at which a pool with waiting requests applies the rules that depend on time, in ms. */
 const TICK_MS = 250
-/** Time without a release after which a pool without nested work gives up its reserve, in ms. */
-const STALL_MS = 500
-/** Time without a release after which a request without a time limit may use a part of the reserve, in ms. */
+/** Wait of a request after which a pool without nested work gives up its reserve, in ms. */
+const GIVE_UP_MS = 500
+/** Wait after which a request may use a reserve that no chain has needed, except for the last connection, in ms. */
+const UNNEEDED_MS = 3_000
+/** Time without a release after which a request without a time limit is reported, in ms. */
 const LONG_STALL_MS = 20_000
-/** Time after which an unused pool of one connection no longer keeps it for the holder of another pool, in ms. */
-const SINGLE_STALL_MS = 3_000
-/** The largest pools of which a reserve of two connections, and of one, is more than a quarter. */
-const SMALL_SIZE = 7
-const TINY_SIZE = 3
 /** A request is about to time out when this share of its time limit is left. */
 const LAST_SHARE = 1 / 3
 /** Wait of a chain without a time limit that needs more than the whole pool, in ms. */
@@ -54,18 +51,16 @@ interface Group {
  * docs/internals/connection-pools.md has the reasons for its rules:
  *
  * 1. A connection is granted only if one chain can then still get its claim in every pool of the group.
- * 2. A pool that has never had nested work gives up its reserve after `STALL_MS` without a release, until it is next idle.
- * 3. Otherwise the reserve is lent only while nothing is released: to a request that is about to time out, and in part to one
- *    without a time limit after `LONG_STALL_MS`.
- * 4. A small pool whose chains have never needed a second connection lowers its reserve when a request has waited for
- *    `STALL_MS`, until it is next idle.
+ * 2. A reserve that has never been needed goes to waiting requests: after `GIVE_UP_MS` if the pool has had no nested work, and
+ *    in part after `UNNEEDED_MS` if no chain has needed a second connection.
+ * 3. Otherwise the reserve is lent only to a request that is about to time out.
  *
  * A holder asks for a permit before it takes a connection from the driver's pool, and releases both together. Work that
  * holds nothing else and needs nothing more may take a connection without a permit.
  */
 export class PoolAdmission implements PoolState {
   readonly granted: Set<Request> = new Set()
-  /** Set by an owner that calls `noteOtherWork` for each checkout without a permit. Otherwise rule 2 does not apply. */
+  /** Set by an owner that calls `noteOtherWork` for each checkout without a permit. Otherwise nested work is assumed. */
   seesOtherWork = false
   readonly #world: World
   readonly #options: AdmissionOptions
@@ -77,9 +72,6 @@ export class PoolAdmission implements PoolState {
   #hasGivenUpReserve = false
   /** Whether a chain has needed a connection of this pool and a second one, here or elsewhere. */
   #hasLongChains = false
-  #hasReleased = false
-  /** Whether a request has waited as rule 4 demands, since the pool was last idle. */
-  #hasBacklog = false
   #ownGroup: Group = { contended: new Set(), requests: 0 }
   /** All waiting requests, oldest first. */
   readonly #queue = new Set<Request>()
@@ -90,6 +82,8 @@ export class PoolAdmission implements PoolState {
   #tick: Timer | undefined
   /** The time since which requests have waited without a release. */
   #stalledSinceMs = 0
+  /** The latest tick at which a holder was still connecting. */
+  #connectingAtMs = 0
 
   constructor(world: World, options: AdmissionOptions) {
     this.#world = world
@@ -107,7 +101,7 @@ export class PoolAdmission implements PoolState {
   }
 
   get claim(): number {
-    const claim = Math.min(this.#size, 1 + this.#reserve, this.#hasLoweredReserve ? 2 : FULL_CLAIM)
+    const claim = Math.min(this.#size, 1 + this.#reserve)
     if (!this.#hasGivenUpReserve) return claim
 
     // An overloaded pool keeps one connection. It would gain little from it, and its holders may yet nest for the first time.
@@ -175,15 +169,10 @@ export class PoolAdmission implements PoolState {
 
   /** Takes back a permit or a request. Only `Request` calls it. */
   remove(request: Request): void {
-    this.#hasReleased ||= this.granted.has(request)
-
     // The end of a loan does not show that the other holders make progress.
     if (!this.granted.delete(request)) this.#dequeue(request)
     else if (this.#queue.size > 0 && !request.isLoan) this.#stalledSinceMs = this.#nowMs
-    if (this.granted.size + this.#queue.size === 0) {
-      this.#hasGivenUpReserve = false
-      this.#hasBacklog = false
-    }
+    if (this.granted.size + this.#queue.size === 0) this.#hasGivenUpReserve = false
 
     this.#update()
     this.#dispatch()
@@ -199,19 +188,13 @@ export class PoolAdmission implements PoolState {
     return this.#ownGroup
   }
 
-  get #hasLoweredReserve(): boolean {
-    return this.#hasBacklog && !this.#hasLongChains && this.#size <= SMALL_SIZE
-  }
-
   get #mayHaveNestedWork(): boolean {
     return this.#hasNestedWork || !this.seesOtherWork
   }
 
   #noteLongChain(): void {
-    if (this.#hasLongChains) return
     this.#hasLongChains = true
     this.#noteNestedWork()
-    this.#update()
   }
 
   #noteNestedWork(): void {
@@ -299,17 +282,18 @@ export class PoolAdmission implements PoolState {
         open
           .map((pool) => firstOf(pool.#queue))
           .sort((a, b) => a.number - b.number)
-          .find((request) => request.pool.#isSafeAfter(request, request.pool.#claimMaxInTurn(request)))
+          .find((request) => request.pool.#mayGrantInTurn(request))
       if (next === undefined) return
       next.pool.#grant(next)
     }
   }
 
-  /** Rule 4 keeps no reserve from the first holder of a pool, or from one whose time limit would end a deadlock. */
-  #claimMaxInTurn({ holder }: Request): number {
-    if (!this.#hasLoweredReserve) return FULL_CLAIM
-    const mayFill = this.#size <= TINY_SIZE && !this.#mayHaveNestedWork && holder.timeLimit !== undefined
-    return mayFill || this.granted.size === 0 ? KNOWN_DEPTH : FULL_CLAIM
+  #mayGrantInTurn(request: Request): boolean {
+    if (this.#isSafeAfter(request, FULL_CLAIM)) return true
+    if (this.#hasLongChains || this.#nowMs - request.queuedAtMs < UNNEEDED_MS) return false
+
+    // The last connection stays free for the direct queries of the holders, and for their first nested work.
+    return freeIn(this) > 1 || this.#size === 1
   }
 
   /** A request that may be granted ahead of its turn, if there is one. */
@@ -353,16 +337,16 @@ export class PoolAdmission implements PoolState {
       if (nearest) this.#nest(request, nearest)
     }
 
-    const stalledMs = this.#nowMs - this.#stalledSinceMs
-    if (!this.#mayHaveNestedWork && stalledMs >= STALL_MS) this.#hasGivenUpReserve = true
+    // A holder that is still connecting has had no chance to show that it nests.
+    if ([...this.granted].some(({ isConnecting }) => isConnecting)) this.#connectingAtMs = this.#nowMs
 
     const [oldest] = this.#queue
-    if (oldest && this.#nowMs - oldest.queuedAtMs >= STALL_MS) {
-      // The very first holders of a pool have not yet shown whether they nest.
-      this.#hasBacklog ||= this.#hasReleased || this.granted.size === 0
+    if (oldest && this.#nowMs - Math.max(oldest.queuedAtMs, this.#connectingAtMs) >= GIVE_UP_MS) {
+      this.#hasGivenUpReserve = !this.#mayHaveNestedWork
       this.#reportLargeReserve(oldest.label)
     }
 
+    const stalledMs = this.#nowMs - this.#stalledSinceMs
     const unlimited = stalledMs >= LONG_STALL_MS && [...this.#queue].find(({ holder }) => !holder.timeLimit)
     if (unlimited) this.#options.onLongStall?.(unlimited.label, LONG_STALL_MS)
 
@@ -384,18 +368,10 @@ export class PoolAdmission implements PoolState {
   }
 
   #mayBorrow(request: Request, stalledMs: number): boolean {
-    // Rules 2 and 4 free nothing in a pool of one connection, whose claim is already 1.
-    const isSingle = this.#size === 1 && !this.#hasLongChains
-    if (isSingle && request.holder.timeLimit && stalledMs >= SINGLE_STALL_MS) return true
-
     // If the loan causes a deadlock, the time limit of the borrower ends it.
     const limit = request.holder.timeLimit && request.holder.firstTimeLimit
-    if (limit) return this.#isAboutToEnd(limit) && stalledMs >= LAST_SHARE * limit.timeoutMs
-
-    // Nothing would end that deadlock, so enough must be left for the known depth and one direct query.
-    if (stalledMs < LONG_STALL_MS || freeIn(this) <= 1) return false
-    const depths = [...this.#group.contended].map(({ depth }) => depth)
-    return this.#isSafeAfter(request, Math.max(this.#depth, ...depths) + 1)
+    if (!limit || !this.#isAboutToEnd(limit)) return false
+    return !this.#mayHaveNestedWork || stalledMs >= LAST_SHARE * limit.timeoutMs
   }
 
   /** The refusal comes late, because a holder that does not await the work that it has started makes room for it by ending. */
@@ -425,6 +401,7 @@ class Request implements Permit {
   /** Whether it was granted from the reserve, by rule 3. */
   isLoan = false
   isHandedOver = false
+  isConnecting = false
   #state: 'waiting' | 'granted' | 'ended' = 'waiting'
   #waiter: { resolve(): void; reject(reason: unknown): void } | undefined
 
