@@ -14,8 +14,9 @@ import { EmbeddedServers } from './embedded-servers.ts'
 import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
+import { waitForLimitStore, waitForRules } from './governance-stores.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
-import { openAppLimitStore, openAppRegistry, openRegistryRules } from './registry-engines.ts'
+import { openAppLimitStore, openAppRegistry, openAppRules } from './registry-engines.ts'
 import { isOutsideTree } from './registry-targets.ts'
 import { AppSessions } from './sessions.ts'
 import { type ConnectTargets, type LockLeaseOf, type ResolvedTargets, resolveTargets } from './targets.ts'
@@ -26,6 +27,8 @@ import { whyUnreachable } from './why-unreachable.ts'
  * Connects an application to its engines: one URL for all capabilities, or one for each. Resolves when every engine has
  * answered. If the registry does not answer but its cache file holds instance lists from an earlier run, the
  * application starts on those, and `status.notes` says so.
+ *
+ * It waits up to 5 s for the governance rules, and for a store that holds only limits. Without them it warns and starts.
  *
  * Without a first argument, the URLs come from `FENBU_URL` and the variables of each capability, such as
  * `FENBU_MQ_URL`.
@@ -80,8 +83,6 @@ async function open(
 
   const registry = await openAppRegistry(targets, embedded, options)
   opened.push(() => registry.close())
-  const registryRules = await openRegistryRules(targets, embedded, options)
-  if (registryRules) opened.push(() => registryRules.close())
   const limitStore = await openAppLimitStore(targets, embedded, options)
   if (limitStore) opened.push(() => limitStore.close())
 
@@ -111,13 +112,22 @@ async function open(
     coordination,
     registry,
     hasRegistry: targets.hasRegistry,
-    registryRules,
     limitStore,
     locks,
     createIdSources,
     mq: mq || undefined,
   }
   await waitForAll(targets, engines, options)
+
+  // The rules are opened only now, so that their first read does not fail on an engine that is still starting.
+  const rules = await openAppRules(targets, coordination, embedded, options)
+  const ownsRules = rules !== undefined && rules !== options.rules
+  if (ownsRules) opened.push(() => rules.close())
+  const isEngineDown = coordination
+    ? coordination.client.state !== 'connected'
+    : registry.status().state === 'down'
+  await waitForRules(rules, ownsRules && isEngineDown, options)
+
   const transactions =
     options.transactions &&
     (await openTransactions(
@@ -125,7 +135,7 @@ async function open(
       engines.mq?.client,
     ))
   if (transactions) opened.push(() => transactions.client.close())
-  return new ConnectedApp({ options, releaseLogger, embedded, transactions, ...engines })
+  return new ConnectedApp({ options, releaseLogger, embedded, transactions, rules, ...engines })
 }
 
 function mqOptions(url: string, { name, tls, mq }: ResolvedConnectOptions): MqClientOptions {
@@ -189,7 +199,7 @@ async function waitForAll(
   if (locks && targets.lock !== targets.coordination && !locksInRegistry(targets))
     waits.push(waitForEngine('lock', urlOf(targets.lock!), locks.ready(limits), options))
   if (limitStore && targets.awaitsLimits)
-    waits.push(waitForEngine('limits', limitStore.url, limitStore.ready(limits), options))
+    waits.push(waitForEngine('limits', limitStore.url, waitForLimitStore(limitStore, options), options))
   if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mq.ready(limits), options))
   await Promise.all(waits)
 }

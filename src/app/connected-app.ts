@@ -1,5 +1,5 @@
 import type { CoordinationClient } from '../coordination/client/index.ts'
-import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
+import type { LimitStore, RuleSource } from '../governance/index.ts'
 import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks } from '../lock/index.ts'
@@ -51,8 +51,6 @@ export interface Engines {
   readonly registry: OpenedRegistry
   /** False if `registry` is the empty one that stands in when no URL names any. */
   readonly hasRegistry: boolean
-  /** The rules in the registry's engine, if the application has no coordination. */
-  readonly registryRules: RuleSource | undefined
   readonly limitStore: LimitStore | undefined
   readonly locks: Locks<FencedLease> | undefined
   /** Creates the id sources on the engine of the locks. Undefined if there are no locks. */
@@ -67,6 +65,7 @@ export interface AppParts extends Engines {
   readonly options: ResolvedConnectOptions
   readonly releaseLogger: (() => void) | undefined
   readonly embedded: EmbeddedServers
+  readonly rules: RuleSource | undefined
   readonly transactions: AppTransactions | undefined
 }
 
@@ -102,7 +101,7 @@ export class ConnectedApp implements App {
     this.#provideOptions = parts.options.provide
     this.#coordination = parts.coordination?.client.within(runningCall)
     this.registry = parts.registry
-    this.#rules = ruleSource(parts)
+    this.#rules = parts.rules
     if (parts.options.consume.tls) checkClientTls(parts.options.consume.tls, 'consume.tls')
     this.#client = createRpcClient({
       ...(this.#rules && { rules: this.#rules }),
@@ -240,7 +239,7 @@ export class ConnectedApp implements App {
       notes: [
         ...embedded.notes,
         ...notesOn(coordination, registry),
-        ...notesOnRules(this.#parts.registryRules ? registry : coordination, this.#rules),
+        ...notesOnRules(options.rules === 'tree' ? (coordination ?? registry) : undefined, this.#rules),
         ...notesOnLimits(this.#parts.limitStore),
         ...notesOnMq(mq),
         ...(this.#parts.transactions?.client.problems ?? []).map((problem) => `transactions: ${problem}`),
@@ -404,11 +403,6 @@ function warnOfMissingRegistry({ address }: RpcServer): void {
     `this application provides services on ${formatAddress(address)}, but has no registry, so no consumer can discover them; name one in connect({ registry: URL, … }) or FENBU_REGISTRY_URL, or name static: if the consumers know the address`,
     { type: 'FenbuNoRegistry' },
   )
-}
-
-function ruleSource({ options: { rules }, coordination, registryRules }: AppParts): RuleSource | undefined {
-  if (rules === 'none') return undefined
-  return rules === 'tree' ? (registryRules ?? (coordination && rulesFromTree(coordination.client))) : rules
 }
 
 function noLocks(): Error {

@@ -20,7 +20,7 @@ export function targetsOfEnvironment(
   const own = CAPABILITIES.flatMap((name) => {
     const url = urlIn(variableOf(name))
     if (url === undefined) return []
-    const list = name === 'registry' ? url.split(/\s+(?=[a-z]+:\/\/)/i) : []
+    const list = name === 'registry' ? url.split(/\s+(?!dns:)(?=[a-z]+:\/\/)/i) : []
     return [[name, list.length > 1 ? list : url]]
   })
   if (own.length > 0) return Object.fromEntries([...(common ? capabilitiesOf(common) : []), ...own])

@@ -1,5 +1,11 @@
-import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
-import { checkClientTls } from '../platform/engines/index.ts'
+import {
+  type LimitStore,
+  openLimitStore,
+  type RuleSource,
+  rulesFromTree,
+  rulesFromUrl,
+} from '../governance/index.ts'
+import { checkClientTls, type ZooKeeperEngine } from '../platform/engines/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
@@ -33,13 +39,16 @@ export async function openAppRegistry(
   return await openRegistries(parts)
 }
 
-/** The rules in the registry's engine, for an application without coordination. */
-export async function openRegistryRules(
+/** The source that the application has passed in, or else the rules in its coordination tree or its registry's engine. */
+export async function openAppRules(
   { rules }: ResolvedTargets,
+  coordination: ZooKeeperEngine | undefined,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
 ): Promise<RuleSource | undefined> {
-  if (rules === undefined || options.rules !== 'tree') return undefined
+  if (options.rules === 'none') return undefined
+  if (options.rules !== 'tree') return options.rules
+  if (rules === undefined) return coordination && rulesFromTree(coordination.client)
   return await rulesFromUrl(await embedded.resolve(rules), registryTls(rules, options))
 }
 

@@ -9,7 +9,7 @@ export interface RegistryTargets {
   readonly rules: string | undefined
   /** The store of cluster-wide rate limits. */
   readonly limits: string | undefined
-  /** True if that store was named and is no other engine of the application, so that it must answer. */
+  /** True if that store was named and is no other engine of the application, so that `connect` waits for it. */
   readonly awaitsLimits: boolean
 }
 

@@ -54,7 +54,8 @@ export function notesOn(
   if (registry.state !== 'connected')
     notes.push(`registry: ${registry.url} is ${registry.state}; ${fallbackOf(registry)}`)
   const kept = Object.keys(registry.doubtful).filter((service) => registry.doubtful[service] === 'kept')
-  if (registry.state === 'connected' && kept.length > 0)
+  // A list is also kept after a failed read, which `problem` describes.
+  if (registry.state === 'connected' && kept.length > 0 && registry.problem === undefined)
     notes.push(
       `registry: most instances of ${kept.join(', ')} disappeared at once; keeping the last list for now`,
     )

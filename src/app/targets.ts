@@ -13,7 +13,7 @@ export interface ConnectTargets {
   readonly coordination?: string | URL
   /**
    * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, `postgres://host/database`, or
-   * `static:service=host:port,host:port`. With a list, services register in all and the instance lists are merged.
+   * `static:service=host:port,dns:name:port`. With a list, services register in all and the instance lists are merged.
    * Default: the engine of `coordination`, or an empty registry.
    */
   readonly registry?: string | URL | readonly (string | URL)[]

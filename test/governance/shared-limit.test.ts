@@ -4,7 +4,6 @@ import { govern, openLimitStore, RuleBook } from '../../src/governance/index.ts'
 import { PermitSource } from '../../src/governance/shared-limits/limit-store.ts'
 import { SharedLimiter } from '../../src/governance/shared-limits/shared-limiter.ts'
 import { connect } from '../../src/index.ts'
-import { refusedAddress } from '../free-port.ts'
 
 const limitOf = (perSecond, whenStoreDown = 'reject', more = {}) => ({
   type: 'token-bucket',
@@ -134,15 +133,6 @@ describe('a shared limit', () => {
 })
 
 describe('an application', () => {
-  it('fails at connect if the limit store that it names does not answer', async () => {
-    const limits = `fenbu://${await refusedAddress()}`
-    const connecting = connect({ registry: 'static:', limits }, { timeoutMs: 50 })
-    await expect(connecting).rejects.toMatchObject({
-      code: 'APP_ENGINE_UNREACHABLE',
-      message: expect.stringContaining(`limits ${limits}`),
-    })
-  })
-
   it('without a limit store warns, and follows the policy of a shared limit', async () => {
     const warnings = []
     const logger = { info() {}, error() {}, warn: (...record) => warnings.push(JSON.stringify(record)) }

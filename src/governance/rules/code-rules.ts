@@ -25,5 +25,8 @@ class CodeRuleSource extends RuleHolder implements CodeRules {
     this.#version++
   }
 
+  /** `set` throws the problem instead. */
+  protected override report(): void {}
+
   protected async stop(): Promise<void> {}
 }

@@ -1,6 +1,7 @@
 import { callListener } from '../../platform/async-context/index.ts'
-import { boundedWait, FenbuError } from '../../platform/base/index.ts'
+import { boundedWait, FenbuError, shownError } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
 import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.ts'
 
@@ -84,18 +85,28 @@ export abstract class RuleHolder implements RuleSource {
   }
 
   protected failed(error: unknown): void {
-    const problem =
-      error instanceof FenbuError
-        ? error
-        : governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} cannot be read`, { cause: error })
+    const problem = error instanceof FenbuError ? error : unreadableError(this.name, error)
     if (this.#problem?.message === problem.message) return
     this.#problem = problem
+    this.report(problem)
     this.#notify()
+  }
+
+  /** Logs a new problem. */
+  protected report({ message }: FenbuError): void {
+    const effect = this.#current ? `version ${this.#current.version} stays in force` : 'no rules are in force'
+    warn(`the ${this.name} cannot be used, so ${effect}: ${message}`, { type: 'FenbuRules' })
   }
 
   #notify(): void {
     for (const listener of [...this.#listeners]) callListener(listener, this)
   }
+}
+
+export function unreadableError(name: string, cause: unknown): FenbuError {
+  return governanceError('GOVERNANCE_RULES_UNREACHABLE', `${name} cannot be read: ${shownError(cause)}`, {
+    cause,
+  })
 }
 
 export function closedError(name: string): FenbuError {

@@ -2,14 +2,16 @@ import type { CoordinationClient } from '../../coordination/client/index.ts'
 import {
   BackgroundTask,
   checkKnownOptions,
+  type FenbuError,
   type TaskWorld,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
 import { nodeTaskWorld } from '../../platform/host/internal.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
 import { governanceError, RULE_FORMAT, RuleBook } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { treeBackend } from './backends/tree.ts'
-import { RuleHolder } from './rule-holder.ts'
+import { RuleHolder, unreadableError } from './rule-holder.ts'
 import { checkClient, rulePaths } from './rule-paths.ts'
 import { decodeRecord } from './rule-record.ts'
 import type { RuleSource } from './rule-source.ts'
@@ -54,8 +56,11 @@ export class StoredRuleSource extends RuleHolder {
   constructor(backend: RuleBackend, verifyMs: number, world: TaskWorld = nodeTaskWorld) {
     super(`rules in ${backend.location}`)
     this.#backend = backend
-    const failed = (cause: unknown): void =>
-      this.failed(governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} cannot be read`, { cause }))
+    const log = new TaskLog(`reading of the ${this.name}`)
+    const failed = (cause: unknown, failures: number): void => {
+      log.failed(cause, failures)
+      this.failed(unreadableError(this.name, cause))
+    }
     this.#task = new BackgroundTask(world, {
       run: (signal) => this.#read(signal),
       timeoutMs: READ_TIMEOUT_MS,
@@ -63,9 +68,14 @@ export class StoredRuleSource extends RuleHolder {
       backoffMs: BACKOFF_MS,
       backoffMsMax: BACKOFF_MS_MAX,
       // The content that a read finds decides whether a problem remains.
-      reporter: { failed, recovered() {} },
+      reporter: { failed, recovered: () => log.recovered() },
     })
     this.#task.wake()
+  }
+
+  /** A single failed read is usual during a failover. The task logs those that last. */
+  protected override report(problem: FenbuError): void {
+    if (problem.code !== 'GOVERNANCE_RULES_UNREACHABLE') super.report(problem)
   }
 
   protected async stop(): Promise<void> {

@@ -11,6 +11,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { TlsOptions } from '../../platform/engines/index.ts'
 import { nodeTaskWorld } from '../../platform/host/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { type Grant, governanceError } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 
@@ -30,7 +31,7 @@ export interface LimitStore extends AsyncClosable {
   readonly url: string
   /** The error of a failed request, while some limits follow their `whenStoreDown`; otherwise undefined. */
   readonly problem: Error | undefined
-  /** Resolves once the store has answered. Default time limit 5 000 ms. */
+  /** Resolves once the store has answered. Default time limit 5 000 ms, after which the store counts as down. */
   ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
 }
 
@@ -42,6 +43,8 @@ const BACKOFF_MS_MAX = 2_000
 /** Timeout of a probe's request, and deadline of the probe, which may also load the driver, in ms. */
 const PROBE_TIMEOUT_MS = 2_000
 const RUN_TIMEOUT_MS = 10_000
+/** Least time between two warnings, in ms. A slow store may fail and recover many times a minute. */
+const WARNING_GAP_MS = 60_000
 
 /**
  * Creates the store of cluster-wide rate limits at a `redis:` or `fenbu:` URL. It connects on first use, or in `ready`.
@@ -99,6 +102,7 @@ export class PermitSource implements LimitStore {
     reporter: { failed() {}, recovered() {} },
   })
   #isClosed = false
+  #warnedMs = Number.NEGATIVE_INFINITY
 
   constructor(
     url: string,
@@ -122,7 +126,13 @@ export class PermitSource implements LimitStore {
   }
 
   async ready(options: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {}): Promise<void> {
-    await (await this.#opened()).ready({ timeoutMs: READY_TIMEOUT_MS, ...options })
+    const store = await this.#opened()
+    try {
+      await store.ready({ timeoutMs: READY_TIMEOUT_MS, ...options })
+    } catch (error) {
+      if (!options.signal?.aborted) this.#failed('', error as Error)
+      throw error
+    }
   }
 
   /** Never rejects: the result is undefined if the store is down. */
@@ -132,8 +142,7 @@ export class PermitSource implements LimitStore {
       if (this.#down.size > 0) this.#down.delete(this.#shardOf(request.bucket))
       return grant
     } catch (error) {
-      this.#down.set(this.#shardOf(request.bucket), { error: error as Error, bucket: request.bucket })
-      this.#prober.schedule(PROBE_DELAY_MS)
+      this.#failed(request.bucket, error as Error)
       return undefined
     }
   }
@@ -147,6 +156,18 @@ export class PermitSource implements LimitStore {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #failed(bucket: string, error: Error): void {
+    this.#down.set(this.#shardOf(bucket), { error, bucket })
+    this.#prober.schedule(PROBE_DELAY_MS)
+
+    if (this.#isClosed || this.now() - this.#warnedMs < WARNING_GAP_MS) return
+    this.#warnedMs = this.now()
+    warn(
+      `the limit store ${this.url} cannot be used, so shared limits follow whenStoreDown until it recovers: ${error.message}`,
+      { type: 'FenbuLimitStore' },
+    )
   }
 
   /** Rejects while any shard stays down. */
