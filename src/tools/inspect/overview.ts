@@ -23,6 +23,7 @@ const ORDER: readonly ProblemCause['code'][] = [
   'transaction-in-doubt',
   'no-provider',
   'calls-failing',
+  'consumer-failing',
   'member-down',
   'calls-rejected',
   'outbox-stuck',
@@ -113,9 +114,10 @@ export function callProblems({ failing }: CallHealth): readonly Problem[] {
 
 export function queueProblems(queues: readonly WatchedQueue[]): readonly Problem[] {
   return queues.flatMap(
-    ({ row: { name: queue, ready, consumers, dead, growth = 0, outage }, isGrowing, isStream }) => {
+    ({ row: { name: queue, ready, consumers, dead, growth = 0, outage }, isGrowing, isStream, failing }) => {
       const causes: ProblemCause[] = dead > 0 ? [{ code: 'dead-letters', queue, count: dead }] : []
       if (outage) causes.push({ code: 'queue-unavailable', queue, ...outage })
+      if (failing) causes.push({ code: 'consumer-failing', queue, ...failing })
       if (!isStream && ready > 0 && consumers === 0) causes.push({ code: 'no-consumer', queue, ready })
       else if (!isStream && isGrowing) causes.push({ code: 'queue-growing', queue, ready, perSecond: growth })
       return causes.map((cause) => problem(cause, { view: 'queue', name: queue }))

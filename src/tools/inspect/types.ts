@@ -117,6 +117,7 @@ export type ProblemCause =
   /** `draining` counts the instances that are registered but take no calls. */
   | { readonly code: 'no-provider'; readonly service: string; readonly draining: number }
   | FailingService
+  | ({ readonly code: 'consumer-failing'; readonly queue: string } & FailedDeliveries)
   | { readonly code: 'member-down'; readonly address: string }
   | {
       readonly code: 'outbox-stuck'
@@ -140,6 +141,12 @@ export type ProblemCause =
       readonly perSecond: number
     }
   | { readonly code: 'dead-letters'; readonly queue: string; readonly count: number }
+
+/** The recent deliveries of a queue. `errors` counts those that went to a retry queue or the dead-letter queue. */
+export interface FailedDeliveries {
+  readonly deliveries: number
+  readonly errors: number
+}
 
 export interface FailingService extends CallCounts {
   /** `calls-failing`: most calls end with a fault. `calls-rejected`: nearly all end with an error, which may be a business error. */

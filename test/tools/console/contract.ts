@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { hostname } from 'node:os'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import { startConsole } from './client.ts'
+import { dataWhere, startConsole } from './client.ts'
 import * as situations from './situations.ts'
 
 export function consoleContract(kind: situations.WorldKind): void {
@@ -11,6 +11,24 @@ export function consoleContract(kind: situations.WorldKind): void {
     const world = await situations.openWorld(kind)
     return { world, page: await startConsole([...world.flags, '--write']) }
   }
+
+  it('reports a consumer whose messages all go to their retries', async () => {
+    const world = await situations.openWorld(kind)
+    const queue = world.app.mq.queue('invoices')
+    await queue.consume(() => Promise.reject(new Error('no such column')), { retryDelaysMs: [600_000] })
+    for (let id = 0; id < 5; id++) await queue.send({ id })
+
+    // A new console judges at once, whereas a running one waits for the end of its period.
+    const firstProblems = async () => {
+      const page = await startConsole(world.flags)
+      const { problems } = await dataWhere(page.watch('overview'), ({ pending }) => pending.length === 0)
+      await page.stop('SIGKILL')
+      return problems.items
+    }
+    await expect
+      .poll(firstProblems, { interval: 1_000 })
+      .toMatchObject([{ code: 'consumer-failing', queue: 'invoices', severity: 'critical', deliveries: 5 }])
+  })
 
   it('lists the problems of queues worst first, and replays dead letters group by group', async () => {
     const { world, page } = await open()

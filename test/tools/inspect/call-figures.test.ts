@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest'
+import { RecentCalls } from '../../../src/rpc/core/index.ts'
+import { recentStatistics } from '../../../src/rpc/server/built-in/statistics.ts'
 import { failingService, serviceCalls } from '../../../src/tools/inspect/services/index.ts'
 
 const summary = (codes, buckets = [0, 0, 0], sumMicros = 0) => ({ codes, buckets, sumMicros })
@@ -57,6 +59,7 @@ it('judges a busy method by its last minute', () => {
       reading([{ name: 'book', fiveMinutes: summary(fiveMinutes), lastMinute: summary(lastMinute) }]),
     )?.code
   expect(judge({ OK: 400, RPC_INTERNAL: 100 }, { RPC_INTERNAL: 100 })).toBe('calls-failing')
+  expect(judge({ OK: 400, RPC_INTERNAL: 30 }, { OK: 2, RPC_INTERNAL: 8 })).toBe('calls-failing')
   expect(judge({ OK: 100, RPC_INTERNAL: 400 }, { OK: 100 })).toBeUndefined()
   expect(judge({ OK: 1, RPC_INTERNAL: 22 }, { OK: 1 })).toBe('calls-failing')
 })
@@ -73,4 +76,28 @@ it('sums the instances before it computes the latency', () => {
       latency: { meanMs: 5, p50: { boundMs: 5, isAbove: false }, p99: { boundMs: 100, isAbove: true } },
     },
   ])
+})
+
+it('reports a method behind open breakers at once, unless an instance still succeeds', () => {
+  const instance = (faults) => {
+    const recent = new RecentCalls()
+    for (let call = 0; call < 300 + faults; call++) recent.add(0, call < 300 ? 'OK' : 'RPC_INTERNAL')
+    return recent
+  }
+  const judge = (nowMs, ...instances) => {
+    const provided = (recent) => ({ methods: [{ name: 'book', recent }], unknownMethods: new RecentCalls() })
+    return failingService({ reports: instances.map((recent) => recentStatistics([provided(recent)], nowMs)) })
+  }
+  const broken = instance(20)
+  expect(judge(0, broken, instance(5))).toMatchObject({
+    code: 'calls-failing',
+    methods: ['book'],
+    errors: 25,
+  })
+  expect(judge(0, broken, instance(0))).toBeUndefined()
+  expect(judge(0, instance(4))).toBeUndefined()
+
+  expect(judge(90_000, broken)?.code).toBe('calls-failing')
+  broken.add(90_000, 'OK')
+  expect(judge(90_000, broken)).toBeUndefined()
 })

@@ -66,3 +66,22 @@ it('does not count a member as down that only the console cannot reach', () => {
   }))
   expect(clusterProblems({ members, groups: [] })).toMatchObject([{ code: 'member-down', address: 'false' }])
 })
+
+// Each poll has the messages that wait for a retry, and the totals of acknowledged and of failed deliveries.
+it.each([
+  ['begins to fail after many successes', '0 900 0, 5 910 10, 5 915 15', [false, false, true]],
+  ['has always failed, and then has no delivery', '5 10 10, 5 10 10, 5 10 10', [true, true, true]],
+  ['recovers while retries still wait', '5 10 10, 5 20 10, 5 30 10', [true, true, false]],
+  ['has finished its retries', '5 10 10, 0 15 10', [true, false]],
+  ['succeeds at each first retry', '0 0 0, 5 20 10, 5 40 20', [false, false, false]],
+  ['fails on one message', '0 0 0, 1 2 2, 1 3 3', [false, false, false]],
+  ['fails across a restart of the broker', '5 90 90, 5 0 0, 5 5 5, 5 9 9', [true, false, false, true]],
+])('a consumer that %s', (_, polls, expected) => {
+  const monitor = new QueueMonitor()
+  const reported = polls.split(', ').map((poll, at) => {
+    const [retrying, acknowledged, failed] = poll.split(' ').map(Number)
+    const group = { row: { name: 'a', ready: 0, retrying }, totals: { acknowledged, failed } }
+    return queueProblems(monitor.record([group], 10_000 * at)).some(({ code }) => code === 'consumer-failing')
+  })
+  expect(reported).toEqual(expected)
+})

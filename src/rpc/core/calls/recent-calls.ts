@@ -22,13 +22,15 @@ const WIDTH = BUCKETS + 2
 
 /**
  * Counts the calls of one method in the last five minutes, in a ring of intervals. An interval is cleared when a call or a
- * reader finds that its time has passed, so there is no timer. Only the first call and the first error of each code allocate.
+ * reader finds that its time has passed, so there is no timer. A series of successful calls allocates nothing.
  */
 export class RecentCalls {
   /** `WIDTH` numbers for each interval. Undefined until the first call. */
   #rows: Float64Array | undefined
   /** For each error code, its count in each interval. */
   readonly #errors = new Map<string, Uint32Array>()
+  /** For each error code, its count since the last successful call. */
+  readonly #sinceSuccess = new Map<string, number>()
   /** Position of the current interval in the ring. */
   #at = 0
   /** End of the current interval, in monotonic ms. */
@@ -41,12 +43,23 @@ export class RecentCalls {
     if (nowMs >= this.#endMs) this.#advance(rows, nowMs)
 
     const row = this.#at * WIDTH
-    if (code === OK_CODE) rows[row + OK_AT]!++
-    else this.#countsOf(code)[this.#at]!++
+    if (code === OK_CODE) {
+      rows[row + OK_AT]!++
+      if (this.#sinceSuccess.size > 0) this.#sinceSuccess.clear()
+    } else {
+      this.#countsOf(code)[this.#at]!++
+      const counted = this.#errors.has(code) ? code : OTHER_CODE
+      this.#sinceSuccess.set(counted, (this.#sinceSuccess.get(counted) ?? 0) + 1)
+    }
 
     if (micros === undefined) return
     rows[row + bucketOf(micros)]!++
     rows[row + SUM_AT]! += micros
+  }
+
+  /** The number of calls since the last successful one, by code. Undefined if there are none. */
+  get sinceSuccess(): CallSummary['codes'] | undefined {
+    return this.#sinceSuccess.size === 0 ? undefined : Object.fromEntries(this.#sinceSuccess)
   }
 
   /** Sums the intervals that lie wholly within the last `periodMs`. Returns undefined if they have no call. */
@@ -83,7 +96,11 @@ export class RecentCalls {
     }
 
     // A code that no longer occurs makes room for another.
-    for (const [code, counts] of this.#errors) if (!counts.some(Boolean)) this.#errors.delete(code)
+    for (const [code, counts] of this.#errors) {
+      if (counts.some(Boolean)) continue
+      this.#errors.delete(code)
+      this.#sinceSuccess.delete(code)
+    }
   }
 
   /** Handlers choose `code`, so the number of codes is limited. */

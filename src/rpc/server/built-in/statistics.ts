@@ -25,6 +25,8 @@ export interface RecentMethod {
   readonly fiveMinutes: CallSummary
   /** Absent if it had no call. */
   readonly lastMinute?: CallSummary
+  /** The number of calls since the last successful one, by code. Absent if there are none. */
+  readonly sinceSuccess?: CallSummary['codes']
 }
 
 const MINUTE_MS = 60_000
@@ -35,7 +37,15 @@ export function recentStatistics(provided: readonly ProvidedService[], nowMs: nu
     const fiveMinutes = recent.summary(nowMs, 5 * MINUTE_MS)
     if (fiveMinutes === undefined) return []
     const lastMinute = recent.summary(nowMs, MINUTE_MS)
-    return [{ ...(name !== undefined && { name }), fiveMinutes, ...(lastMinute && { lastMinute }) }]
+    const { sinceSuccess } = recent
+    return [
+      {
+        ...(name !== undefined && { name }),
+        fiveMinutes,
+        ...(lastMinute && { lastMinute }),
+        ...(sinceSuccess && { sinceSuccess }),
+      },
+    ]
   }
 
   return {

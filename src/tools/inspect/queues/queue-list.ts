@@ -10,6 +10,14 @@ export interface QueueGroup {
   readonly parts: readonly QueuePart[]
   /** A stream of RabbitMQ keeps its messages after they were consumed. */
   readonly isStream: boolean
+  /** Totals since the broker started. They stay 0 on a RabbitMQ without statistics. */
+  readonly totals: DeliveryCounts
+}
+
+/** A consumer publishes a failed message to a retry or dead-letter queue, and then acknowledges it like any other. */
+export interface DeliveryCounts {
+  readonly acknowledged: number
+  readonly failed: number
 }
 
 export interface BrokerAlarm {
@@ -36,12 +44,14 @@ interface Listed {
   readonly messages_ready?: number
   readonly messages_unacknowledged?: number
   readonly consumers?: number
-  readonly message_stats?: Readonly<Partial<Record<(typeof RATES)[number], { readonly rate?: number }>>>
+  readonly message_stats?: Readonly<
+    Partial<Record<(typeof RATES)[number], { readonly rate?: number }> & Record<'publish' | 'ack', number>>
+  >
 }
 
 type Member = readonly [role: QueuePart['role'], queue: Listed]
 
-const COLUMNS = `name,type,state,members,online,messages_ready,messages_unacknowledged,consumers,${RATES.map((name) => `message_stats.${name}.rate`)}`
+const COLUMNS = `name,type,state,members,online,messages_ready,messages_unacknowledged,consumers,message_stats.publish,message_stats.ack,${RATES.map((name) => `message_stats.${name}.rate`)}`
 
 /** The names that fenbu's client gives to the queues behind a queue. Each group has the name of its role. */
 const SUFFIX =
@@ -149,5 +159,19 @@ function groupOf(name: string, members: readonly Member[]): QueueGroup {
     row.publishRate += stats?.publish_details?.rate ?? 0
     for (const field of OUT_RATES) row.ackRate += stats?.[field]?.rate ?? 0
   }
-  return { row, parts, isStream: members.some(([, { type }]) => type === 'stream') }
+  return {
+    row,
+    parts,
+    isStream: members.some(([, { type }]) => type === 'stream'),
+    totals: totalsOf(members),
+  }
+}
+
+function totalsOf(members: readonly Member[]): DeliveryCounts {
+  const totals = { acknowledged: 0, failed: 0 }
+  for (const [role, { message_stats: stats }] of members) {
+    if (role === 'main' || role === 'partition') totals.acknowledged += stats?.ack ?? 0
+    if (role === 'retry' || role === 'dead') totals.failed += stats?.publish ?? 0
+  }
+  return totals
 }

@@ -1,4 +1,5 @@
-import type { QueueDetail, QueueRow } from '../types.ts'
+import type { FailedDeliveries, QueueDetail, QueueRow } from '../types.ts'
+import { type DeliveryPeriod, nextPeriod } from './delivery-period.ts'
 import type { QueueGroup } from './queue-list.ts'
 import { trendOf } from './trend.ts'
 
@@ -6,6 +7,8 @@ export interface WatchedQueue extends QueueGroup {
   readonly atMs: number
   /** True if its depth has risen in both halves of the recent polls. A single burst is no growth. */
   readonly isGrowing: boolean
+  /** Set while messages wait for a retry, and most recent deliveries have failed. */
+  readonly failing: FailedDeliveries | undefined
 }
 
 type Point = Pick<QueueRow, (typeof PLOTTED)[number]> & { readonly atMs: number }
@@ -24,6 +27,7 @@ const HISTORIES_MAX = 100
 /** Derives trends and plots from successive lists of the queues. */
 export class QueueMonitor {
   #depths: readonly { readonly atMs: number; readonly ready: ReadonlyMap<string, number> }[] = []
+  #periods: ReadonlyMap<string, DeliveryPeriod> = new Map()
   readonly #histories = new Map<string, Point[]>()
 
   /** Adds a poll, and returns its queues with their trends. */
@@ -32,6 +36,10 @@ export class QueueMonitor {
     const recent = isAfterGap ? [] : this.#depths.filter((poll) => poll.atMs < atMs)
     const ready = new Map(groups.filter(({ row }) => !row.outage).map(({ row }) => [row.name, row.ready]))
     this.#depths = [...recent, { atMs, ready }].slice(-TREND_POLLS)
+    this.#periods = new Map(
+      groups.map((group) => [group.row.name, nextPeriod(this.#periods.get(group.row.name), group, atMs)]),
+    )
+
     return groups.map((group) => {
       const queue = this.#withTrend(group, atMs)
       const points = this.#histories.get(group.row.name)
@@ -58,9 +66,10 @@ export class QueueMonitor {
   /** New fields precede each spread: after it, V8 would give each of many queues a hidden class of its own. */
   #withTrend(group: QueueGroup, atMs: number): WatchedQueue {
     const { name, ready } = group.row
+    const failing = this.#periods.get(name)?.failing
     const start = this.#depths.findIndex((poll) => poll.ready.has(name))
     const polls = this.#depths.length - start
-    if (group.row.outage || polls < 2) return { atMs, isGrowing: false, ...group }
+    if (group.row.outage || polls < 2) return { atMs, isGrowing: false, failing, ...group }
     const first = { atMs: this.#depths[start]!.atMs, ready: this.#depths[start]!.ready.get(name)! }
     const middle = this.#depths[start + Math.floor(polls / 2)]!.ready.get(name) ?? 0
     const { changePerSecond, emptyInSeconds } = trendOf(first, { atMs, ready })
@@ -71,7 +80,7 @@ export class QueueMonitor {
     }
     const isGrowing =
       polls >= GROWTH_POLLS_MIN && first.ready < middle && middle < ready && ready - first.ready >= GROWTH_MIN
-    return { atMs, isGrowing, ...group, row }
+    return { atMs, isGrowing, failing, ...group, row }
   }
 }
 

@@ -8,7 +8,10 @@ interface Part {
   readonly boundsMs: readonly number[]
   readonly fiveMinutes: CallSummary
   readonly lastMinute?: CallSummary
+  readonly sinceSuccess?: CallSummary['codes']
 }
+
+type Results = Pick<CallSummary, 'codes'>
 
 /** Results that are no errors: the caller has cancelled the call itself, or repeats it on another instance. */
 const NO_ERRORS = ['OK', 'RPC_CANCELLED', 'RPC_DRAINING']
@@ -54,7 +57,7 @@ export function serviceCalls(reading: ServiceReading | undefined): ServiceCalls 
  */
 export function failingService({ service, reports }: ServiceReading): FailingService | undefined {
   const byMethod = [...partsByMethod(reports)]
-  const methods = byMethod.map(([name, parts]) => ({ name, summaries: decisive(parts) }))
+  const methods = byMethod.map(([name, parts]) => ({ name, summaries: decisiveForMethod(parts) }))
   const whole = decisive(byMethod.flatMap(([, parts]) => parts))
 
   for (const code of ['calls-failing', 'calls-rejected'] as const) {
@@ -69,20 +72,38 @@ export function failingService({ service, reports }: ServiceReading): FailingSer
   return undefined
 }
 
-function hasMostlyFaults(summaries: readonly CallSummary[]): boolean {
+function hasMostlyFaults(summaries: readonly Results[]): boolean {
   const isFault = (code: string): boolean =>
     FENBU_CODE.test(code) && !NO_ERRORS.includes(code) && !REQUEST_ERRORS.includes(code)
   const faults = callsOf(summaries, isFault)
   return faults >= FAULTS_MIN && faults > callsOf(summaries) / 2
 }
 
-function hasMostlyErrors(summaries: readonly CallSummary[]): boolean {
+function hasMostlyErrors(summaries: readonly Results[]): boolean {
   const errors = callsOf(summaries, isError)
   return errors >= ERRORS_MIN && errors >= callsOf(summaries) * ERROR_SHARE_MIN
 }
 
+/**
+ * Open breakers let only a few probes reach a failing method, so its earlier successes would outweigh its faults for minutes.
+ * It is therefore also judged by its latest calls: those of the last minute, and those since its last success.
+ */
+function decisiveForMethod(parts: readonly Part[]): readonly Results[] {
+  const usual = decisive(parts)
+  if (hasMostlyFaults(usual)) return usual
+
+  const lastMinute = parts.flatMap((part) => part.lastMinute ?? [])
+  if (hasMostlyFaults(lastMinute)) return lastMinute
+
+  // While one instance still succeeds, the breakers of the others send the calls to it.
+  const latest = parts
+    .filter((part) => part.lastMinute || part.sinceSuccess)
+    .map(({ sinceSuccess }) => ({ codes: sinceSuccess ?? {} }))
+  return latest.length > 0 && latest.every((results) => hasMostlyFaults([results])) ? latest : usual
+}
+
 /** The summaries of the period by which these calls are judged. */
-function decisive(parts: readonly Part[]): readonly CallSummary[] {
+function decisive(parts: readonly Part[]): readonly Results[] {
   const lastMinute = parts.flatMap((part) => part.lastMinute ?? [])
   return callsOf(lastMinute) >= BUSY_CALLS_MIN ? lastMinute : parts.map((part) => part.fiveMinutes)
 }
@@ -99,7 +120,7 @@ function partsByMethod(reports: ServiceReading['reports']): ReadonlyMap<string |
   return parts
 }
 
-function countsOf(summaries: readonly CallSummary[]): CallCounts {
+function countsOf(summaries: readonly Results[]): CallCounts {
   const errors = new Map<string, number>()
   for (const [code, count] of summaries.flatMap(({ codes }) => Object.entries(codes)))
     if (isError(code)) errors.set(code, (errors.get(code) ?? 0) + count)
@@ -131,7 +152,7 @@ function isError(code: string): boolean {
   return !NO_ERRORS.includes(code)
 }
 
-function callsOf(summaries: readonly CallSummary[], selects: (code: string) => boolean = () => true): number {
+function callsOf(summaries: readonly Results[], selects: (code: string) => boolean = () => true): number {
   const counts = summaries.flatMap(({ codes }) => Object.entries(codes))
   return sum(counts.map(([code, count]) => (selects(code) ? count : 0)))
 }

@@ -127,6 +127,7 @@ function isStatistics(answer: unknown): answer is RecentStatistics {
       service.methods.every(
         (method: RecentStatistics['services'][number]['methods'][number] | undefined) =>
           isSummary(method?.fiveMinutes) &&
+          isNumbers(Object.values(method?.sinceSuccess ?? {})) &&
           typeof (method?.name ?? '') === 'string' &&
           (method?.lastMinute === undefined || isSummary(method.lastMinute)),
       ),

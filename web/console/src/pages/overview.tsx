@@ -126,6 +126,8 @@ function describe(problem: Problem): readonly [string, ComponentChildren, (strin
         causes.calls(number(problem.errors), number(problem.calls), problem.methods),
         codesText(problem),
       ]
+    case 'consumer-failing':
+      return [problem.queue, causes.deliveries(number(problem.errors), number(problem.deliveries))]
     case 'member-down':
       return [problem.address, causes.memberDown]
     case 'outbox-stuck':

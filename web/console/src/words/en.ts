@@ -129,6 +129,7 @@ export const ENGLISH = {
     'transaction-in-doubt': 'Transaction in doubt',
     'no-provider': 'No provider',
     'calls-failing': 'Calls failing',
+    'consumer-failing': 'Consumer failing',
     'member-down': 'Member down',
     'calls-rejected': 'Calls rejected',
     'outbox-stuck': 'Outbox stuck',
@@ -157,6 +158,8 @@ export const ENGLISH = {
     draining: (count: number) => `No instance takes calls; ${count} draining or with the weight 0.`,
     calls: (errors: string, calls: string, methods: readonly string[]) =>
       `${errors} of ${calls} recent calls${methods.length > 0 ? ` of ${methods.join(', ')}` : ''} ended with an error.`,
+    deliveries: (errors: string, deliveries: string) =>
+      `${errors} of ${deliveries} recent deliveries went to a retry or dead-letter queue. Check the consumer's log.`,
     memberDown: 'This member does not answer.',
     outbox: (count: string, age: string) => `${some(count, 'event')} unpublished, the oldest for ${age}.`,
     noConsumer: (ready: string) => `${some(ready, 'message')} ready, and no consumer is connected.`,

@@ -102,6 +102,7 @@ export const CHINESE: Words = {
     'transaction-in-doubt': '存疑事务',
     'no-provider': '无提供者',
     'calls-failing': '调用失败',
+    'consumer-failing': '消费失败',
     'member-down': '成员离线',
     'calls-rejected': '调用被拒绝',
     'outbox-stuck': '事件发布受阻',
@@ -129,6 +130,8 @@ export const CHINESE: Words = {
     draining: (count) => `没有实例接受调用；${count} 个正在下线或权重为 0。`,
     calls: (errors, calls, methods) =>
       `${methods.length > 0 ? `${methods.join('、')} ` : ''}最近 ${calls} 次调用中有 ${errors} 次出错。`,
+    deliveries: (errors, deliveries) =>
+      `最近 ${deliveries} 次投递中有 ${errors} 次进入了重试队列或死信队列。请查看消费者的日志。`,
     memberDown: '该成员没有响应。',
     outbox: (count, age) => `${count} 个事件未发布，最早的已等待 ${age}。`,
     noConsumer: (ready) => `${ready} 条消息待消费，但没有消费者连接。`,
