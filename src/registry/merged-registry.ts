@@ -71,6 +71,10 @@ export class MergedRegistry implements OpenedRegistry {
     })
   }
 
+  onInstanceFailure(instance: Instance): void {
+    for (const part of this.#parts) part.onInstanceFailure?.(instance)
+  }
+
   async services(options?: WaitOptions): Promise<readonly string[]> {
     const names = await Promise.all(this.#parts.map((part) => part.services(options)))
     return [...new Set(names.flat())].sort()

@@ -14,7 +14,7 @@ import { registryUrls } from './registry-urls.ts'
 
 /**
  * Opens the registry of a URL: `zookeeper://host:port/path`, `fenbu://host:port`, `redis://host`, `etcd://host`,
- * `consul://host`, `postgres://host/database`, or `static:service=host:port,host:port;other=host:port`. With a list of URLs, instances register in
+ * `consul://host`, `postgres://host/database`, or `static:service=host:port,host:port;other=dns:name:port`. With a list of URLs, instances register in
  * all of them, and their lists are merged. Reads the cache file and does not wait for the registry. Fails with
  * `ENGINE_…` for an unsupported URL, and with `REGISTRY_URL_INVALID`.
  *
@@ -60,7 +60,7 @@ async function openPart(
   const isEureka = layout?.eureka !== undefined && /^eureka:/.test(url)
   if (!isEureka && schemeOf(url, 'registry') === 'static') {
     const { openStaticRegistry } = await import('./static-registry.ts')
-    return openStaticRegistry(url)
+    return openStaticRegistry(url, options)
   }
   const { RegistryContext } = await import('./registry-context.ts')
   const { EngineRegistry } = await import('./engine-registry.ts')

@@ -23,7 +23,7 @@ export interface RegistryOptions {
   readonly root?: string
   /** Shortest interval between two reads of a list, in ms; changes in between are coalesced. Default 100. */
   readonly coalesceMs?: number
-  /** Interval at which own registrations and watched lists are verified even without events, in ms. Default 10 000. */
+  /** Interval at which own registrations and watched lists are verified even without events, and `dns:` names are resolved, in ms. Default 10 000. */
   readonly verifyMs?: number
   /**
    * Time for which the previous list is kept after more than half of the instances vanished, in ms. Default 10 000. If

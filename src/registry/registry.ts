@@ -83,6 +83,8 @@ export interface Registry extends AsyncClosable {
   register(description: InstanceDescription, options?: WaitOptions): Promise<Registration>
   /** Watches of the same service share one subscription. */
   watch(service: string): ServiceWatch
+  /** Called by an RPC client when an instance drains or its connection fails, so that a polled list can be read early. Must not throw. */
+  onInstanceFailure?(instance: Instance): void
   /** Names of all services that have a provider; some engines also list those that had one. Default time limit 5 000 ms. */
   services(options?: WaitOptions): Promise<readonly string[]>
   status(): RegistryStatus

@@ -1,31 +1,38 @@
 import { checkWaitOptions } from '../platform/base/index.ts'
-import { parseHosts } from '../platform/engines/index.ts'
-import { byId, type Instance, type InstanceChange, type InstanceDescription, pick } from './core/index.ts'
+import { byId, type Instance, type InstanceChange, type InstanceDescription, sameList } from './core/index.ts'
+import { DnsName } from './dns-name.ts'
 import { registryError } from './errors.ts'
 import type { RegistryPart } from './merged-registry.ts'
+import type { ResolvedRegistryOptions } from './options.ts'
 import { changedInstance, checkServiceName, newInstance } from './own-instance.ts'
 import type { RegistrationHandle, RegistryStatus, WaitOptions, WatchHandle } from './registry.ts'
 import { ServiceList } from './service-list.ts'
+import { parseStaticUrl } from './static-url.ts'
 import { noneIgnored } from './status.ts'
 
 /**
  * Creates a registry of fixed addresses: `static:order=127.0.0.1:7001,127.0.0.1:7002;stock=10.0.0.5:7003`. A version
  * other than 1.0.0 follows the name: `order@1.2.0=…`. Names that contain `=`, `;`, `,` or `@` are percent-encoded.
- * Lists never change; registering succeeds and has no effect.
+ * In `stock=dns:stock:7003`, each address of the name is an instance. Registering succeeds and has no effect.
  */
-export function openStaticRegistry(url: string): RegistryPart {
-  return new StaticRegistry(url, parseStaticUrl(url))
+export function openStaticRegistry(url: string, options: ResolvedRegistryOptions): RegistryPart {
+  return new StaticRegistry(url, options)
 }
 
 class StaticRegistry implements RegistryPart {
   readonly #url: string
-  readonly #instances: ReadonlyMap<string, readonly Instance[]>
-  readonly #lists = new Set<ServiceList>()
+  readonly #options: ResolvedRegistryOptions
+  readonly #entries: ReadonlyMap<string, readonly Instance[]>
+  /** The lists of the watched services. */
+  readonly #lists = new Map<string, ServiceList>()
+  /** The `dns:` names of the watched services. Services at the same name share its lookups. */
+  readonly #names = new Map<string, DnsName>()
   #closed = false
 
-  constructor(url: string, instances: ReadonlyMap<string, readonly Instance[]>) {
+  constructor(url: string, options: ResolvedRegistryOptions) {
     this.#url = url
-    this.#instances = instances
+    this.#options = options
+    this.#entries = parseStaticUrl(url)
   }
 
   async register(description: InstanceDescription, options: WaitOptions = {}): Promise<RegistrationHandle> {
@@ -42,26 +49,36 @@ class StaticRegistry implements RegistryPart {
   watch(service: string): WatchHandle {
     this.#checkOpen()
     checkServiceName('watch', service)
-    const list = new ServiceList(service)
-    this.#lists.add(list)
-    list.publish(this.#instances.get(service) ?? [], 'live')
-    return list.watch(() => this.#lists.delete(list))
+    const list = this.#lists.get(service) ?? new ServiceList(service)
+    this.#lists.set(service, list)
+    for (const name of this.#namesOf(service))
+      if (!this.#names.has(name))
+        this.#names.set(name, new DnsName(name, this.#options, () => this.#resolved(name)))
+
+    this.#publish(service, list)
+    return list.watch(() => this.#unwatch(service))
+  }
+
+  onInstanceFailure({ service }: Instance): void {
+    for (const name of this.#namesOf(service)) this.#names.get(name)?.refresh()
   }
 
   async services(): Promise<readonly string[]> {
     this.#checkOpen()
-    return [...this.#instances.keys()].sort()
+    return [...this.#entries.keys()].sort()
   }
 
   status(): RegistryStatus {
+    const kept = [...this.#lists].filter(([, list]) => list.current?.source === 'kept')
+    const problems = [...this.#names.values()].flatMap(({ problem }) => problem ?? [])
     return {
       state: this.#closed ? 'down' : 'connected',
       url: this.#url,
       cache: 'off',
       registrations: { total: 0, verified: 0 },
-      doubtful: {},
+      doubtful: Object.fromEntries(kept.map(([service]) => [service, 'kept'])),
       ignored: noneIgnored(),
-      problem: undefined,
+      problem: problems.length === 0 ? undefined : problems.join('; '),
     }
   }
 
@@ -71,11 +88,47 @@ class StaticRegistry implements RegistryPart {
 
   async close(): Promise<void> {
     this.#closed = true
-    for (const list of [...this.#lists]) list.close()
+    for (const list of [...this.#lists.values()]) list.close()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  #namesOf(service: string): readonly string[] {
+    return (this.#entries.get(service) ?? []).filter(({ hostName }) => hostName).map(({ host }) => host)
+  }
+
+  #resolved(name: string): void {
+    for (const [service, list] of this.#lists)
+      if (this.#namesOf(service).includes(name)) this.#publish(service, list)
+  }
+
+  /** Publishes the list if it has changed. The first one waits for the first lookup of each name. */
+  #publish(service: string, list: ServiceList): void {
+    const found = new Map<string, Instance>()
+    for (const entry of this.#entries.get(service) ?? []) {
+      const hosts = entry.hostName === undefined ? [entry.host] : this.#names.get(entry.host)?.addresses
+      if (hosts === undefined) return
+      for (const host of hosts) {
+        const id = `${host}:${entry.port}`
+        found.set(id, { ...entry, id, host })
+      }
+    }
+
+    const instances = [...found.values()].sort(byId)
+    const source = this.#namesOf(service).some((name) => this.#names.get(name)?.problem) ? 'kept' : 'live'
+    if (list.current?.source !== source || !sameList(list.current.instances, instances))
+      list.publish(instances, source)
+  }
+
+  #unwatch(service: string): void {
+    this.#lists.delete(service)
+    for (const name of this.#namesOf(service)) {
+      if ([...this.#lists.keys()].some((other) => this.#namesOf(other).includes(name))) continue
+      this.#names.get(name)?.close()
+      this.#names.delete(name)
+    }
   }
 
   #checkOpen(): void {
@@ -108,45 +161,4 @@ class StaticRegistration implements RegistrationHandle {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
-}
-
-function parseStaticUrl(url: string): ReadonlyMap<string, readonly Instance[]> {
-  const services = new Map<string, readonly Instance[]>()
-  const parts = url.slice('static:'.length).split(';')
-  for (const part of parts.filter((piece) => piece !== '')) {
-    const instances = parsePart(url, part)
-    const service = instances[0]!.service
-    const all = [...(services.get(service) ?? []), ...instances].sort(byId)
-    if (new Set(all.map(({ id }) => id)).size < all.length)
-      throw unreadable(url, part, 'an address is there twice')
-    services.set(service, all)
-  }
-  return services
-}
-
-/** `order@1.2.0=host:port,host:port` */
-function parsePart(url: string, part: string): readonly Instance[] {
-  const match = /^([^=@]+)(?:@([^=@]+))?=([^=]+)$/.exec(part)
-  if (!match) throw unreadable(url, part, 'it is not service=host:port')
-  const [, name, version = '1.0.0', addresses] = match
-  return parseHosts(addresses!).map(({ host, port }) => {
-    const instance = { service: decoded(url, part, name!), host, port, version }
-    return pick({ ...newInstance(instance), id: `${host}:${port}`, registeredMs: 0 })
-  })
-}
-
-function decoded(url: string, part: string, name: string): string {
-  try {
-    return decodeURIComponent(name).trim()
-  } catch (cause) {
-    throw unreadable(url, part, 'the name is not percent-encoded', cause)
-  }
-}
-
-function unreadable(url: string, part: string, why: string, cause?: unknown): Error {
-  return registryError(
-    'REGISTRY_URL_INVALID',
-    `registry ${JSON.stringify(url)}: cannot read ${JSON.stringify(part)}, ${why}; write static:service=host:port,host:port;other=host:port`,
-    { cause },
-  )
 }

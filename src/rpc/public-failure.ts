@@ -1,5 +1,5 @@
 import { isFenbuError } from '../platform/base/index.ts'
-import { DefinedError, declaredOutcome, type RemoteFailure } from './core/index.ts'
+import { DefinedError, declaredOutcome, RemoteError, type RemoteFailure } from './core/index.ts'
 import { httpExceptionFailure } from './http-exception.ts'
 
 /**
@@ -11,8 +11,20 @@ export function publicFailureOf(error: unknown): RemoteFailure | undefined {
     if (!isFenbuError(error)) return httpExceptionFailure(error)
     const details =
       error instanceof DefinedError ? error.data : 'details' in error ? error.details : undefined
-    return { code: error.code, outcome: declaredOutcome(error), message: String(error.message), details }
+    const httpStatus = declaredStatusOf(error)
+    return {
+      code: error.code,
+      outcome: declaredOutcome(error),
+      message: String(error.message),
+      details,
+      ...(httpStatus && { httpStatus }),
+    }
   } catch {
     return undefined
   }
+}
+
+function declaredStatusOf(error: Error): number | undefined {
+  if (error instanceof DefinedError) return error.definition.httpStatus
+  return error instanceof RemoteError ? error.declaredStatus : undefined
 }

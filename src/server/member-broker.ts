@@ -108,7 +108,8 @@ export class MemberBroker {
         'too many management requests at once; retry later',
       )
     try {
-      return JSON.parse(await this.broker.manage(JSON.stringify(request), request.method === 'GET'))
+      const isRepeatable = request.method === 'GET' || request.method === 'HEAD'
+      return JSON.parse(await this.broker.manage(JSON.stringify(request), isRepeatable))
     } finally {
       this.#managementPermits.release()
     }

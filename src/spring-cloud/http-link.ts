@@ -109,8 +109,9 @@ export class HttpLink implements Link {
     this.#agent.destroy()
   }
 
-  #request(method: string, path: string, headers: Record<string, string>): ReturnType<typeof request> {
-    const { host, port } = this.#peer
+  #request(method: string, path: string, given: Record<string, string>): ReturnType<typeof request> {
+    const { host, port, hostName } = this.#peer
+    const headers = hostName === undefined ? given : { host: `${hostName}:${port}`, ...given }
     try {
       return request({ host, port, method, path, headers, agent: this.#agent })
     } catch (cause) {

@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption, isFenbuError } from '../platform/base/index.ts'
+import { checkKnownOptions, invalidOption, isFenbuError, withoutUndefined } from '../platform/base/index.ts'
 import {
   type CallOptions,
   createForeignClient,
@@ -23,8 +23,8 @@ export type SpringServiceOptions = Omit<ServiceOptions, 'version' | 'group' | 'e
 /** The options of the standard `fetch` that apply, and those of a call. */
 export interface SpringRequestInit extends Omit<CallOptions, 'streamTimeoutMs' | 'sticky'> {
   readonly method?: string
-  /** An object, a list of pairs, or `Headers`. */
-  readonly headers?: Readonly<Record<string, string>> | Iterable<readonly [string, string]>
+  /** An object, a list of pairs, or `Headers`. An object's undefined values are left out. */
+  readonly headers?: Readonly<Record<string, string | undefined>> | Iterable<readonly [string, string]>
   /** Any body that `fetch` takes, such as text, bytes, `URLSearchParams` or `FormData`. */
   readonly body?: string | object | null
 }
@@ -103,7 +103,9 @@ async function requestOf(
 
 function headersOf(given: SpringRequestInit['headers']): Headers {
   try {
-    return new Headers(given as Record<string, string>)
+    // `Headers` would send the text "undefined".
+    const entries = given === undefined || Symbol.iterator in given ? given : withoutUndefined(given)
+    return new Headers(entries as Record<string, string>)
   } catch {
     // The values may be credentials, so the message shows none.
     throw rpcError(

@@ -1,12 +1,13 @@
 import 'reflect-metadata'
 import * as common from '@nestjs/common'
+import { FILTER_CATCH_EXCEPTIONS } from '@nestjs/common/constants.js'
 import * as core from '@nestjs/core'
 import Libsql from 'libsql'
 import { throwError } from 'rxjs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
 import * as fenbuNest from '../../src/nestjs/index.ts'
-import { RemoteError } from '../../src/rpc/index.ts'
+import { defineError, RemoteError } from '../../src/rpc/index.ts'
 import { testWorkflows } from '../../src/testing/index.ts'
 import { applications } from './application.js'
 
@@ -94,4 +95,20 @@ it('RemoteErrorFilter passes on an answer over HTTP, hides other errors, and ret
     ['response', { reason: 'no item' }, 404],
     ['response', { statusCode: 500, message: 'Internal server error' }, 500],
   ])
+})
+
+it('RemoteErrorFilter answers with a declared status, and leaves other declared errors to other filters', () => {
+  const gone = defineError('GONE', { httpStatus: 410 })('no item', { id: 7 })
+  const caught = Reflect.getMetadata(FILTER_CATCH_EXCEPTIONS, RemoteErrorFilter)
+  const isCaught = (error) => caught.some((type) => error instanceof type)
+  expect([gone, defineError('OTHER')('no item')].map(isCaught)).toEqual([true, false])
+
+  const reply = vi.fn()
+  const host = { getType: () => 'http', getArgByIndex: () => 'response' }
+  new RemoteErrorFilter({ reply, isHeadersSent: () => false }).catch(gone, host)
+  expect(reply).toHaveBeenCalledWith(
+    'response',
+    { statusCode: 410, code: 'GONE', message: 'no item', details: { id: 7 } },
+    410,
+  )
 })

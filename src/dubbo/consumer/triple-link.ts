@@ -39,6 +39,8 @@ const METHOD_NOT_FOUND =
 /** One HTTP/2 connection to a Triple provider. */
 export class TripleLink implements Link {
   readonly #session: ClientHttp2Session
+  /** Undefined if it is the address of the connection. */
+  readonly #authority: string | undefined
   readonly #events: LinkEvents
   readonly #targets: Targets
   readonly #types: JavaTypes
@@ -49,6 +51,7 @@ export class TripleLink implements Link {
 
   constructor(peer: LinkPeer, events: LinkEvents, maxFrameBytes: number, types: JavaTypes) {
     this.#events = events
+    this.#authority = peer.hostName && `${peer.hostName}:${peer.port}`
     this.#targets = new Targets(peer, types)
     this.#types = types
     this.#maxFrameBytes = maxFrameBytes
@@ -85,6 +88,7 @@ export class TripleLink implements Link {
       'user-agent': USER_AGENT,
       'grpc-timeout': `${timeoutMs}m`,
     }
+    if (this.#authority !== undefined) headers[':authority'] = this.#authority
     if (target.group !== undefined) headers['tri-service-group'] = target.group
     if (target.version !== undefined) headers['tri-service-version'] = target.version
     addAttachments(headers, attachmentsFor(target, metadata))

@@ -4,6 +4,7 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
+  withoutUndefined,
 } from '../../platform/base/index.ts'
 import { LISTENER_DEFAULTS } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -103,7 +104,7 @@ export async function createDubboServer(options: DubboServerOptions = {}): Promi
       provideOptions: (given) => ({
         ...given,
         version: versionOption('provide', given.version),
-        metadata: announcedMetadata(given.metadata, token),
+        metadata: announcedMetadata(withoutUndefined(given.metadata ?? {}), token),
       }),
     },
     serverOptions,

@@ -57,6 +57,7 @@ export {
   stringOption,
   textsOption,
   wholeNumberOption,
+  withoutUndefined,
 } from './options.ts'
 export { isNotExecuted, withOverallOutcome } from './overall-outcome.ts'
 export type { AsyncClosable } from './platform.ts'

@@ -76,6 +76,15 @@ export function checkRecord(where: string, name: string, value: unknown, allowed
   if (!isRecord(value)) throw invalidOption(where, name, value, allowed)
 }
 
+/** A copy without the entries whose value is undefined, such as a forwarded header that a request does not have. */
+export function withoutUndefined<Value>(
+  record: Readonly<Record<string, Value | undefined>>,
+): Record<string, Value> {
+  const copy = { ...record }
+  for (const key in copy) if (copy[key] === undefined) delete copy[key]
+  return copy as Record<string, Value>
+}
+
 function isRecord(value: unknown): boolean {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -87,6 +87,7 @@ function unavailable(scheme: string, url: string, role: EngineRole): Error {
 
 /** In `host:port` without a scheme, the host is parsed as the scheme. */
 function schemeHint(url: string): string {
+  if (url.startsWith('dns:')) return ' for discovery by DNS write static:service=dns:name:port;'
   if (url.startsWith('eureka://')) return ' Eureka works with openSpringRegistry of fenbu/spring-cloud;'
   return /^[\w.-]+:\d+$/.test(url) ? ` for a fenbu server there write fenbu://${url};` : ''
 }

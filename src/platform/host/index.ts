@@ -15,6 +15,7 @@ export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerificatio
 export {
   type AttemptOptions,
   reconnectDelayMs,
+  rotatingLookup,
   SELECTIONS_MAX,
   type Selection,
   ServerSelector,
@@ -43,6 +44,7 @@ export {
   renewedTls,
   type TlsOptions,
   validityProblem,
+  withServerName,
 } from './tls.ts'
 export {
   type ConnectionWorld,

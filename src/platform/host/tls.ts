@@ -132,3 +132,8 @@ function checkShape(tls: TlsOptions, where: string): void {
     throw optionError('OPTION_INVALID', `${where} is not an object of TLS options, such as { ca, cert, key }`)
   checkKnownOptions(where, tls, NAMES)
 }
+
+/** The options for an address that `name` has resolved to. A `serverName` that is already set takes precedence. */
+export function withServerName(tls: TlsOptions, name: string | undefined): TlsOptions {
+  return name === undefined ? tls : { ...tls, serverName: tls.serverName ?? name }
+}

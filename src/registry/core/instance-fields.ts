@@ -6,6 +6,8 @@ export const WEIGHT_MAX = 10_000
 const METADATA_ENTRIES_MAX = 64
 const METADATA_VALUE_LENGTH_MAX = 1024
 
+type StoredField = Exclude<keyof Instance, 'hostName'>
+
 /** Validation of one field. `allowed` describes it for the error message. */
 interface FieldRule {
   readonly allowed: string
@@ -18,7 +20,7 @@ const name: FieldRule = {
 }
 
 /** Validates both the options of `register` and the records read from a registry. */
-export const INSTANCE_FIELDS: Readonly<Record<keyof Instance, FieldRule>> = {
+export const INSTANCE_FIELDS: Readonly<Record<StoredField, FieldRule>> = {
   id: name,
   service: name,
   host: name,
@@ -48,8 +50,8 @@ export const INSTANCE_FIELDS: Readonly<Record<keyof Instance, FieldRule>> = {
 }
 
 /** The first field that breaks its rule, if any. */
-export function invalidField(fields: Readonly<Record<string, unknown>>): keyof Instance | undefined {
-  const names = Object.keys(INSTANCE_FIELDS) as (keyof Instance)[]
+export function invalidField(fields: Readonly<Record<string, unknown>>): StoredField | undefined {
+  const names = Object.keys(INSTANCE_FIELDS) as StoredField[]
   return names.find((field) => !INSTANCE_FIELDS[field].check(fields[field]))
 }
 

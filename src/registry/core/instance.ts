@@ -6,6 +6,8 @@ export interface Instance {
   /** Address of its RPC server. */
   readonly host: string
   readonly port: number
+  /** The `dns:` name of a static list that has resolved to `host`. TLS checks the certificate against it. It is never stored. */
+  readonly hostName?: string
   /** Semantic version of the service it provides, such as `1.2.0`. */
   readonly version: string
   /** Separates sets of instances that must not see each other, such as regions. Default `default`. */

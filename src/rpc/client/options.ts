@@ -21,6 +21,7 @@ import {
   TIMER_MS_MAX,
   textsOption,
   wholeNumberOption,
+  withoutUndefined,
 } from '../../platform/base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
 import type { Registry } from '../../registry/index.ts'
@@ -255,8 +256,8 @@ export interface ServiceOptions<Name extends string = string> extends PolicyChoi
   readonly retries?: number
   /** Load-balancing strategy. Default `p2c`. */
   readonly loadBalance?: BalancerName
-  /** Metadata sent with every call. */
-  readonly metadata?: Metadata
+  /** Metadata sent with every call. A key whose value is undefined is left out. */
+  readonly metadata?: Readonly<Record<string, string | undefined>>
   /**
    * Methods that are idempotent in every version that `version` allows. They are retried on any instance even if they
    * may have run. Without this option, the providers' declarations apply: a call that may have run on an instance that
@@ -304,7 +305,8 @@ export function resolveServiceOptions(
 ): ResolvedServiceOptions {
   checkKnownOptions(where, options, SERVICE_OPTIONS)
   if (options.metadata !== undefined) checkRecord(where, 'metadata', options.metadata, 'an object of strings')
-  const { metadata = {}, errors } = options
+  const { errors } = options
+  const metadata = withoutUndefined(options.metadata ?? {})
   encodeMetadata(metadata)
   return {
     timeoutMs: timeoutOption(where, options.timeoutMs, client.timeoutMs),
@@ -348,8 +350,8 @@ export interface CallOptions {
    * were idempotent. The handler reads it as `currentCall().idempotencyKey`.
    */
   readonly idempotencyKey?: string
-  /** Added to the metadata of the service. */
-  readonly metadata?: Metadata
+  /** Added to the metadata of the service. A key whose value is undefined is left out, even if the service sets it. */
+  readonly metadata?: Readonly<Record<string, string | undefined>>
   /** The key for per-key rate limits, such as a user id. The provider gets it as the metadata `limit-key`. */
   readonly key?: string
   /** With `loadBalance: 'consistent-hash'`, calls with the same hash key go to the same instance. */
@@ -458,13 +460,14 @@ export function resolveCallOptions(
   const key = options.idempotencyKey
   const streamMs = streamTimeoutOption(where, options.streamTimeoutMs, defaults.streamTimeoutMs)
   const tag = (options.tag === false ? false : optionalText(where, 'tag', options.tag)) ?? defaults.tag
-  const metadata: Record<string, string> = {
+  // Undefined removes a default too. Otherwise an anonymous request would be forwarded with the service's own token.
+  const metadata = withoutUndefined<string>({
     ...defaults.metadata,
     ...options.metadata,
     ...(typeof tag === 'string' && { [TAG_KEY]: tag }),
     ...(key !== undefined && { [IDEMPOTENCY_KEY]: stringOption(where, 'idempotencyKey', key, key) }),
     ...(streamMs !== STREAM_TIMEOUT_MS_DEFAULT && { [STREAM_TIMEOUT_KEY]: String(streamMs) }),
-  }
+  })
   if (tag === false) delete metadata[TAG_KEY]
   return {
     timeoutMs: timeoutOption(where, options.timeoutMs, defaults.timeoutMs),

@@ -180,6 +180,7 @@ class CallingClient implements RpcClient {
     this.#world = {
       ...world,
       options,
+      registry,
       foreign,
       codec: this.#codec,
       messages: new MemoryBudget(MESSAGE_BYTES_MAX),

@@ -100,7 +100,9 @@ export class HttpEndpoint {
     certificate: PeerCertificate | undefined,
   ): Promise<void> {
     const url = urlOf(request)
-    if (request.method === 'GET' && url.pathname.startsWith('/health')) {
+    // Node leaves out the body of the response to HEAD.
+    const isRead = request.method === 'GET' || request.method === 'HEAD'
+    if (isRead && url.pathname.startsWith('/health')) {
       this.#health(url, response)
       return
     }
@@ -117,7 +119,7 @@ export class HttpEndpoint {
       credentialsOf(request, certificate),
       this.#options.timeoutMs,
     )
-    if (request.method === 'GET') this.#show(url, response)
+    if (isRead) this.#show(url, response)
     else if (request.method === 'POST') await this.#call(request, response, url, principal)
     else throw methodNotAllowed(request, response)
   }
@@ -186,8 +188,8 @@ function urlOf(request: IncomingMessage): URL {
 }
 
 function methodNotAllowed({ method }: IncomingMessage, response: ServerResponse): Error {
-  response.setHeader('allow', 'GET, POST')
-  return requestInvalid(405, `${method}: this server accepts only GET and POST`)
+  response.setHeader('allow', 'GET, HEAD, POST')
+  return requestInvalid(405, `${method}: this server accepts only GET, HEAD and POST`)
 }
 
 function ignore(): void {}

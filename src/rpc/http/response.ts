@@ -71,7 +71,7 @@ export function answerFailure(
   response: ServerResponse,
   failure: RemoteFailure,
   limits: ResponseLimits,
-  status: number = statusOf(failure.code, failure.outcome, failure.details),
+  status: number = failure.httpStatus ?? statusOf(failure.code, failure.outcome, failure.details),
 ): void {
   if (response.headersSent) return
   const afterSeconds = retryAfterSeconds(status, failure.details)

@@ -1,3 +1,4 @@
+import { withoutUndefined } from '../../platform/base/index.ts'
 import type { Address } from '../../platform/host/index.ts'
 import type { InstanceDescription, Registration, Registry, WaitOptions } from '../../registry/index.ts'
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA, type ProvidedService } from '../core/index.ts'
@@ -63,7 +64,11 @@ function description(
     group: provided.group,
     ...(weight !== undefined && { weight }),
     ...(zone !== undefined && { zone }),
-    metadata: { ...metadata, ...idempotentMetadata(provided), ...deduplicatedMetadata(provided) },
+    metadata: {
+      ...withoutUndefined(metadata ?? {}),
+      ...idempotentMetadata(provided),
+      ...deduplicatedMetadata(provided),
+    },
   }
 }
 

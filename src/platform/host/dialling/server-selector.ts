@@ -41,8 +41,7 @@ export interface Selection<Host, Server> {
 export class ServerSelector<Host> {
   readonly #hosts: readonly Host[]
   readonly #timers: Timers
-  /** The records of each DNS name, the least recently tried first. */
-  readonly #records = new Map<string, readonly string[]>()
+  readonly #lookup = rotatingLookup()
   #next = 0
 
   /** With `random`, the order of the hosts is shuffled, so that clients spread over the servers. */
@@ -105,18 +104,21 @@ export class ServerSelector<Host> {
       }
     })
   }
+}
 
-  /** Resolves a name, and puts first the record that was tried least recently. Node tries the others if it fails. */
-  readonly #lookup: LookupFunction = (name, options, done) => {
+/** Creates a lookup that puts first the record that it has tried least recently. Node tries the others if that one fails. */
+export function rotatingLookup(): LookupFunction {
+  const triedByName = new Map<string, readonly string[]>()
+  return (name, options, done) => {
     dns.lookup(name, { ...options, all: true }, (error, records) => {
       if (error) return done(error, '')
 
       // The records of the other IP version are the same servers again.
       const { family } = records[0]!
       const addresses = records.filter((record) => record.family === family).map(({ address }) => address)
-      const tried = this.#records.get(name)?.filter((address) => addresses.includes(address)) ?? []
+      const tried = triedByName.get(name)?.filter((address) => addresses.includes(address)) ?? []
       const address = addresses.find((one) => !tried.includes(one)) ?? tried.shift()!
-      this.#records.set(name, [...tried, address])
+      triedByName.set(name, [...tried, address])
 
       if (!options.all) return done(null, address, family)
       done(null, [{ address, family }, ...records.filter((record) => record.address !== address)])

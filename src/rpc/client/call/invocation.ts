@@ -264,16 +264,25 @@ export class Invocation
     const refusal = refusalOf(error)
     if (cause !== undefined) causedByCaller(refusal, cause)
 
+    // Behind an address of a static list, a new connection may reach another server.
+    const isStopping = error.code === 'RPC_DRAINING' || error.code === 'RPC_UNREACHABLE'
+    const isReplaceable = isStopping && this.request.target.isStatic
+    const delayMs = pushBackMs ?? (isReplaceable ? retryState.replacementDelayMs(nowMs) : undefined)
+
     // A retry needs an untried instance, or a time at which this one accepts calls again. A refusal that the caller has caused
     // is never retried: that would spend the retry budget and hold a bulkhead permit, which other callers need.
-    const worthwhile = cause === undefined && (pushBackMs !== undefined || retryState.untried)
-    this.#continue(attempt, refusal, worthwhile, pushBackMs)
+    const worthwhile = cause === undefined && (delayMs !== undefined || retryState.untried)
+    this.#continue(attempt, refusal, worthwhile, delayMs)
   }
 
   /** An attempt has ended without a response, so the call mode may retry it. */
   failed(attempt: Attempt, error: FenbuError, outcome: AttemptOutcome): void {
-    this.#attempts.ended(attempt, error.code, outcome, undefined, this.#now())
-    this.#continue(attempt, error, true, undefined)
+    const nowMs = this.#now()
+    this.#attempts.ended(attempt, error.code, outcome, undefined, nowMs)
+
+    // A failed connection starts a DNS lookup. If no other instance is left, the retry leaves time for its result.
+    const awaitsLookup = attempt.instance.isFromDns && outcome === 'failed'
+    this.#continue(attempt, error, true, awaitsLookup ? this.#retry().replacementDelayMs(nowMs) : undefined)
   }
 
   /** The caller cancelled, or the parent call was aborted. */

@@ -1,4 +1,5 @@
 import type { MemoryBudget } from '../../../platform/host/index.ts'
+import type { Registry } from '../../../registry/index.ts'
 import type { Codec, Hello } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { ResolvedClientOptions } from '../options.ts'
@@ -7,6 +8,7 @@ import type { ForeignProtocol } from './foreign-protocol.ts'
 /** State shared by all channels of a client. */
 export interface ChannelWorld extends RpcWorld {
   readonly options: ResolvedClientOptions
+  readonly registry: Registry
   /** Undefined for fenbu's own protocol. */
   readonly foreign?: ForeignProtocol | undefined
   readonly hello: Hello

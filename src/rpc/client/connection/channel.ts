@@ -170,7 +170,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
   }
 
   onUnreachable(error: FenbuError): void {
-    this.health.failed(this.#now())
+    this.#failed()
     for (const call of this.#takeWaiting()) call.unsent(error, true)
   }
 
@@ -204,7 +204,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
 
   onGoAway(connection: ChannelConnection, refused: readonly ChannelCall[]): void {
     if (connection === this.#current) this.#current = undefined
-    this.health.failed(this.#now())
+    this.#failed()
     const error = rpcError('RPC_DRAINING', `${this.name} is about to stop`)
     for (const call of refused) call.refused(error)
     if (this.#waiting.size > 0) this.#connect()
@@ -223,12 +223,17 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     if (!connection.established) this.#dialler.failed(reason)
     else if (connection === this.#current) {
       this.#current = undefined
-      this.health.failed(this.#now())
+      this.#failed()
       // Reconnect for queued calls even if the address is no longer listed.
       if ((this.#listings > 0 && this.#used) || this.#waiting.size > 0) this.#dialler.backOff()
     }
     this.#failLostCalls(reason, lost)
     if (this.#connections.size === 0) this.#onEmpty?.()
+  }
+
+  #failed(): void {
+    this.health.failed(this.#now())
+    this.#route.reportFailure()
   }
 
   #failLostCalls(cause: FenbuError, lost: LostCalls<ChannelCall>): void {

@@ -55,11 +55,12 @@ export class Channels {
 
   /** Returns the channel to an instance, creating it if necessary. */
   to(instance: Instance): Channel {
-    const address = formatAddress(instance)
-    let channel = this.#channels.get(address)
+    // A connection whose certificate was checked against one name must not serve another.
+    const key = `${formatAddress(instance)} ${instance.hostName ?? ''}`
+    let channel = this.#channels.get(key)
     if (channel === undefined) {
       channel = new Channel(new Route(instance, this.#world), this.#world)
-      this.#channels.set(address, channel)
+      this.#channels.set(key, channel)
     }
     channel.leadsTo(instance)
     return channel

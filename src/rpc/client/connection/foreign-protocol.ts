@@ -18,6 +18,8 @@ export interface ForeignProtocol {
 }
 
 export interface LinkPeer extends Address {
+  /** The name that has resolved to `host`, for a protocol that sends one. */
+  readonly hostName?: string | undefined
   /** The latest instance of each service at this address, by `JSON.stringify([service, group, version])`. */
   readonly listed: ReadonlyMap<string, Instance>
 }

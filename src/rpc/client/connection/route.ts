@@ -1,4 +1,11 @@
-import { type Address, type Connection, dial, formatAddress } from '../../../platform/host/index.ts'
+import {
+  type Address,
+  type Connection,
+  dial,
+  formatAddress,
+  rotatingLookup,
+  withServerName,
+} from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import type { ConnectInProcess } from '../../in-process.ts'
 import { rpcProtocol } from '../../transport/protocol.ts'
@@ -23,6 +30,9 @@ export class Route {
   /** `host:port`. */
   readonly address: string
   readonly #host: Address
+  readonly #hostName: string | undefined
+  /** With a name of several addresses, a new connection avoids the instance that has just begun to drain. */
+  readonly #lookup = rotatingLookup()
   readonly #world: ChannelWorld
   /**
    * The latest instance of each service, group and version listed at this address. If our server provides any of them,
@@ -30,9 +40,10 @@ export class Route {
    */
   readonly #listed = new Map<string, Instance>()
 
-  constructor(address: Address, world: ChannelWorld) {
+  constructor(address: Pick<Instance, 'host' | 'port' | 'hostName'>, world: ChannelWorld) {
     this.address = formatAddress(address)
     this.#host = { host: address.host, port: address.port }
+    this.#hostName = address.hostName
     this.#world = world
   }
 
@@ -45,19 +56,30 @@ export class Route {
     this.#listed.set(JSON.stringify([instance.service, instance.group, instance.version]), instance)
   }
 
+  /** Tells the registry that this address drains or has failed. */
+  reportFailure(): void {
+    for (const instance of this.#listed.values()) this.#world.registry.onInstanceFailure?.(instance)
+  }
+
   async connect(signal: AbortSignal): Promise<Reached> {
     const { foreign } = this.#world
     if (foreign !== undefined) {
       const { ForeignConnection } = await import('./foreign-connection.ts')
       signal.throwIfAborted()
-      const peer = { ...this.#host, listed: this.#listed }
+      const peer = { ...this.#host, hostName: this.#hostName, listed: this.#listed }
       return { foreign: (owner) => new ForeignConnection(foreign, peer, owner, this.#world) }
     }
     const { connectTimeoutMs, maxFrameBytes, tls } = this.#world.options
     const connection = { maxFrameBytes, handshakeTimeoutMs: connectTimeoutMs }
     const own = this.#own()
     if (own !== undefined) return { connection: own(connection), inProcess: true }
-    const options = { connectTimeoutMs, signal, connection, ...(tls !== undefined && { tls }) }
+    const options = {
+      connectTimeoutMs,
+      signal,
+      connection,
+      lookup: this.#lookup,
+      ...(tls !== undefined && { tls: withServerName(tls, this.#hostName) }),
+    }
     return { connection: await dial(this.#host, rpcProtocol, options, this.#world), inProcess: false }
   }
 

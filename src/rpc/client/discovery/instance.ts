@@ -66,6 +66,8 @@ export class Instance implements Member {
   readonly startedMs: number
   readonly load: Load
   readonly channel: Channel
+  /** True for an address of a `dns:` name. */
+  readonly isFromDns: boolean
   readonly #service: string
   readonly #group: string
   /** Methods that the provider declares idempotent. */
@@ -85,6 +87,7 @@ export class Instance implements Member {
       known?.startedMs ?? clock.monotonicMs() - Math.max(0, clock.wallMs() - listed.registeredMs)
     this.load = known?.load ?? new Load()
     this.channel = channel
+    this.isFromDns = listed.hostName !== undefined
     this.#service = listed.service
     this.#group = listed.group
     this.#idempotent = new Set(listed.metadata[IDEMPOTENT_METADATA]?.split(',') ?? [])

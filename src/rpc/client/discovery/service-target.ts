@@ -81,6 +81,11 @@ export class ServiceTarget {
     return this.#watch.current
   }
 
+  /** True if the addresses come from a static list, in which one address may stand for several servers. */
+  get isStatic(): boolean {
+    return /(?:^|,)static:/.test(this.#registry.status?.().url ?? '')
+  }
+
   /** Queues a call until the first list arrives. All calls share one registry request. Throws `RPC_QUEUE_FULL`. */
   awaitList(waiter: ListWaiter): void {
     if (this.#closed !== undefined) throw this.#closed
@@ -175,7 +180,8 @@ export class ServiceTarget {
 
   #whyNoneIsListed(): string {
     // An application's own registry may have only `watch`.
-    const url = this.#registry.status?.().url
+    const { url, problem } = this.#registry.status?.() ?? {}
+    if (this.isStatic && this.list?.source === 'kept' && problem !== undefined) return problem
     // `connect` opens an empty static registry if no URL names any.
     if (url === 'static:')
       return 'this application has no registry: name one in connect({ registry: URL, … }) or FENBU_REGISTRY_URL'

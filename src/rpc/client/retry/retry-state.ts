@@ -12,6 +12,9 @@ import type { Instance } from '../discovery/instance.ts'
 import { CALL_MODE_STEPS } from './call-modes.ts'
 import { RetrySafety } from './retry-safety.ts'
 
+/** Time for a DNS lookup or a load balancer to replace an instance that has stopped, in ms. */
+const REPLACEMENT_DELAY_MS = 200
+
 const UNTRIED = new RetrySafety()
 const NO_PUSH_BACK: ReadonlyMap<Instance, number> = new Map()
 
@@ -71,6 +74,11 @@ export class RetryState {
   /** Returns the end of the earliest running retry-after period, in monotonic ms. */
   earliestRetryAtMs(nowMs: number): number {
     return Math.min(...[...this.#notBefore.values()].filter((atMs) => atMs > nowMs))
+  }
+
+  /** The delay before a retry that needs a replacement for a stopped instance, in ms. It leaves time for the retry itself. */
+  replacementDelayMs(nowMs: number): number {
+    return Math.min(REPLACEMENT_DELAY_MS, Math.max(0, this.#request.deadlineMs - nowMs) / 3)
   }
 
   /** True if an eligible instance has not been tried yet. */

@@ -22,6 +22,8 @@ export interface RemoteFailure {
   readonly message: string
   /** Plain data that the provider attached. */
   readonly details: unknown
+  /** The status that the error's definition declares. Only the HTTP endpoint sends it. */
+  readonly httpStatus?: number
 }
 
 /** An error received from another process, with the data that it attached in `details`. */
@@ -31,10 +33,17 @@ export class RemoteError extends FenbuError {
   }
 
   readonly details: unknown
+  readonly #httpStatus: number | undefined
 
   constructor(failure: RemoteFailure, options: { readonly cause?: unknown } = {}) {
     super(failure.code, failure.outcome, failure.message, options)
     this.details = failure.details
+    this.#httpStatus = failure.httpStatus
+  }
+
+  /** The `httpStatus` of a defined error that its own provider has rebuilt, as for an idempotency key. Undefined on a consumer. */
+  get declaredStatus(): number | undefined {
+    return this.#httpStatus
   }
 
   /** @internal For `withOverallOutcome`. */

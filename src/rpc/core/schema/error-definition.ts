@@ -9,6 +9,7 @@ import {
   recogniseAcrossCopies,
   type StandardSchema,
   shown,
+  wholeNumberOption,
 } from '../../../platform/base/index.ts'
 import { withDefinedOutcome } from '../errors/declared-outcome.ts'
 import { ERROR_CODE, OUTCOMES } from '../errors/remote-failure.ts'
@@ -56,6 +57,11 @@ export interface DefineErrorOptions<Schema extends StandardSchema | undefined = 
   readonly outcome?: Outcome
   /** Schema of the error's data. Both provider and consumer validate with it, so it must not change the type. */
   readonly data?: Schema
+  /**
+   * Status with which the HTTP endpoint and NestJS's `RemoteErrorFilter` answer, from 400 to 599. By default the endpoint
+   * answers 409 for the outcome `not-executed`, and 500 otherwise.
+   */
+  readonly httpStatus?: number
 }
 
 /** Options for one thrown error. */
@@ -76,6 +82,7 @@ export interface ErrorDefinition<Code extends string, Data> {
   (message: string, ...rest: DataArguments<Data>): DefinedError<Code, Data>
   readonly code: Code
   readonly outcome: Outcome
+  readonly httpStatus?: number | undefined
   readonly schema: StandardSchema<unknown, Data> | undefined
   /** True for an error made by this definition, locally or from a provider's response. */
   is(error: unknown): error is DefinedError<Code, Data>
@@ -86,6 +93,7 @@ export interface AnyErrorDefinition {
   (message: string, ...rest: never): DefinedError
   readonly code: string
   readonly outcome: Outcome
+  readonly httpStatus?: number | undefined
   readonly schema: StandardSchema | undefined
   is(error: unknown): error is DefinedError
 }
@@ -128,7 +136,7 @@ export function defineError(
       'at most 100 of A-Z, 0-9 and _, such as SHOP_OUT_OF_STOCK',
     )
   const where = `defineError(${shown(code)})`
-  checkKnownOptions(where, options, ['outcome', 'data'])
+  checkKnownOptions(where, options, ['outcome', 'data', 'httpStatus'])
   if (options.data !== undefined && !isStandardSchema(options.data))
     throw invalidOption(
       where,
@@ -137,13 +145,18 @@ export function defineError(
       'a schema that follows Standard Schema, such as one of zod',
     )
   const outcome = oneOfOption<Outcome>(where, 'outcome', options.outcome, 'unknown', OUTCOMES)
-  return makeDefinition(code, outcome, options.data)
+  const httpStatus =
+    options.httpStatus === undefined
+      ? undefined
+      : wholeNumberOption(where, 'httpStatus', options.httpStatus, 500, 400, 599)
+  return makeDefinition(code, outcome, options.data, httpStatus)
 }
 
 function makeDefinition(
   code: string,
   outcome: Outcome,
   schema: StandardSchema | undefined,
+  httpStatus: number | undefined,
 ): ErrorDefinition<string, unknown> {
   const make = (message: string, data?: unknown, options: DefinedErrorOptions = {}): DefinedError => {
     const declared = oneOfOption(code, 'outcome', options.outcome, outcome, OUTCOMES)
@@ -153,7 +166,7 @@ function makeDefinition(
   const is = (error: unknown): error is DefinedError =>
     error instanceof DefinedError && error.definition === definition
   const definition: ErrorDefinition<string, unknown> = Object.freeze(
-    Object.assign(make, { code, outcome, schema, is }),
+    Object.assign(make, { code, outcome, schema, httpStatus, is }),
   )
   return definition
 }

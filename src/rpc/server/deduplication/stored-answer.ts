@@ -6,9 +6,11 @@
 //   2     { length: 1, 0: value, final }             a value that the interceptors changed
 //   2     [code, outcome, message, details, final]   an error with interceptors, or one that they changed to a value
 //   2     [RPC_KEY_UNANSWERED, …, final]             a final value, where the handler's answer cannot be stored
+//   3     [code, outcome, message, details, status]  an error that declares an HTTP status, wherever form 1 has an error
 //
 // Form 1 is the handler's answer, and `final` holds the caller's as the bytes of form 1. Release 0.2.0 knows only form 1. It
 // reads `length` and the first four indexes, so form 2 gives it the answer that its interceptors expect.
+// Release 0.3.0 ignores a fifth element that is not bytes, so all releases read form 3 as form 1.
 
 import { createHash } from 'node:crypto'
 import { ByteWriter } from '../../../platform/bytes/index.ts'
@@ -33,7 +35,7 @@ type Fields = ArrayLike<unknown> & { readonly final?: unknown }
 const codec: Codec = codecNamed('messagepack')
 const scratch = new ByteWriter(1024)
 
-/** Encodes an answer in form 1. Returns undefined if it cannot be serialized. */
+/** Encodes an answer in form 1 or 3. Returns undefined if it cannot be serialized. */
 export function encodeAnswer(answer: Answer): Uint8Array | undefined {
   return encode(answer.type === 'value' ? [answer.value] : fieldsOf(answer.failure))
 }
@@ -94,7 +96,9 @@ export function digestOf(args: readonly unknown[]): string {
 }
 
 function withFinal(fields: Fields, final: Uint8Array): Uint8Array | undefined {
-  return encode(fields.length === 1 ? { length: 1, 0: fields[0], final } : [...Array.from(fields), final])
+  return encode(
+    fields.length === 1 ? { length: 1, 0: fields[0], final } : [...Array.from(fields).slice(0, 4), final],
+  )
 }
 
 function unanswered(name: string, why: string): Fields {
@@ -102,14 +106,15 @@ function unanswered(name: string, why: string): Fields {
   return fieldsOf({ code: 'RPC_KEY_UNANSWERED', outcome: 'executed', message, details: undefined })
 }
 
-function fieldsOf({ code, outcome, message, details }: RemoteFailure): Fields {
-  return [code, outcome, message, details]
+function fieldsOf({ code, outcome, message, details, httpStatus }: RemoteFailure): Fields {
+  return [code, outcome, message, details, ...(httpStatus ? [httpStatus] : [])]
 }
 
 function answerOf(fields: Fields): Answer {
   if (fields.length === 1) return { type: 'value', value: fields[0] }
   const [code, outcome, message, details] = fields as [string, RemoteFailure['outcome'], string, unknown]
-  return { type: 'failure', failure: { code, outcome, message, details } }
+  const status = typeof fields[4] === 'number' && { httpStatus: fields[4] }
+  return { type: 'failure', failure: { code, outcome, message, details, ...status } }
 }
 
 function encode(fields: Fields): Uint8Array | undefined {

@@ -39,8 +39,8 @@ export interface ProvideOptions<T> extends ServiceGovernanceOptions {
    * also covers crashes and is announced to consumers. With `false`, keys are only passed to the handler.
    */
   readonly deduplicate?: DeduplicateOptions | false
-  /** Metadata of the instance, which consumers can read from the registry. */
-  readonly metadata?: Readonly<Record<string, string>>
+  /** Metadata of the instance, which consumers can read from the registry. Undefined values are left out. */
+  readonly metadata?: Readonly<Record<string, string | undefined>>
   /** Timeout for registration, in ms. Default 10 000. On `REGISTRY_UNREACHABLE` the service is not provided. */
   readonly timeoutMs?: number
   /** Aborting rejects with the signal's reason, and nothing is provided. */

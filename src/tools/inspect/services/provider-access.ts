@@ -1,4 +1,4 @@
-import { formatAddress, type TlsOptions } from '../../../platform/host/index.ts'
+import { formatAddress, type TlsOptions, withServerName } from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import type { ClientCredentials, RpcClient } from '../../../rpc/index.ts'
 
@@ -20,7 +20,7 @@ export function forProbes(access: ProviderAccess): ProviderAccess {
 /** Runs `use` with a client that finds the built-in `service` on one specific instance. */
 export async function withBuiltInService<Result>(
   service: string,
-  { host, port }: Pick<Instance, 'host' | 'port'>,
+  { host, port, hostName }: Pick<Instance, 'host' | 'port' | 'hostName'>,
   { timeoutMs, tls, credentials }: ProviderAccess,
   use: (client: RpcClient) => Promise<Result>,
 ): Promise<Result> {
@@ -35,7 +35,7 @@ export async function withBuiltInService<Result>(
     const client = createRpcClient({
       registry,
       timeoutMs,
-      ...(tls && { tls }),
+      ...(tls && { tls: withServerName(tls, hostName) }),
       ...(credentials && { credentials }),
     })
     return await use(client).finally(() => client.close())
