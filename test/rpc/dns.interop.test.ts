@@ -135,7 +135,7 @@ it('a Dubbo client calls each address of a name', async () => {
     atEnd(() => server.close({ timeoutMs: 0 }))
     await server.provide('demo.Stock', { who: () => host })
   }
-  await using registry = await openDubboRegistry(`static:demo.Stock=dns:stock:${port}`)
+  await using registry = await openDubboRegistry(`static:demo.Stock@0.0.0=dns:stock:${port}`)
   await using client = createDubboClient({ registry, interfaces, timeoutMs })
 
   const stock = client.service('demo.Stock', { loadBalance: 'round-robin' })
