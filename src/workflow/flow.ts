@@ -10,6 +10,11 @@ export interface Flow<Client = unknown> {
   /** The id of the run. */
   readonly id: string
   /**
+   * Aborts when this process begins to close, and when it finds that the run was cancelled or taken over. Stop by throwing, as
+   * `throwIfAborted()` does: the work is then repeated or cancelled, and has not failed. A job that returns has completed.
+   */
+  readonly signal: AbortSignal
+  /**
    * Runs `action` at least once, and stores its result, which must be plain data. A step that finally fails is compensated before
    * this rejects. The error keeps only its `name`, `message`, `code` and `data`, and its `cause` as text.
    */
@@ -49,6 +54,11 @@ export interface AttemptOptions {
     readonly attempts?: number
     /** Delay before the second attempt. It doubles up to ten minutes, and jitter shortens it by up to half. Default 1 000. */
     readonly delayMs?: number
+    /**
+     * With `fail`, the default, the operation fails after its last attempt. With `stuck`, the run is reported instead, nothing is
+     * compensated, and the operation is retried until it succeeds. An error that is not retried fails the operation in both cases.
+     */
+    readonly exhausted?: 'fail' | 'stuck'
   }
   /** Time limit of each attempt, also of the compensation. Default 60 000. After a crash in a transaction, its run waits this long. */
   readonly timeoutMs?: number

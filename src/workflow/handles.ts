@@ -1,4 +1,4 @@
-// The objects that `define` and `schedule` return.
+// The objects that `define`, `schedule` and `handle` return.
 import { randomUUID } from 'node:crypto'
 import { checkKnownOptions, checkWaitOptions, shown, wholeNumberOption } from '../platform/base/index.ts'
 import {
@@ -14,9 +14,10 @@ import { checkName, idOf } from './options.ts'
 import type { Runtime } from './runtime.ts'
 import { statusOf } from './status.ts'
 import { request } from './store/database.ts'
+import { storedTickSettings, triggerTick } from './trigger.ts'
 import { encode, isEqual } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
-import type { RunId, Workflow, WorkflowRuns } from './workflows.ts'
+import type { RunId, ScheduledJob, Workflow, WorkflowRuns } from './workflows.ts'
 
 type Change = (run: Run, nowMs: number) => Run
 
@@ -71,7 +72,10 @@ export function workflowOf<Input, Result, Client>(
   }
 }
 
-export function runsOf<Result>({ store, worker, results }: Runtime, name: string): WorkflowRuns<Result> {
+export function runsOf<Result>(
+  { store, worker, results, monitor }: Runtime,
+  name: string,
+): WorkflowRuns<Result> {
   function checkedKey(where: string, id: RunId): RunKey {
     checkNotInTransaction(where, store)
     return { name, id: idOf(where, id) }
@@ -92,6 +96,13 @@ export function runsOf<Result>({ store, worker, results }: Runtime, name: string
 
     cancel: (id) => apply(`${name}.cancel`, id, cancelled),
 
+    async restart(id) {
+      const where = `${name}.restart`
+      const key = checkedKey(where, id)
+      worker.noteDue(await request(where, (signal) => store.restart(key, signal)))
+      monitor.checkWithin(0)
+    },
+
     async result(id, options = {}) {
       const where = `${name}.result`
       checkWaitOptions(where, options)
@@ -105,6 +116,27 @@ export function runsOf<Result>({ store, worker, results }: Runtime, name: string
       const run = await request(where, (signal) => store.find(key, signal))
       return run && statusOf(run, store.clock.nowMs())
     },
+  }
+}
+
+/** Without `version`, a tick gets that of this process's schedule, or else of the latest stored tick. */
+export function triggerOf(
+  { store, worker, scheduler }: Runtime,
+  name: string,
+  version: number | undefined,
+): ScheduledJob['trigger'] {
+  const where = `${name}.trigger`
+  return async (options = {}) => {
+    checkKnownOptions(where, options, ['at'])
+    checkNotInTransaction(where, store)
+
+    const run = await request(where, async (signal) => {
+      const settings =
+        scheduler.tickSettingsOf(name) ?? (await storedTickSettings(store.database, name, version, signal))
+      return triggerTick(store, { ...settings, version: version ?? settings.version }, options.at, signal)
+    })
+    worker.noteDue(run)
+    return run.id
   }
 }
 

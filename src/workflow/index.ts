@@ -9,13 +9,15 @@ export type {
   WaitOptions,
 } from './flow.ts'
 export { openWorkflows } from './open.ts'
-export type { DefineOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
+export type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
 export type { OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
 export type {
   ResultOptions,
   RunId,
+  ScheduledJob,
   StartOptions,
   Tick,
+  TriggerOptions,
   Workflow,
   WorkflowRuns,
   Workflows,

@@ -37,7 +37,7 @@ export class WorkflowMetrics {
       },
       {
         name: 'fenbu_workflow_problem_runs',
-        help: 'Runs in the database that are stuck, are overdue, or have ended with an unread signal.',
+        help: 'Runs in the database that are stuck, are overdue, have ended with an unread signal, or have failed in the last hour.',
         type: 'gauge',
         samples: monitor.groups.map(({ name, version, kind, runs }) => ({
           labels: { workflow: name, version: String(version), kind },

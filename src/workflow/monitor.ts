@@ -3,9 +3,10 @@ import { type BackgroundTask, shown, shownError } from '../platform/base/index.t
 import { nodeTimers } from '../platform/engines/index.ts'
 import { isLogging, log, warn } from '../platform/telemetry/index.ts'
 import { closeTask } from '../transaction/internal.ts'
-import { runLabel, wasRead } from './core/index.ts'
+import { hasFailedUnexpectedly, type Run, type RunRecord, reasonOf, runLabel, wasRead } from './core/index.ts'
 import type { WorkflowDatabase } from './store/database.ts'
-import { countProblems, examplesOf, lastSuccessMs, type ProblemGroup } from './store/reports.ts'
+import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
+import { healthOf } from './store/schedules.ts'
 import { type RunRow, runOf } from './store/table.ts'
 import { workflowTask } from './tasks.ts'
 import { decode } from './values.ts'
@@ -18,7 +19,12 @@ const EXAMPLES_MAX = 5
 const DETAILED_GROUPS_MAX = 20
 const INPUT_LENGTH_MAX = 500
 
-const VERBS = { stuck: 'are stuck', overdue: 'are overdue', unread: 'have ended with an unread signal' }
+const VERBS = {
+  stuck: 'are stuck',
+  overdue: 'are overdue',
+  unread: 'have ended with an unread signal',
+  failed: 'have failed in the last hour',
+}
 
 /** Checks once a minute for runs that need attention, including those of workflows that this process does not define. */
 export class Monitor {
@@ -29,6 +35,7 @@ export class Monitor {
   readonly #database: WorkflowDatabase
   readonly #schedules: () => readonly string[]
   readonly #task: BackgroundTask
+  #failedSchedules: ReadonlySet<string> = new Set()
 
   constructor(database: WorkflowDatabase, schedules: () => readonly string[]) {
     this.#database = database
@@ -59,18 +66,43 @@ export class Monitor {
           `${runs} runs of ${shown(name)}, version ${version}, ${VERBS[kind]}: see fenbu workflow list`,
         )
       problems.push(...lines)
-      this.#logIfNew(group, lines)
+
+      // The process that has finished a failed run has logged it.
+      if (kind !== 'failed') this.#logIfNew(group, lines)
     }
+
+    const failedSchedules = new Set<string>()
+    for (const name of this.#schedules()) {
+      const { failed, lastSuccessMs } = await healthOf(this.#database, name, signal)
+      if (lastSuccessMs !== undefined) this.#noteSuccess(name, lastSuccessMs)
+      if (failed === undefined) continue
+      failedSchedules.add(name)
+      problems.push(
+        `the latest tick of the schedule ${shown(name)}, ${failed.id}, ${failureOf(failed.record)}`,
+      )
+    }
+
     this.groups = groups
     this.problems = problems
-
-    for (const name of this.#schedules()) {
-      const tickMs = await lastSuccessMs(this.#database, name, signal)
-      if (tickMs !== undefined) this.noteSuccess(name, tickMs)
-    }
+    this.#failedSchedules = failedSchedules
   }
 
-  noteSuccess(schedule: string, tickMs: number): void {
+  /** Checks early if a run that this process has finished begins or ends a problem. */
+  noteFinished({ name, id, record }: Run): void {
+    const isSuccessfulTick = record.outcome?.type === 'completed' && record.overlap !== undefined
+    if (isSuccessfulTick) this.#noteSuccess(name, Date.parse(id))
+
+    // A check reads all recent failures, so those of a workflow that keeps failing wait for the regular one.
+    const hasMany = this.groups.some(
+      (group) => group.kind === 'failed' && group.name === name && group.runs > EXAMPLES_MAX,
+    )
+    const isNews = this.#failedSchedules.has(name)
+      ? isSuccessfulTick
+      : hasFailedUnexpectedly(record) && !hasMany
+    if (isNews) this.checkWithin(0)
+  }
+
+  #noteSuccess(schedule: string, tickMs: number): void {
     this.lastSuccessMs.set(schedule, Math.max(tickMs, this.lastSuccessMs.get(schedule) ?? 0))
   }
 
@@ -97,6 +129,7 @@ function describe(row: RunRow, { kind, version }: ProblemGroup): string {
 
   try {
     const { record } = runOf(row)
+    if (kind === 'failed') return `${label} ${failureOf(record)}`
     if (record.problem === undefined) {
       const unread = record.signals
         .filter(({ name }) => !wasRead(record, name))
@@ -111,4 +144,8 @@ function describe(row: RunRow, { kind, version }: ProblemGroup): string {
   } catch (error) {
     return shownError(error)
   }
+}
+
+function failureOf({ outcome }: RunRecord): string {
+  return outcome?.type === 'failed' ? `has failed: ${reasonOf(outcome.error)}` : 'has failed'
 }

@@ -1,8 +1,20 @@
-import { checkFunction, checkKnownOptions, invalidOption, shown } from '../platform/base/index.ts'
+import {
+  checkFunction,
+  checkKnownOptions,
+  
+  invalidOption,
+  shown,
+} from '../platform/base/index.ts'
 import { warningOfObservables } from '../platform/telemetry/index.ts'
 import { parseCron } from './cron.ts'
-import { runsOf, workflowOf } from './handles.ts'
-import { checkName, resolveScheduleOptions, versionOf, type WorkflowsOptions } from './options.ts'
+import { runsOf, triggerOf, workflowOf } from './handles.ts'
+import {
+  checkName, drainTimeOf,
+  resolveRetry,
+  resolveScheduleOptions,
+  versionOf,
+  type WorkflowsOptions,
+} from './options.ts'
 import { Runtime } from './runtime.ts'
 import type { WorkflowFunction } from './worker/running-function.ts'
 import type { Workflows } from './workflows.ts'
@@ -37,10 +49,15 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       const where = `workflows.define(${shown(name)})`
       checkName(where, name)
       checkFunction(where, 'run', run)
-      checkKnownOptions(where, options, ['version'])
+      checkKnownOptions(where, options, ['version', 'retry'])
 
       const version = versionOf(where, options)
-      runtime.define(where, { name, version, run: run as WorkflowFunction })
+      runtime.define(where, {
+        name,
+        version,
+        run: run as WorkflowFunction,
+        retry: resolveRetry(where, options.retry),
+      })
       return workflowOf(runtime, name, version)
     },
 
@@ -65,17 +82,29 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       const run: WorkflowFunction = async (flow, tick) => void (await watched(flow, tick))
       runtime.define(
         where,
-        { name, version: resolved.version, run },
+        { name, version: resolved.version, run, retry: resolveRetry(where, options.retry) },
         { ...resolved, name, retentionMs, next },
       )
-      return runsOf(runtime, name)
+      return { ...runsOf(runtime, name), trigger: triggerOf(runtime, name, undefined) }
+    },
+
+    handle(name, options = {}) {
+      const where = `workflows.handle(${shown(name)})`
+      checkName(where, name)
+      checkKnownOptions(where, options, ['version'])
+      return {
+        ...workflowOf(runtime, name, versionOf(where, options)),
+        trigger: triggerOf(runtime, name, options.version),
+      }
     },
 
     get problems() {
       return runtime.problems
     },
     metrics: () => runtime.metrics.families(monitor, worker.executing.length, runtime.problems.length),
-    close: () => runtime.close(),
+    // Other arguments are ignored, because `close` may be a listener, as in `process.on('SIGTERM', workflows.close)`.
+    close: async (options) =>
+      runtime.close(drainTimeOf('workflows.close', options, settings.drainTimeoutMs)),
     [Symbol.asyncDispose]: () => runtime.close(),
   }
 }

@@ -1,10 +1,11 @@
-import { assert, shown } from '../platform/base/index.ts'
+import { assert, isFenbuError, shown } from '../platform/base/index.ts'
 import {
   cancelled,
   type Encoded,
   type Run,
   type RunKey,
   resolved,
+  restarted,
   retried,
   runLabel,
   workflowError,
@@ -19,15 +20,51 @@ import {
   reportOf,
   summaryOf,
 } from './run-report.ts'
-import { type RunState, statusOf } from './status.ts'
-import { WorkflowDatabase } from './store/database.ts'
-import { countUnfinished, listRows, type RunFilter, rowsWithId, type VersionCount } from './store/listing.ts'
+import { type RunState, type RunStatus, statusOf } from './status.ts'
+import { WorkflowDatabase, withDeadline } from './store/database.ts'
+import {
+  countUnfinished,
+  listRows,
+  type RunFilter,
+  rowsAfter,
+  rowsWithId,
+  searchRows,
+  type VersionCount,
+  workflowNames,
+} from './store/listing.ts'
 import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
 import { notFound, RunStore } from './store/run-store.ts'
+import { healthOf, latestTickOf } from './store/schedules.ts'
 import { type RunRow, runOf } from './store/table.ts'
-import { encode } from './values.ts'
+import { storedTickSettings, triggerTick } from './trigger.ts'
+import { encode, errorOf } from './values.ts'
+import { isAnswer } from './worker/failures.ts'
 
 const WHERE = 'fenbu workflow'
+/** The errors that concern only one run of many. */
+const REFUSALS: readonly string[] = [
+  'WORKFLOW_NOT_RESTARTABLE',
+  'WORKFLOW_NOT_STUCK',
+  'WORKFLOW_NOT_FOUND',
+  'WORKFLOW_RECORD_UNREADABLE',
+]
+
+/** A schedule, as its stored ticks show it. */
+export interface ScheduleReport {
+  readonly latest: RunStatus
+  /** The latest tick that has run to its end, if it has failed unexpectedly. */
+  readonly failed: RunStatus | undefined
+  readonly lastSuccessMs: number | undefined
+}
+
+/** The failed runs of a workflow, which are restarted, or its stuck ones, which are retried. */
+export interface RunSelection {
+  readonly workflow: string
+  readonly state: 'failed' | 'stuck'
+  /** Leaves out the runs that have ended earlier. */
+  readonly since?: Date | undefined
+  readonly isPreview: boolean
+}
 
 /**
  * Reads and changes runs for `fenbu workflow` and the console. It knows no definitions and executes nothing: a worker of the
@@ -63,6 +100,38 @@ export class WorkflowOperator {
     return this.#summaries(await listRows(this.#database, filter, limit, signal))
   }
 
+  /** Like `list`, for a poll. `isPartial` is true if further runs may match. */
+  async search(
+    filter: RunFilter,
+    limit: number,
+    signal: AbortSignal,
+  ): Promise<{ readonly runs: readonly RunSummary[]; readonly isPartial: boolean }> {
+    if (filter.workflow !== undefined) checkName(WHERE, filter.workflow)
+    const { rows, isPartial } = await searchRows(this.#database, filter, limit, signal)
+    return { runs: this.#summaries(rows), isPartial }
+  }
+
+  /** The workflows and schedules that have a stored run. */
+  names(signal: AbortSignal): Promise<readonly string[]> {
+    return workflowNames(this.#database, signal)
+  }
+
+  async schedules(signal: AbortSignal): Promise<readonly ScheduleReport[]> {
+    const nowMs = await this.#database.readTime(signal)
+    const schedules: ScheduleReport[] = []
+    for (const name of await this.names(signal)) {
+      const latest = await latestTickOf(this.#database, name, signal)
+      if (latest === undefined) continue
+      const { failed, lastSuccessMs } = await healthOf(this.#database, name, signal)
+      schedules.push({
+        latest: statusOf(latest, nowMs),
+        failed: failed && statusOf(failed, nowMs),
+        lastSuccessMs,
+      })
+    }
+    return schedules
+  }
+
   /** The runs with an id, in one workflow or in all. Fails with `OPTION_INVALID` for an id or a name that no run can have. */
   async find(id: string, workflow: string | undefined, signal: AbortSignal): Promise<readonly RunSummary[]> {
     if (workflow !== undefined) checkName(WHERE, workflow)
@@ -77,6 +146,49 @@ export class WorkflowOperator {
 
   retry(key: RunKey, signal: AbortSignal): Promise<RunState> {
     return this.#change(key, retried, signal)
+  }
+
+  async restart({ name, id }: RunKey, signal: AbortSignal): Promise<RunState> {
+    checkName(WHERE, name)
+    const key = { name, id: idOf(WHERE, id) }
+    await this.report(key, signal)
+    return statusOf(await new RunStore(this.#database).restart(key, signal), this.#nowMs).state
+  }
+
+  /** Yields each selected run as it was before, with the reason if it is refused. Each run has a time limit of its own. */
+  async *continueAll(
+    selection: RunSelection,
+  ): AsyncGenerator<{ readonly run: RunSummary; readonly refusal?: string }> {
+    checkName(WHERE, selection.workflow)
+    let after: RunKey = { name: selection.workflow, id: '' }
+    for (;;) {
+      const rows = await withDeadline(WHERE, (signal) =>
+        rowsAfter(this.#database, after, selection.state, signal),
+      )
+      if (rows.length === 0) return
+
+      for (const row of rows) {
+        after = row
+        const run = summaryOf(row, this.#nowMs)
+        try {
+          if (await this.#continue(runOf(row), selection)) yield { run }
+        } catch (error) {
+          if (!isFenbuError(error) || !REFUSALS.includes(error.code)) throw error
+          yield { run, refusal: error.message }
+        }
+      }
+    }
+  }
+
+  /** Starts a tick with the settings of the latest stored one. */
+  async trigger(
+    name: string,
+    { at, version }: { readonly at?: Date | undefined; readonly version?: number | undefined },
+    signal: AbortSignal,
+  ): Promise<RunStatus> {
+    checkName(WHERE, name)
+    const settings = await storedTickSettings(this.#database, name, version, signal)
+    return statusOf(await triggerTick(new RunStore(this.#database), settings, at, signal), this.#nowMs)
   }
 
   /** Fails as `cancel` would, and changes nothing. */
@@ -129,6 +241,24 @@ export class WorkflowOperator {
 
   get #nowMs(): number {
     return this.#database.clock.nowMs()
+  }
+
+  /** False if the run is not selected. */
+  async #continue(run: Run, { state, since, isPreview }: RunSelection): Promise<boolean> {
+    const { outcome, endedMs = this.#nowMs } = run.record
+    if (since && endedMs < since.getTime()) return false
+
+    // An order that was refused as sold out must not be shipped days later, together with those that a bug has failed.
+    const error = state === 'failed' && outcome?.type === 'failed' ? outcome.error : undefined
+    if (error && (error.isDeclared ?? isAnswer(errorOf(error)))) return false
+
+    const change = state === 'failed' ? restarted : retried
+    change(run, this.#nowMs)
+    if (!isPreview)
+      await withDeadline(WHERE, (signal) =>
+        state === 'failed' ? this.restart(run, signal) : this.retry(run, signal),
+      )
+    return true
   }
 
   #summaries(rows: readonly RunRow[]): readonly RunSummary[] {

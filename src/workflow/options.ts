@@ -8,6 +8,7 @@ import {
 } from '../platform/base/index.ts'
 import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../transaction/internal.ts'
 import { OVERDUE_MS } from './core/index.ts'
+import type { AttemptOptions } from './flow.ts'
 
 /** Options of `openWorkflows`. Times are in milliseconds. */
 export interface WorkflowsOptions {
@@ -26,12 +27,22 @@ export interface WorkflowsOptions {
   readonly leaseMs?: number
   /** Time for which the runs that this process starts are kept after their end. Default 7 days. After that, their ids start new runs. */
   readonly retentionMs?: number
+  /** Time that `close` gives the running operations and jobs. Default 10 000. Too small: another process repeats them. */
+  readonly drainTimeoutMs?: number
+}
+
+/** Options of `handle`. */
+export interface HandleOptions {
+  /** The version of the runs that it starts. Default: 1 for `start`, and that of the schedule for `trigger`. */
+  readonly version?: number
 }
 
 /** Options of `define`. */
 export interface DefineOptions {
   /** A run keeps the version that started it. Define a new one beside the old to insert, remove or rename operations. Default 1. */
   readonly version?: number
+  /** The defaults of the option `retry` for all of its steps and transactions. `{ exhausted: 'stuck' }` is recommended. */
+  readonly retry?: NonNullable<AttemptOptions['retry']>
 }
 
 /** Options of `schedule`. */
@@ -46,8 +57,12 @@ export interface ScheduleOptions extends DefineOptions {
 
 export type Settings = Required<Omit<WorkflowsOptions, 'createTables' | 'schema'>>
 
+export type Retry = Required<NonNullable<AttemptOptions['retry']>>
+
+const RETRY_DEFAULTS: Retry = { attempts: 5, delayMs: 1_000, exhausted: 'fail' }
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
+export const RETENTION_MS: number = 7 * DAY_MS
 /** Longest wait and longest retention, in ms: 100 years. */
 export const DURATION_MS_MAX: number = 36_525 * DAY_MS
 /** Escaped, the name of a step is part of its key in a barrier. */
@@ -57,12 +72,27 @@ const VERSION_MAX = 2 ** 31 - 1
 const UNSTORABLE = /[\0\p{Surrogate}]/u
 
 export function resolveOptions(where: string, options: WorkflowsOptions): Settings {
-  checkKnownOptions(where, options, ['concurrency', 'pollMs', 'leaseMs', 'retentionMs', ...LOCAL_OPTIONS])
+  checkKnownOptions(where, options, [
+    'concurrency',
+    'pollMs',
+    'leaseMs',
+    'retentionMs',
+    'drainTimeoutMs',
+    ...LOCAL_OPTIONS,
+  ])
   return {
     concurrency: wholeNumberOption(where, 'concurrency', options.concurrency, 16, 0, 10_000),
     pollMs: wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, OVERDUE_MS),
     leaseMs: wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 100, TIMER_MS_MAX),
-    retentionMs: wholeNumberOption(where, 'retentionMs', options.retentionMs, 7 * DAY_MS, 1, DURATION_MS_MAX),
+    retentionMs: wholeNumberOption(
+      where,
+      'retentionMs',
+      options.retentionMs,
+      RETENTION_MS,
+      1,
+      DURATION_MS_MAX,
+    ),
+    drainTimeoutMs: drainTimeOf(where, options, 10_000),
   }
 }
 
@@ -70,8 +100,8 @@ export function resolveScheduleOptions(
   where: string,
   options: ScheduleOptions,
   retentionMs: number,
-): Required<ScheduleOptions> {
-  checkKnownOptions(where, options, ['timeZone', 'catchUpMs', 'overlap', 'version'])
+): Required<Omit<ScheduleOptions, 'retry'>> {
+  checkKnownOptions(where, options, ['timeZone', 'catchUpMs', 'overlap', 'version', 'retry'])
   const catchUpMs = wholeNumberOption(where, 'catchUpMs', options.catchUpMs, HOUR_MS, 0)
   if (catchUpMs >= retentionMs) {
     const allowed = `less than retentionMs, ${retentionMs}, because a tick whose run was deleted would start again`
@@ -83,6 +113,23 @@ export function resolveScheduleOptions(
     overlap: oneOfOption(where, 'overlap', options.overlap, 'skip', ['skip', 'allow']),
     version: versionOf(where, options),
   }
+}
+
+export function resolveRetry(
+  where: string,
+  retry: AttemptOptions['retry'] = {},
+  defaults: Retry = RETRY_DEFAULTS,
+): Retry {
+  checkKnownOptions(`${where}: retry`, retry, ['attempts', 'delayMs', 'exhausted'])
+  return {
+    attempts: wholeNumberOption(where, 'retry.attempts', retry.attempts, defaults.attempts, 1),
+    delayMs: wholeNumberOption(where, 'retry.delayMs', retry.delayMs, defaults.delayMs, 0, DURATION_MS_MAX),
+    exhausted: oneOfOption(where, 'retry.exhausted', retry.exhausted, defaults.exhausted, ['fail', 'stuck']),
+  }
+}
+
+export function drainTimeOf(where: string, options: WorkflowsOptions | undefined, defaultMs: number): number {
+  return wholeNumberOption(where, 'drainTimeoutMs', options?.drainTimeoutMs, defaultMs, 0, TIMER_MS_MAX)
 }
 
 export function versionOf(where: string, { version }: DefineOptions): number {

@@ -1,16 +1,19 @@
 // A run as an operator sees it: its status, and the commands that apply to it.
 import { isFenbuError, shown, shownError } from '../platform/base/index.ts'
 import {
+  FAILURE_REPORT_MS,
   isOverdue,
   labelOf,
   type Run,
   repairOf,
+  reportedFailureMs,
+  restartObstacleOf,
   runLabel,
   stateOf,
   wasRead,
   workflowError,
 } from './core/index.ts'
-import { type RunState, type RunStatus, statusOf } from './status.ts'
+import { type RunError, type RunState, type RunStatus, statusOf } from './status.ts'
 import type { ProblemKind } from './store/reports.ts'
 import { type RunRow, runOf, TABLE } from './store/table.ts'
 
@@ -21,7 +24,7 @@ export interface RunReport extends RunStatus {
 
 /** A subcommand of `fenbu workflow` that lets the run continue or end. */
 export type RunAction =
-  | { readonly type: 'retry' | 'resolve' | 'cancel' }
+  | { readonly type: 'retry' | 'restart' | 'resolve' | 'cancel' }
   | { readonly type: 'signal'; readonly signal: string }
 
 /** One line of a list. It has none of the application's values. */
@@ -32,6 +35,8 @@ export interface RunSummary extends Pick<RunStatus, 'name' | 'id' | 'version'> {
   /** The name of the last operation in the journal. */
   readonly operation?: string | undefined
   readonly problem?: RunStatus['problem']
+  /** The error of a failed run, without its data. */
+  readonly error?: RunError | undefined
   readonly startedAt?: Date
   readonly dueAt?: Date | undefined
 }
@@ -59,8 +64,9 @@ export function reportOf(row: RunRow, nowMs: number): RunReport {
 export function summaryOf(row: RunRow, nowMs: number): RunSummary {
   const key = { name: row.name, id: row.id, version: Number(row.version) }
   try {
-    const { state, attention, operations, problem, startedAt, dueAt } = reportOf(row, nowMs)
-    return { ...key, state, attention, operation: operations.at(-1)?.name, problem, startedAt, dueAt }
+    const { state, attention, operations, problem, error: thrown, startedAt, dueAt } = reportOf(row, nowMs)
+    const error = thrown && { ...thrown, data: undefined }
+    return { ...key, state, attention, operation: operations.at(-1)?.name, problem, error, startedAt, dueAt }
   } catch (error) {
     if (!isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
     return { ...key, state: 'unreadable', problem: { code: error.code, message: error.message } }
@@ -86,6 +92,9 @@ export function repairReportOf(run: Run, nowMs: number): RepairReport | undefine
 function attentionOf(run: Run, nowMs: number): ProblemKind | undefined {
   const state = stateOf(run.record)
   if (state === 'stuck' || state === 'unread') return state
+
+  const failedMs = reportedFailureMs(run.record)
+  if (failedMs !== undefined && failedMs >= nowMs - FAILURE_REPORT_MS) return 'failed'
   return isOverdue(run, nowMs) ? 'overdue' : undefined
 }
 
@@ -95,6 +104,7 @@ function actionsOf(run: Run, nowMs: number): readonly RunAction[] {
   const hasRepair = repairOf(run, nowMs) !== undefined
   const actions: RunAction[] = []
   if (attention === 'stuck') actions.push({ type: 'retry' })
+  if (restartObstacleOf(run.record) === undefined) actions.push({ type: 'restart' })
   if (hasRepair) actions.push({ type: 'resolve' })
 
   // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.

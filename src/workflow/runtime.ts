@@ -13,7 +13,8 @@ import { WorkflowDatabase } from './store/database.ts'
 import { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
 import { errorOf } from './values.ts'
-import { type Definition, Worker } from './worker/worker.ts'
+import type { Definition } from './worker/running-function.ts'
+import { Worker } from './worker/worker.ts'
 
 /** Delay of the first check and the first sweep, in ms, so that the worker can first claim what became due during downtime. */
 const START_MS = 1_000
@@ -106,23 +107,23 @@ export class Runtime {
   }
 
   /** The first part of `close`. Afterwards `result` still waits for the runs that other processes finish. */
-  async drain(): Promise<void> {
+  async drain(timeoutMs: number = this.settings.drainTimeoutMs): Promise<void> {
     this.#draining ??= Promise.all([
       this.scheduler.close(),
-      this.worker.close(),
+      this.worker.close(timeoutMs),
       this.monitor.close(),
       closeTask(nodeTimers, this.#sweep),
     ])
     await this.#draining
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#close()
+  close(drainTimeoutMs?: number): Promise<void> {
+    this.#closing ??= this.#close(drainTimeoutMs)
     return this.#closing
   }
 
-  async #close(): Promise<void> {
-    await this.drain()
+  async #close(drainTimeoutMs: number | undefined): Promise<void> {
+    await this.drain(drainTimeoutMs)
 
     // Runs that have finished during the drain have delivered their results by now.
     await this.results.close()
@@ -146,8 +147,8 @@ export class Runtime {
     const isTick = record.overlap !== undefined
     this.metrics.countFinished(run)
     this.results.finished(run)
+    this.monitor.noteFinished(run)
 
-    if (outcome?.type === 'completed' && isTick) this.monitor.noteSuccess(workflow, Date.parse(id))
     if (outcome?.type === 'skipped') log('schedule.skipped', { workflow, id })
     if (outcome?.type !== 'failed') return
 

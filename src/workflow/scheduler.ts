@@ -1,19 +1,14 @@
-import { randomUUID } from 'node:crypto'
 import type { BackgroundTask } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../transaction/internal.ts'
-import { latestTick, type NextTick, type Run, skipped, started } from './core/index.ts'
+import { latestTick, type NextTick, type Run, skipped } from './core/index.ts'
 import type { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
-import { encode } from './values.ts'
+import { newTick, type TickSettings } from './trigger.ts'
 import type { Worker } from './worker/worker.ts'
 
-export interface Schedule {
-  readonly name: string
-  readonly version: number
-  readonly overlap: 'skip' | 'allow'
+export interface Schedule extends TickSettings {
   readonly catchUpMs: number
-  readonly retentionMs: number
   readonly next: NextTick
 }
 
@@ -52,7 +47,13 @@ export class Scheduler {
     return Math.min(...this.#pendingMs.values())
   }
 
-  add(schedule: Schedule): void {
+  tickSettingsOf(name: string): TickSettings | undefined {
+    return [...this.#pendingMs.keys()].find((schedule) => schedule.name === name)
+  }
+
+  add(given: Schedule): void {
+    // The row of a tick must outlast the latest start of the same tick by another process.
+    const schedule = { ...given, retentionMs: Math.max(given.retentionMs, given.catchUpMs + 2 * LATE_MS) }
     this.#pendingMs.set(schedule, schedule.next(this.#store.clock.nowMs() - schedule.catchUpMs))
     if (!this.#isPaused) this.#task.schedule(0)
   }
@@ -88,18 +89,9 @@ export class Scheduler {
   }
 
   async #start(schedule: Schedule, tickMs: number, signal: AbortSignal): Promise<void> {
-    const { name, version, overlap } = schedule
-    const at = new Date(tickMs)
     const nowMs = this.#store.clock.nowMs()
-
-    // The row must outlast the latest start of the same tick by another process.
-    const retentionMs = Math.max(schedule.retentionMs, schedule.catchUpMs + 2 * LATE_MS)
-    const input = encode('the tick', { at })
-    const run = started(
-      { name, version, overlap, retentionMs, input, id: at.toISOString(), uid: randomUUID() },
-      nowMs,
-    )
-    if ((await this.#worker.start(run, signal)) || overlap === 'allow') return
+    const run = newTick(schedule, tickMs, nowMs)
+    if ((await this.#worker.start(run, signal)) || schedule.overlap === 'allow') return
 
     // This row takes no mutex, so its insert fails only if another process has stored the tick.
     const record = skipped(run, nowMs)

@@ -18,6 +18,7 @@ export async function openSkippingTime<Client extends object>(
 
   // A test that skips a month still wants to look at its runs.
   const runtime = await Runtime.open(where, client, { retentionMs: DURATION_MS_MAX, ...options }, isTesting)
+  runtime.worker.takeOverWithoutGrace()
   if (isTesting) await skipStoredTicks(runtime)
   return Object.assign(workflowsOf<Client>(runtime), {
     advance: async (ms: number) =>

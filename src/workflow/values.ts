@@ -7,25 +7,30 @@ import { driverErrorOf } from '../platform/orm/internal.ts'
 import { codecNamed } from '../rpc/internal.ts'
 import { bytesOf, type Encoded, type StoredError, workflowError } from './core/index.ts'
 import { restoredOf } from './driver-results.ts'
+import { describeUnstorable } from './unstorable.ts'
 
 const MESSAGE_LENGTH_MAX = 1_000
 const ERROR_DATA_BYTES_MAX = 16 * 1024
 
 /** Throws `WORKFLOW_VALUE_INVALID`. `what` names the value. */
 export function encode(what: string, value: unknown): Encoded {
-  const writer = new ByteWriter()
   try {
-    codecNamed('messagepack').encode(writer, value)
-    const bytes = writer.view()
-    const encoded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
-
-    // The decoder refuses some values that the encoder accepts. A run that holds one could never continue.
-    decode(encoded)
-    return encoded
+    return encodeChecked(value)
   } catch (cause) {
-    const text = `${what} cannot be stored; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions, cycles or a key __proto__: return or pass only the fields that you need`
+    const text = `${what} cannot be stored, because ${describeUnstorable(value, encodeChecked)}; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions, cycles or a key __proto__: return or pass only the fields that you need`
     throw workflowError('WORKFLOW_VALUE_INVALID', text, { cause })
   }
+}
+
+function encodeChecked(value: unknown): Encoded {
+  const writer = new ByteWriter()
+  codecNamed('messagepack').encode(writer, value)
+  const bytes = writer.view()
+  const encoded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
+
+  // The decoder refuses some values that the encoder accepts. A run that holds one could never continue.
+  decode(encoded)
+  return encoded
 }
 
 export function decode(value: Encoded | undefined): unknown {

@@ -2,7 +2,7 @@ import type { AsyncClosable } from '../platform/base/index.ts'
 import type { TransactionOf } from '../platform/orm/internal.ts'
 import type { MetricSource } from '../platform/telemetry/index.ts'
 import type { Flow } from './flow.ts'
-import type { DefineOptions, ScheduleOptions } from './options.ts'
+import type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
 import type { RunStatus } from './status.ts'
 
 /** The id of a run within its workflow, of up to 800 bytes. An integer stands for its decimal text. */
@@ -25,16 +25,42 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
     cron: string,
     job: (flow: Flow<Client>, tick: Tick) => unknown,
     options?: ScheduleOptions,
-  ): WorkflowRuns<void>
-  /** The runs of any workflow that are stuck, are overdue or have left a signal unread, and failures of the database. Empty when healthy. */
+  ): ScheduledJob
+  /** Reaches a workflow or a schedule that is defined elsewhere, such as in another service. It does not make this process execute the runs. */
+  handle<Input = void, Result = void>(
+    name: string,
+    options?: HandleOptions,
+  ): Workflow<Input, Result, Client> & Pick<ScheduledJob, 'trigger'>
+  /**
+   * The runs of any workflow that are stuck, are overdue, have left a signal unread or have failed unexpectedly in the last hour,
+   * this process's schedules whose latest tick has failed so, and failures of the database. It is meant for alerts, and not for probes.
+   */
   readonly problems: readonly string[]
   /** The metrics, for `prometheusText` or the option `metrics` of a server. */
   readonly metrics: MetricSource
   /**
-   * Stops claiming runs and starting ticks, gives running operations ten seconds, and releases their runs. Call it before closing
+   * Stops claiming runs and starting ticks, gives running operations the drain time, and releases their runs. Call it before closing
    * the client. `start`, `signal`, `cancel` and `status` keep working while the client is open.
    */
-  close(): Promise<void>
+  close(options?: Pick<WorkflowsOptions, 'drainTimeoutMs'>): Promise<void>
+}
+
+/** A schedule and its runs. */
+export interface ScheduledJob extends WorkflowRuns<void> {
+  /**
+   * Starts an additional tick, and resolves with the id of its run. Fails with `WORKFLOW_SKIPPED` while another tick is unfinished,
+   * unless `overlap` is `allow`.
+   */
+  trigger(options?: TriggerOptions): Promise<string>
+}
+
+/** Options of `trigger`. */
+export interface TriggerOptions {
+  /**
+   * The time that the job gets, which must not be in the future. Default: now. If that tick is unfinished or has completed, the
+   * call does nothing, so it is safe to repeat. If it has ended otherwise, the call fails with `WORKFLOW_ID_REUSED`.
+   */
+  readonly at?: Date | undefined
 }
 
 /** The input of a scheduled job. */
@@ -79,6 +105,11 @@ export interface WorkflowRuns<Result> {
    * has completed or failed, and with `WORKFLOW_NOT_FOUND`.
    */
   cancel(id: RunId): Promise<void>
+  /**
+   * Continues a failed run at its failed operation, with fresh attempts and the same step keys and signals. Fails with
+   * `WORKFLOW_NOT_RESTARTABLE` if the run has not failed or has compensated anything, and with `WORKFLOW_NOT_FOUND`.
+   */
+  restart(id: RunId): Promise<void>
 }
 
 /** Options of `result`. They end only the wait, and never the run. */

@@ -13,6 +13,30 @@ const STANDBY = {
 
 export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
+    id: "workflow restarts a compensated run",
+ file: `${CORE}/changes.ts`, find: "if (undone) return", replace: "if (undone && !outcome) return", why: "A refunded order would be shipped.", ...SIMULATED },
+  {
+    id: "workflow restarts a step with another key",
+ file: `${CORE}/changes.ts`, find: "failures: undefined,", replace: "failures: undefined, number: last.number + 1,", why: "A failed attempt that has committed would take effect again.", tests: ['test/workflow/recovery.test.ts'], title: 'continues at the failed step' },
+  {
+    id: "workflow fails instead of becoming stuck",
+ file: `${CORE}/effects.ts`, find: "becomesStuck && failures >= attempts", replace: "becomesStuck && failures > attempts", why: "A typo in the last step would refund every order.", ...SIMULATED },
+  {
+    id: "workflow gives up its slot without progress",
+ file: `${CORE}/owned-run.ts`, find: "this.#hasProgressed && this.world", replace: "this.world", why: "Runs with a slow replay would pass their slots around for ever.", ...SIMULATED },
+  {
+    id: "workflow takes over right after an outage",
+ file: `${CORE}/leases.ts`, find: "nowMs + this.#graceMs", replace: "nowMs", why: "A job would run beside itself although no process has died.", tests: ['test/workflow/worker.long.test.ts'], title: 'a live owner keeps its run' },
+  {
+    id: "workflow never takes over with rare polls",
+ file: `${CORE}/leases.ts`, find: "this.#gapStartMs = this.#answeredMs", replace: "", why: "The run of a dead process would wait for ever.", tests: ['test/workflow/worker.long.test.ts'], title: 'a live owner keeps its run' },
+  {
+    id: "workflow transactions take the last connection",
+ file: 'src/platform/base/admission/pool-admission.ts', find: "this.#lastConnectionUsers++", replace: "", why: "No lease could be renewed, and other processes would repeat live jobs.", tests: ['test/workflow/drivers.interop.test.ts'], title: 'leave its last connection' },
+  {
+    id: "workflow finds a run by plain conditions on PostgreSQL",
+ file: `${STORE}/dialects.ts`, find: "withReturning(hasPostgresKey,", replace: "withReturning(hasPlainKey,", why: "After a vacuum, each lookup would read a whole index.", tests: ['test/workflow/rows-read.interop.test.ts'], title: 'postgres with stale' },
+  {
     id: 'workflow compensates in forward order',
     file: `${CORE}/execution.ts`,
     find: 'effects.toReversed()',

@@ -220,6 +220,42 @@ it.each([...releasesSince('d5e4cd65').map((release) => [release, 'current']), ['
   },
 )
 
+it('workflow workers of two releases share a backlog, and the earlier one continues restarted, stuck and triggered runs', async () => {
+  const pool = new pg.Pool({ connectionString: (await sharedPostgres()).url })
+  onTestFinished(() => pool.end())
+  await pool.query('create table effect (id text, version text)')
+  let isFixed = false
+  async function worker(version) {
+    const workflows = await (await importFrom(PACKAGES[version], 'fenbu/workflow')).openWorkflows(pool, { concurrency: 2, pollMs: 20 })
+    onTestFinished(() => workflows.close())
+    const order = workflows.define('order', async (flow) => {
+      await flow.transaction('place', (tx) => tx.query('insert into effect values ($1, $2)', [flow.id, version]))
+      await flow.sleep('pause', 10)
+      const retry = { attempts: 1, ...(flow.id === 'stuck' && version === 'current' && { exhausted: 'stuck' }) }
+      return flow.step('mail', () => (isFixed ? version : Promise.reject(new Error('typo'))), { retry })
+    })
+    return { workflows, order, report: workflows.schedule('report', '0 0 29 2 *', () => {}) }
+  }
+
+  const current = await worker('current')
+  const earlier = await worker(LATEST_RELEASE)
+  const ids = Array.from({ length: 40 }, (_, id) => id)
+  await Promise.all(ids.map((id) => [current, earlier][id % 2].order.start(id)))
+  await Promise.all(ids.map((id) => expect(earlier.order.result(id)).rejects.toThrow('typo')))
+  await earlier.workflows.close()
+  await current.order.start('stuck')
+  await expect.poll(() => earlier.order.status('stuck')).toMatchObject({ state: 'stuck' })
+  await current.workflows.close()
+
+  isFixed = true
+  const { order, report } = await worker(LATEST_RELEASE)
+  for (const id of ids) await current.order.restart(id)
+  for (const id of [...ids, 'stuck']) expect(await order.result(id)).toBe(LATEST_RELEASE)
+  await report.result(await current.report.trigger())
+  const { rows } = await pool.query('select count(*) as effects, count(distinct version) as versions from effect')
+  expect(rows).toEqual([{ effects: '41', versions: '2' }])
+})
+
 describe('a lock', () => {
   const both = [LATEST_RELEASE, 'current']
   const currentServer = ['a current server', () => server('current').ready]

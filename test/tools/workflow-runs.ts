@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { openClient } from '../platform/orm/clients.mjs'
 import { closing, openDatabase, restrictedUrl } from '../platform/orm/databases.ts'
-import { Declined, open, recordLog } from '../workflow/setup.ts'
+import { codeOf, Declined, open, recordLog } from '../workflow/setup.ts'
 
 /**
  * A database with runs of `fulfil` whose ids name their states: `stuck` (at the compensation of `charge`), `overdue`, `unread`,
@@ -54,6 +54,26 @@ export async function openRuns(dialect: string, input: unknown = { sku: 'HHKB' }
   await shop.query(`update fenbu_workflow set due_ms = due_ms - 3600000 where id = 'overdue'`)
   await shop.query(`update fenbu_workflow set due_ms = due_ms + 3600000 where id = 'stuck'`)
   return { ...shop, fulfil, label, removed, work, broken, undone }
+}
+
+/** A database in which a typo has failed the runs `A-1`, `A-2` and `refunded` of `notify`, and a tick of `report`. `declined` has a declared error. */
+export async function openFailures(dialect: string) {
+  recordLog()
+  const { url } = await openPrivateDatabase(dialect)
+  const workflows = await open(await openDriver(url), { pollMs: 50 })
+  let isFixed = false
+  const mail = () => isFixed || Promise.reject(new Error('costumer is not defined'))
+
+  const notify = workflows.define('notify', async (flow) => {
+    if (flow.id === 'declined') throw Declined('sold out')
+    if (flow.id === 'refunded') await flow.step('charge', () => {}, { compensate() {} })
+    await flow.step('mail', mail, { retry: { attempts: 1 } })
+  })
+  const report = workflows.schedule('report', '0 0 29 2 *', mail, { version: 2, catchUpMs: 0 })
+  for (const id of ['A-1', 'A-2', 'refunded', 'declined']) await notify.start(id).then(() => codeOf(notify.result(id)))
+  await codeOf(report.result(await report.trigger()))
+  isFixed = true
+  return { url, notify, report }
 }
 
 /**

@@ -49,6 +49,26 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     ])
   })
 
+  it('triggers and restarts a tick, but not beside an unfinished one', async () => {
+    recordWarnings()
+    const { workflows } = await openWithShop()
+    let work = (_flow) => Promise.reject(new Error('typo'))
+    const report = workflows.schedule('report', '0 0 29 2 *', (flow) => work(flow), { catchUpMs: 0 })
+    const failed = await report.trigger()
+    await workflows.advance(MINUTE_MS)
+    expect(workflows.problems).toEqual([expect.stringContaining(failed)])
+    expect(await codeOf(report.trigger({ at: new Date(failed) }))).toBe('WORKFLOW_ID_REUSED')
+
+    work = (flow) => flow.sleep('work', MINUTE_MS)
+    await report.trigger()
+    expect(await codeOf(report.trigger())).toBe('WORKFLOW_SKIPPED')
+    expect(await codeOf(report.restart(failed))).toBe('WORKFLOW_NOT_RESTARTABLE')
+    await workflows.advance(HOUR_MS)
+    await report.restart(failed)
+    await workflows.advance(HOUR_MS)
+    expect([(await report.status(failed)).state, workflows.problems]).toEqual(['completed', []])
+  })
+
   it('starts a run if and only if the transaction of its caller commits', async () => {
     const { workflows, client, transaction, insert, ids } = await openWithShop()
     const echo = workflows.define('echo', (_, input) => input)

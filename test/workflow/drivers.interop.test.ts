@@ -1,9 +1,9 @@
 // The cases that depend on one driver or database. The deep run repeats those that use sharedMariaDb on MySQL.
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
+import { sharedPostgres } from '../interop/shared-engines.ts'
 import { openShop } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
-import { latch, open } from './setup.ts'
+import { HOUR_MS, latch, open, recordWarnings } from './setup.ts'
 
 it.each(['drizzlePostgresJs', 'drizzlePostgresJs4'])(
   'a result of %s keeps its rows and its count, also in a replay',
@@ -81,39 +81,40 @@ it("Prisma's maxWait ends neither a start nor a transaction that waits for a bus
   expect(await ids()).toEqual([1, 2])
 })
 
-/** Each returns the number of rows and index entries that the only connection has read so far. */
-const ROWS_READ = {
-  async postgres(query) {
-    await query('select pg_stat_force_next_flush()')
-    const [{ rows }] = await query(`select (select sum(seq_tup_read) from pg_stat_user_tables)
-      + (select sum(idx_tup_read) from pg_stat_user_indexes) as rows`)
-    return Number(rows)
-  },
-  mysql: async (query) =>
-    (await query(`show session status like 'Handler_read%'`)).reduce(
-      (sum, { Value }) => sum + Number(Value),
-      0,
-    ),
-}
-
 it.each([
-  ['postgres', sharedPostgres, 'analyze fenbu_workflow'],
-  ['mysql', sharedMariaDb, 'analyze table fenbu_workflow'],
-])('on %s, a worker reads none of the due runs of other workflows', async (dialect, engine, analyze) => {
-  const { client, query, close } = await openDatabase((await engine()).url, 1)
-  onTestFinished(close)
-  const starter = await open(client, { concurrency: 0 })
-  await starter.define('mail', () => {}).start('m')
-  for (let doubling = 0; doubling < 13; doubling++)
-    await query(`insert into fenbu_workflow (name, id, version, format, state, queue, due_ms, stamp, takeovers, record)
-      select name, concat(id, '${String.fromCharCode(97 + doubling)}.'), version, format, state, queue, due_ms, stamp, takeovers, record
-      from fenbu_workflow`)
-  await starter.define('order', () => {}).start(1)
-  await starter.close()
-  await query(analyze)
+  ['driver', 'postgres'],
+  ['kysely', 'postgres'],
+  ['driver', 'mysql'],
+])('with the %s on %s, close returns the lease of a transaction that it has rolled back', async (name, dialect) => {
+  recordWarnings()
+  const { client, insert, ids } = await openShop(name, dialect)
+  const begun = latch()
+  const archive = (work) => (flow) => flow.transaction('archive', work, { timeoutMs: HOUR_MS, retry: { attempts: 1 } })
+  const before = await open(client)
+  await before.define('archive', archive((tx) => insert(tx, 1).then(() => begun.resolve() ?? latch()))).start(1)
+  await begun
+  await before.close({ drainTimeoutMs: 0 })
 
-  const before = await ROWS_READ[dialect](query)
-  const order = (await open(client)).define('order', () => 'done')
-  expect(await order.result(1)).toBe('done')
-  expect((await ROWS_READ[dialect](query)) - before).toBeLessThan(2 ** 13 / 2)
+  const after = await open(client)
+  const job = after.define('archive', archive(async (tx) => void (await insert(tx, 2))))
+  await after.advance(1_000)
+  expect([(await job.status(1)).state, await ids()]).toEqual(['completed', [2]])
+})
+
+it('transactions that wait for a full pool leave its last connection to the renewals', async () => {
+  const { client, close } = await openDatabase((await sharedPostgres()).url, 2)
+  onTestFinished(close)
+  const ended = latch()
+  const begun = []
+  const job = (await open(client)).define('archive', (flow, timeoutMs) =>
+    flow.transaction('archive', () => begun.push(flow.id) && ended, { timeoutMs, retry: { attempts: 1 } }),
+  )
+  await job.start('first', HOUR_MS)
+  await expect.poll(() => begun).toEqual(['first'])
+
+  // Admission would lend the connection in the last third of this time.
+  await job.start('second', 1_500)
+  await expect(job.result('second')).rejects.toThrow('pool')
+  ended.resolve()
+  expect(begun).toEqual(['first'])
 })

@@ -28,6 +28,8 @@ it('runs of format 1 continue with their results, their step keys and their clos
   }
   expect(await codeOf(order.result('stuck'))).toBe('WORKFLOW_CANCELLED')
 
+  expect(await codeOf(order.restart('stuck'))).toBe('WORKFLOW_NOT_RESTARTABLE')
+
   const stepOf = (id) =>
     `1 ${JSON.parse(db.prepare('select record from fenbu_workflow where id = ?').get(id).record).uid}/%E9%A2%84%E7%95%99`
   expect(keys).toEqual({

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { DatabaseClock } from '../../src/workflow/store/clock.ts'
@@ -23,6 +24,138 @@ function useVirtualTimers() {
     vi.useRealTimers()
   })
 }
+
+/** Like `useVirtualTimers`, and the database's clock follows them. */
+function useVirtualTime() {
+  useVirtualTimers()
+  const { observe } = DatabaseClock.prototype
+  const observed = vi.spyOn(DatabaseClock.prototype, 'observe').mockImplementation(function (_, sentMs) {
+    return observe.call(this, performance.now(), sentMs)
+  })
+  onTestFinished(() => observed.mockRestore())
+}
+
+const virtualSleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** A client of the database whose statements fail while `isDown` is set. */
+function linkTo(db) {
+  const link = {
+    isDown: false,
+    prepare(text) {
+      if (link.isDown) throw new Error('the database is down')
+      return db.prepare(text)
+    },
+    exec: (text) => db.exec(text),
+    get inTransaction() {
+      return db.inTransaction
+    },
+  }
+  return link
+}
+
+it.each([1_000, 20_000])('with pollMs %i, a live owner keeps its run after an outage, and a lost one is told', async (pollMs) => {
+  useVirtualTime()
+  recordWarnings()
+  const db = memoryDatabase()
+  const signals = []
+  async function instance() {
+    const link = linkTo(db)
+    const workflows = await openWorkflows(link, { pollMs })
+    onTestFinished(() => workflows.close())
+    const job = workflows.define('export', ({ signal }) => signals.push(signal) === 1 && sleep(HOUR_MS, 0, { signal }))
+    return Object.assign(link, { job })
+  }
+  const owner = await instance()
+  const other = await instance()
+  await owner.job.start(1)
+  await vi.advanceTimersByTimeAsync(15_000)
+
+  // The other instance, and one that has been restarted, reach the database before the owner does.
+  owner.isDown = true
+  other.isDown = true
+  await vi.advanceTimersByTimeAsync(MINUTE_MS)
+  other.isDown = false
+  await instance()
+  await vi.advanceTimersByTimeAsync(7_000)
+  owner.isDown = false
+  await vi.advanceTimersByTimeAsync(MINUTE_MS)
+  expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+
+  owner.isDown = true
+  await vi.advanceTimersByTimeAsync(31_000 + 2 * pollMs)
+  owner.isDown = false
+  await vi.advanceTimersByTimeAsync(5_000)
+  expect(signals.map(({ reason }) => reason?.code)).toEqual(['WORKFLOW_INTERRUPTED', undefined])
+})
+
+it.each([
+  ['another workflow', 'order', 2_000],
+  ['the same workflow', 'import', 11_000],
+])('a long run leaves its slot to a run of %s, and repeats no step', async (_, name, withinMs) => {
+  useVirtualTime()
+  await using workflows = await openWorkflows(memoryDatabase(), { concurrency: 1 })
+  let steps = 0
+  let executions = 0
+  const pages = async (flow, count) => {
+    executions++
+    for (let page = 0; page < count; page++) await flow.step('page', () => virtualSleep(500).then(() => ++steps))
+  }
+  workflows.define('order', pages)
+  await workflows.define('import', pages).start('long', 60)
+  await workflows.handle(name).start('short', 0)
+
+  await vi.advanceTimersByTimeAsync(withinMs)
+  const { state } = await workflows.handle(name).status('short')
+  await vi.advanceTimersByTimeAsync(MINUTE_MS)
+  expect([state, steps, executions]).toEqual(['completed', 60, 3])
+})
+
+it.each([
+  [{ drainTimeoutMs: MINUTE_MS }, 'SIGTERM'],
+  [{}, { drainTimeoutMs: MINUTE_MS }],
+])('with the options %o, close(%o) waits for a long step', async (options, argument) => {
+  useVirtualTime()
+  const workflows = await openWorkflows(memoryDatabase(), options)
+  const order = workflows.define('order', (flow) => flow.step('post', () => virtualSleep(50_000)))
+  await order.start(1)
+  await vi.advanceTimersByTimeAsync(1_000)
+  expect(await codeOf(workflows.close({ drainTimeoutMs: -1 }))).toBe('OPTION_INVALID')
+
+  await Promise.all([workflows.close(argument), vi.advanceTimersByTimeAsync(MINUTE_MS)])
+  expect((await order.status(1)).state).toBe('completed')
+})
+
+it.each([
+  ['a plain job', (_, work) => work()],
+  ['a step', (flow, work) => flow.step('work', work, { retry: { attempts: 1 } })],
+])('%s that stops at flow.signal is cancelled or handed over, and has not failed', async (_, perform) => {
+  const workflows = await open(undefined, { leaseMs: 300 })
+  const signals = []
+  const job = workflows.define('export', (flow) =>
+    perform(flow, () => signals.push(flow.signal) && sleep(HOUR_MS, 0, { signal: flow.signal })),
+  )
+  for (const id of [1, 2]) {
+    await job.start(id)
+    await expect.poll(() => signals.length).toBe(id)
+  }
+  await job.cancel(1)
+  expect(await codeOf(job.result(1))).toBe('WORKFLOW_CANCELLED')
+  await workflows.close()
+
+  expect(signals.map(({ reason }) => reason.code)).toEqual(['WORKFLOW_CANCELLED', 'WORKFLOW_INTERRUPTED'])
+  await expect.poll(async () => (await job.status(2)).state).toBe('queued')
+})
+
+it('a job that ignores flow.signal still fails with an error during the drain', async () => {
+  const workflows = await open()
+  const begun = latch()
+  const ended = latch()
+  const job = workflows.define('export', () => begun.resolve() ?? ended.then(() => Promise.reject(new Error('full'))))
+  await job.start(1)
+  await begun
+  await Promise.all([workflows.close(), ended.resolve()])
+  expect((await job.status(1)).state).toBe('failed')
+})
 
 it('a process executes at most concurrency runs at once, and none with 0', async () => {
   const db = memoryDatabase()

@@ -5,6 +5,7 @@ import {
   type Run,
   repairOf,
   resolved,
+  restarted,
   retried,
   signalled,
   started,
@@ -49,11 +50,13 @@ function change(caller: Process, id: string, type: ChangeType): void {
     } catch (error) {
       if (isFenbuError(error, 'WORKFLOW_TOO_LATE')) return ledger.observed(id, `${type} too late`)
       if (isFenbuError(error, 'WORKFLOW_NOT_STUCK')) return
+      if (isFenbuError(error, 'WORKFLOW_NOT_RESTARTABLE')) return caller.simulation.saw('restart refused')
       throw error
     }
     if (changed === found) return ledger.observed(id, `${type} unchanged`)
 
     const run = { ...changed, stamp: connections.token() }
+    if (type === 'restart') ledger.expectRestart(run)
     connections.query({ type: 'replace', run, expected: found.stamp }, (rows) =>
       rows?.length ? ledger.observed(id, `${type} stored`) : change(caller, id, type),
     )
@@ -68,6 +71,8 @@ function changedBy(type: ChangeType, run: Run, nowMs: number): Run {
       return cancelled(run, nowMs)
     case 'retry':
       return retried(run, nowMs)
+    case 'restart':
+      return restarted(run, nowMs)
     case 'resolve': {
       // The operator undoes an operation by hand only if its compensation can never succeed.
       const repair = repairOf(run, nowMs)

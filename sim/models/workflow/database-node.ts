@@ -7,7 +7,7 @@ import { LEASE_MS, type WorkflowTypes } from './workflow-types.ts'
 /** The table of runs. It executes a statement however late that arrives, and replies once the rows are durable. */
 export class DatabaseNode implements ModelNode<WorkflowTypes> {
   readonly #host: Host<WorkflowTypes>
-  readonly #simulation: Pick<Simulation, 'nowMs'>
+  readonly #simulation: Pick<Simulation, 'nowMs' | 'saw'>
   /** The rows in memory, whose latest changes may not be durable yet. */
   readonly #runs: Map<string, Run>
   /** The statements that any incarnation has received. A connection delivers no duplicates. */
@@ -16,7 +16,7 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
 
   constructor(
     host: Host<WorkflowTypes>,
-    simulation: Pick<Simulation, 'nowMs'>,
+    simulation: Pick<Simulation, 'nowMs' | 'saw'>,
     durable: ReadonlyMap<string, Run>,
     received: WeakSet<Statement>,
   ) {
@@ -48,6 +48,12 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
     this.#host.sendAfter(this.#writes, from, { type: 'reply', call, rows, nowMs })
   }
 
+  #isInGrace({ owner, dueMs }: Run, expiredByMs: number | undefined): boolean {
+    const isInGrace = owner !== undefined && expiredByMs !== undefined && dueMs > expiredByMs
+    if (isInGrace) this.#simulation.saw('takeover delayed')
+    return isInGrace
+  }
+
   #rowsOf(statement: Statement, nowMs: number): readonly Run[] {
     switch (statement.type) {
       case 'insert':
@@ -60,7 +66,8 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
       }
       case 'claim':
         return [...this.#runs.values()]
-          .filter(({ dueMs, record }) => dueMs <= nowMs && record.endedMs === undefined)
+          .filter(({ dueMs, record }) => dueMs <= statement.dueByMs && record.endedMs === undefined)
+          .filter((row) => !this.#isInGrace(row, statement.expiredByMs))
           .map((row) => ({
             ...row,
             owner: statement.token,

@@ -24,6 +24,7 @@ const SLOW_SHARE = 0.05
 /** Executes one claimed run with the production core, and carries out its commands on the simulated network. */
 export class Driver {
   readonly #worker: Process
+  readonly #world: WorkerWorld
   readonly #id: string
   readonly #script: Script
   readonly #execution: ReturnType<typeof execute>
@@ -36,6 +37,7 @@ export class Driver {
 
   constructor(worker: Process, claimed: Run, world: WorkerWorld) {
     this.#worker = worker
+    this.#world = world
     this.#id = claimed.id
     this.#script = scriptOf(claimed)
     this.#execution = execute(new OwnedRun(claimed, world))
@@ -96,8 +98,8 @@ export class Driver {
     const end = (result: Request | Attempt): void => {
       // After a cancellation, the core no longer waits for the function.
       if (this.#work !== work) return
-      this.#work.result = result
-      if (this.#awaiting) this.advance(result)
+      this.#work.result = this.#orInterrupted(result)
+      if (this.#awaiting) this.advance(this.#work.result)
     }
     this.#runApplication(() => begin(end))
     this.advance()
@@ -140,9 +142,17 @@ export class Driver {
     assert('run' in write, 'the results of the model are within the limits')
     const effect = { id: this.#id, index: call.index, operation: call.step.operation, token }
     this.#write(write, effect, (isWritten) => {
-      if (isWritten) this.advance({ type: 'succeeded', value: token })
-      else this.advance(failed(isWritten === false ? 'conflict' : 'transient'))
+      const failure = failed(isWritten === false ? 'conflict' : 'transient')
+      this.advance(this.#orInterrupted(isWritten ? { type: 'succeeded', value: token } : failure))
     })
+  }
+
+  /** A stopping worker may interrupt work at any point, even after its effect has committed. */
+  #orInterrupted(result: Request | Attempt): Request | Attempt {
+    const { random, simulation } = this.#worker
+    if (!this.#world.isStopping || chance(random, 0.5)) return result
+    simulation.saw('work interrupted')
+    return { type: 'interrupted' }
   }
 
   #isRefused({ index, step }: Call): boolean {

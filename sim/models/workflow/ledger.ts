@@ -1,5 +1,5 @@
 import { assert } from '../../../src/platform/base/index.ts'
-import { type Run, stateOf } from '../../../src/workflow/core/index.ts'
+import { type Entry, type Run, stateOf } from '../../../src/workflow/core/index.ts'
 import type { Run as Simulation } from '../../simulator/index.ts'
 import { type Script, scriptOf } from './script.ts'
 import type { Effect } from './statements.ts'
@@ -22,6 +22,8 @@ interface RunHistory {
 export class Ledger {
   readonly #simulation: Pick<Simulation, 'saw' | 'violated'>
   readonly #histories = new Map<string, RunHistory>()
+  /** The stamps of the writes that restart a run. */
+  readonly #restarts = new Set<string>()
 
   constructor(simulation: Pick<Simulation, 'saw' | 'violated'>) {
     this.#simulation = simulation
@@ -30,6 +32,10 @@ export class Ledger {
   /** True if each run has finished, is stuck for a lasting reason, or waits for a signal that was never sent. */
   get isSettled(): boolean {
     return [...this.#histories.values()].every(isSettled)
+  }
+
+  expectRestart({ stamp }: Run): void {
+    this.#restarts.add(stamp)
   }
 
   stored(row: Run): void {
@@ -47,8 +53,11 @@ export class Ledger {
     for (const [index, { compensation }] of journal.entries())
       if (compensation === 'resolved') history.resolved.add(index)
 
-    if (before.outcome && before.outcome.type !== outcome?.type)
-      this.#violated('an outcome never changes', history)
+    const isRestart = before.outcome?.type === 'failed' && this.#restarts.has(row.stamp)
+    if (before.outcome && before.outcome.type !== outcome?.type && !isRestart)
+      this.#violated('only the restart of a failed run changes an outcome', history)
+    if (!outcome && journal.some((entry, index) => hasFailedInsteadOfStuck(entry, history.script, index)))
+      this.#violated('an operation that chooses to become stuck fails only with a final error', history)
     if (before.outcome && journal.slice(before.journal.length).some(({ state }) => state === 'running'))
       this.#violated('no operation begins after the outcome', history)
     this.#check(history)
@@ -140,6 +149,12 @@ function isReversible({ script, resolved }: RunHistory, index: number): boolean 
     operation.hasCompensation &&
     !resolved.has(index)
   )
+}
+
+function hasFailedInsteadOfStuck({ state }: Entry, { operations }: Script, index: number): boolean {
+  const operation = operations[index]
+  if (state !== 'failed' || operation === undefined || !('exhausted' in operation)) return false
+  return operation.exhausted === 'stuck' && operation.fault !== 'refused'
 }
 
 function isSettled({ row, script }: RunHistory): boolean {

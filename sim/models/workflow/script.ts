@@ -38,6 +38,8 @@ export function nextRequest({ operations, throws }: Script, settlements: readonl
 export function randomScript(random: RandomSource, timeoutMs: number, hasCrashingSteps: boolean): Script {
   const length = 1 + below(random, OPERATIONS_MAX)
   const waitIndex = below(random, OPERATIONS_MAX)
+  // Only a run that has compensated nothing can be restarted.
+  const compensatedShare = chance(random, 0.15) ? 0 : 0.95
   const faults = ['refused', 'compensation fails', hasCrashingSteps ? 'crashes' : 'refused'] as const
 
   const operations = Array.from({ length }, (_, index): ScriptedOperation => {
@@ -54,8 +56,9 @@ export function randomScript(random: RandomSource, timeoutMs: number, hasCrashin
       name: kind,
       attempts: pick(random, [1, 3, 5]),
       delayMs: pick(random, [0, 10]),
+      exhausted: chance(random, 0.25) ? 'stuck' : 'fail',
       timeoutMs,
-      hasCompensation: chance(random, 0.9),
+      hasCompensation: chance(random, compensatedShare),
       isGuarded: kind === 'step',
       isCaught: chance(random, 0.3),
       fault: chance(random, 0.1) ? pick(random, faults) : undefined,

@@ -17,7 +17,12 @@ export interface StepCall extends BarrierCall {
 /** `effect` commits if and only if the row is replaced. */
 export type Statement =
   | { readonly type: 'insert'; readonly run: Run }
-  | { readonly type: 'claim'; readonly token: string }
+  | {
+      readonly type: 'claim'
+      readonly token: string
+      readonly dueByMs: number
+      readonly expiredByMs: number | undefined
+    }
   | { readonly type: 'read'; readonly id: string }
   | ({ readonly type: 'replace'; readonly effect?: Effect } & Write)
 

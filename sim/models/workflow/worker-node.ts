@@ -1,5 +1,5 @@
-import type { Run, WorkerWorld } from '../../../src/workflow/core/index.ts'
-import { between, type ModelNode } from '../../simulator/index.ts'
+import { type Run, TakeoverGrace, type WorkerWorld } from '../../../src/workflow/core/index.ts'
+import { between, chance, type ModelNode } from '../../simulator/index.ts'
 import { startOrder } from './caller.ts'
 import { Driver } from './driver.ts'
 import type { Process } from './process.ts'
@@ -8,6 +8,7 @@ import { LEASE_MS, type WorkflowTypes } from './workflow-types.ts'
 /** A process that starts, claims and executes runs. After a graceful stop, a new worker takes its place while it drains. */
 export class WorkerNode implements ModelNode<WorkflowTypes> {
   readonly #process: Process
+  readonly #grace = new TakeoverGrace(LEASE_MS)
   #world: WorkerWorld & { isStopping: boolean }
 
   constructor(worker: Process) {
@@ -18,7 +19,12 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
   tick(): void {
     const { connections } = this.#process
     const execute = this.#executor()
-    connections.query({ type: 'claim', token: connections.token() }, (rows) => rows?.forEach(execute))
+    const dueByMs = connections.nowMs()
+    const expiredByMs = this.#grace.expiredByMs(dueByMs)
+    connections.query({ type: 'claim', token: connections.token(), dueByMs, expiredByMs }, (rows) => {
+      if (rows) this.#grace.answered(connections.nowMs())
+      rows?.forEach(execute)
+    })
   }
 
   written(): void {}
@@ -42,12 +48,17 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
   }
 
   #newWorld(): WorkerWorld {
-    const { connections, random } = this.#process
+    const { connections, random, simulation } = this.#process
     return {
       workerId: connections.token(),
       leaseMs: LEASE_MS,
       isStopping: false,
       isTesting: false,
+      isSlotWanted() {
+        const isWanted = chance(random, simulation.settings.contended)
+        if (isWanted) simulation.saw('slot given up')
+        return isWanted
+      },
       nowMs: () => connections.nowMs(),
       token: () => connections.token(),
       jitter: () => between(random, 0, 1),

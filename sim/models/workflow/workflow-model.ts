@@ -10,6 +10,7 @@ const CHANGES = [
   { type: 'cancel', share: 0.35, withinMs: [20, 100, 400] },
   { type: 'retry', share: 0.3, withinMs: [1_000] },
   { type: 'resolve', share: 0.5, withinMs: [1_000] },
+  { type: 'restart', share: 0.5, withinMs: [400, 1_000] },
 ] as const
 const STOP_SHARE = 0.1
 const SHARES = {
@@ -26,6 +27,12 @@ const SHARES = {
   'cancel unchanged': 0.2,
   'retry stored': 0.2,
   'resolve stored': 0.1,
+  'restart stored': 0.3,
+  'restart refused': 0.8,
+  'slot given up': 0.3,
+  'work interrupted': 0.2,
+  'takeover delayed': 0.3,
+  WORKFLOW_RETRIES_EXHAUSTED: 0.3,
   'result lost': 0.5,
   'empty compensation': 0.8,
   WORKFLOW_COMPENSATION_FAILED: 0.7,
@@ -50,6 +57,7 @@ export const workflowModel: Model<WorkflowTypes> = {
     workMs: pick(random, [0.2, 10, 60]),
     failing: pick(random, [0.02, 0.2]),
     interrupted: pick(random, [0, 0.02, 0.15]),
+    contended: pick(random, [0, 0, 0.2, 1]),
     hasCrashingSteps: chance(random, 0.2),
   }),
   operation(random, _, { hasCrashingSteps }) {

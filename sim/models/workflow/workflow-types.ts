@@ -22,6 +22,8 @@ export interface WorkflowTypes extends ModelTypes {
   settings: BarrierTypes['settings'] & {
     /** The share of writes at which their execution is killed or frozen, in addition to the faults of the plan. */
     readonly interrupted: number
+    /** The share of effects before which another run wants the slot. */
+    readonly contended: number
     readonly hasCrashingSteps: boolean
   }
 }
@@ -32,4 +34,4 @@ export interface Order {
   readonly changes: readonly { readonly type: ChangeType; readonly afterMs: number }[]
 }
 
-export type ChangeType = 'signal' | 'cancel' | 'retry' | 'resolve'
+export type ChangeType = 'signal' | 'cancel' | 'retry' | 'resolve' | 'restart'

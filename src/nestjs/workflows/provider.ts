@@ -10,9 +10,12 @@ export interface FenbuWorkflowsOptions extends WorkflowsOptions {
 }
 
 /** The value of `FENBU_WORKFLOWS` without the option. Nest needs the provider before a factory has returned the options. */
-export const NO_WORKFLOWS: Pick<Workflows, 'define' | 'schedule'> = {
+export const NO_WORKFLOWS: Pick<Workflows, 'define' | 'schedule' | 'handle'> = {
   define() {
     throw missingOption('workflows.define')
+  },
+  handle() {
+    throw missingOption('workflows.handle')
   },
   schedule() {
     throw missingOption('workflows.schedule')

@@ -27,6 +27,7 @@ const COMMAND_MS_MAX = 60_000
 export async function withWorkflows(
   flags: WorkflowFlags,
   action: (opened: Opened) => Promise<void>,
+  timeoutMs: number = COMMAND_MS_MAX,
 ): Promise<void> {
   const { url, schema, tlsCa, tlsCert, tlsKey } = flags
   const target = targetOf(url, flags)
@@ -43,7 +44,7 @@ export async function withWorkflows(
   const run = async (signal: AbortSignal): Promise<void> =>
     action({ operator: await table.operator(), signal, connection })
   try {
-    await withDeadline(target.name, run, COMMAND_MS_MAX).catch(fail)
+    await withDeadline(target.name, run, timeoutMs).catch(fail)
   } finally {
     await Promise.allSettled([table.close()])
   }

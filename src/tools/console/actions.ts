@@ -112,6 +112,26 @@ const DEFINITIONS: { readonly [Name in ActionName]: Definition<Name> } = {
     subjectOf: ({ database }) => `the outbox of ${database}`,
     run: async (inspector, request) => ({ due: await inspector.retry(request) }),
   },
+  restart: {
+    source: 'workflows',
+    parse: (fields) => ({
+      database: fields.text('database'),
+      workflow: fields.text('workflow'),
+      id: fields.text('id'),
+    }),
+    run: (inspector, { database, workflow: name, id }) =>
+      inspector.changeRuns(database, async (operator, signal) => ({
+        state: await operator.restart({ name, id }, signal),
+      })),
+  },
+  trigger: {
+    source: 'workflows',
+    parse: (fields) => ({ database: fields.text('database'), workflow: fields.text('workflow') }),
+    run: (inspector, { database, workflow }) =>
+      inspector.changeRuns(database, async (operator, signal) => ({
+        id: (await operator.trigger(workflow, {}, signal)).id,
+      })),
+  },
 }
 
 export function isActionName(name: string): name is ActionName {

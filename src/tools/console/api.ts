@@ -36,15 +36,20 @@ import type {
   ReplayResult,
   ResolveRequest,
   ResolveResult,
+  RestartRequest,
   RetryRequest,
   RunDetail,
   RunQuery,
   RunRow,
+  RunSearch,
+  RunsQuery,
+  ScheduleRow,
   ServiceDetail,
   ServiceRow,
   Source,
   TransactionDetail,
   TransactionList,
+  TriggerRequest,
   WorkflowList,
   Znode,
 } from '../inspect/types.ts'
@@ -54,6 +59,21 @@ export type * from '../inspect/types.ts'
 export const PAGE_SIZE_MAX = 500
 /** Most dead letters that one action reads. */
 export const DEAD_LETTERS_MAX = 1_000
+
+/** The states by which the list of runs can be filtered. */
+export const RUN_STATES: readonly NonNullable<RunsQuery['state']>[] = [
+  'queued',
+  'running',
+  'waiting',
+  'compensating',
+  'stuck',
+  'overdue',
+  'unread',
+  'completed',
+  'failed',
+  'cancelled',
+  'skipped',
+]
 
 export interface Session {
   readonly version: string
@@ -91,6 +111,8 @@ export interface Views {
   readonly outbox: { readonly query: ListQuery; readonly data: OutboxList }
   /** The list query applies to the runs. */
   readonly workflows: { readonly query: ListQuery; readonly data: WorkflowList }
+  readonly runs: { readonly query: RunsQuery; readonly data: Answers<RunSearch> }
+  readonly schedules: { readonly query: Record<never, never>; readonly data: Answers<ScheduleRow> }
   /** The runs with an id. A single readable one has its details. */
   readonly run: { readonly query: RunQuery; readonly data: Answers<RunRow | RunDetail> }
   /** A lock with several holders has a row for each. */
@@ -114,6 +136,8 @@ export interface Actions {
   readonly replay: { readonly request: ReplayRequest; readonly result: ReplayResult }
   readonly resolve: { readonly request: ResolveRequest; readonly result: ResolveResult }
   readonly retry: { readonly request: RetryRequest; readonly result: { readonly due: number } }
+  readonly restart: { readonly request: RestartRequest; readonly result: Pick<RunRow, 'state'> }
+  readonly trigger: { readonly request: TriggerRequest; readonly result: Pick<RunRow, 'id'> }
 }
 
 export type ActionName = keyof Actions

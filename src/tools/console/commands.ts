@@ -8,6 +8,7 @@ import {
   type Inspector,
   parseArguments,
   type Source,
+  targetFlags,
   tlsFor,
   urlsOf,
 } from '../inspect/index.ts'
@@ -65,6 +66,17 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
         ...targets,
       })
     },
+    restart: ({ database, workflow, id }) =>
+      shellCommand('fenbu workflow restart', [id], {
+        workflow,
+        ...targetFlags(inspector.workflowsNamed(database), schema),
+      }),
+    trigger: ({ database, workflow }) =>
+      shellCommand(
+        'fenbu workflow trigger',
+        [workflow],
+        targetFlags(inspector.workflowsNamed(database), schema),
+      ),
     retry({ database, messageIds }) {
       const { url, dialect } = inspector.outboxNamed(database)
       return shellCommand('fenbu outbox retry', messageIds ?? [], {

@@ -7,7 +7,7 @@ import {
   pageOf,
   type Source,
 } from '../inspect/index.ts'
-import { PAGE_SIZE_MAX, type ViewEvent, type ViewName, type Views } from './api.ts'
+import { PAGE_SIZE_MAX, RUN_STATES, type ViewEvent, type ViewName, type Views } from './api.ts'
 import type { Fields } from './fields.ts'
 import type { Poll, Polls, Reading } from './polls.ts'
 
@@ -36,6 +36,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
   const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
   const outbox = poll('outbox', 'outbox', (signal) => inspector.outbox(signal))
   const runGroups = poll('run groups', 'workflows', (signal) => inspector.runGroups(signal))
+  const schedules = poll('schedules', 'workflows', (signal) => inspector.schedules(signal))
   const runCounts = {
     ...poll('run counts', 'workflows', (signal) => inspector.runCounts(signal)),
     pauseFactor: COUNTS_PAUSE_FACTOR,
@@ -51,6 +52,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
     check(transactions, ({ rows }) => inspect.transactionProblems(rows)),
     check(outbox, inspect.outboxProblems),
     check(runGroups, inspect.runProblems),
+    check(schedules, inspect.scheduleProblems),
   ]
   // The remaining engines have no problems but their absence. One that another check reaches is not asked twice.
   const addressOf = (source: Source): string | undefined => inspect.addressOf(inspector.settings, source)
@@ -127,6 +129,17 @@ export function viewsOf(inspector: Inspector): ViewTable {
         unlisted: Math.max(0, topics.reduce((sum, { count }) => sum + count, 0) - events.length),
       })),
     workflows: (fields) => workflows(runGroups, runCounts, listQuery(fields)),
+    runs(fields) {
+      const query = {
+        ...fields.optional('workflow', fields.text),
+        ...fields.optional('state', (name) => fields.oneOf(name, RUN_STATES)),
+      }
+      return single(
+        poll(JSON.stringify(['runs', query]), 'workflows', (signal) => inspector.runs(query, signal)),
+        (one) => one,
+      )
+    },
+    schedules: () => single(schedules, (one) => one),
     run(fields) {
       const query = {
         id: fields.text('id'),

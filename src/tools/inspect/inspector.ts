@@ -7,7 +7,7 @@ import type { CoordinationClient } from '../../platform/engines/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { openRegistries } from '../../registry/internal.ts'
 import { databasesLeftOut, listInDoubt } from '../../transaction/index.ts'
-import type { WorkflowOperator } from '../../workflow/internal.ts'
+import { type WorkflowOperator, withDeadline } from '../../workflow/internal.ts'
 import { cliError } from './cli-errors.ts'
 import { ClusterMonitor } from './cluster/index.ts'
 import { checkChroot, KeptClients, openBroker, openTargets, openTree, withOwn } from './connections.ts'
@@ -58,7 +58,14 @@ import {
 } from './transactions/index.ts'
 import type * as Types from './types.ts'
 import { shownValue } from './values.ts'
-import { findRuns, openWorkflowTable, readRunGroups, targetFlags } from './workflows/index.ts'
+import {
+  findRuns,
+  openWorkflowTable,
+  readRunGroups,
+  readSchedules,
+  searchRuns,
+  targetFlags,
+} from './workflows/index.ts'
 import { readZnode } from './znodes.ts'
 
 type Signal = AbortSignal | undefined
@@ -210,7 +217,7 @@ export class Inspector {
     }
   }
 
-  /** The runs of workflows that are stuck or overdue, or have left a signal unread. */
+  /** The runs of workflows that are stuck or overdue, have left a signal unread, or have just failed. */
   runGroups(signal?: AbortSignal): Promise<Types.Answers<Types.RunGroup>> {
     return this.#withWorkflows(signal, (operator, { name }, limit) => readRunGroups(name, operator, limit))
   }
@@ -219,6 +226,34 @@ export class Inspector {
     return this.#withWorkflows(signal, async (operator, { name: database }, limit) =>
       (await operator.counts(limit)).map((count) => ({ database, ...count })),
     )
+  }
+
+  runs(query: Types.RunsQuery, signal?: AbortSignal): Promise<Types.Answers<Types.RunSearch>> {
+    return this.#withWorkflows(signal, async (operator, { name }, limit) => [
+      await searchRuns(name, operator, query, limit),
+    ])
+  }
+
+  schedules(signal?: AbortSignal): Promise<Types.Answers<Types.ScheduleRow>> {
+    return this.#withWorkflows(signal, (operator, { name }, limit) => readSchedules(name, operator, limit))
+  }
+
+  /** Runs an action on the workflows of one database, with a connection of its own. */
+  changeRuns<Result>(
+    database: string,
+    change: (operator: WorkflowOperator, signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    return withOwn(
+      openWorkflowTable(this.workflowsNamed(database), this.settings.schema, this.#actionMs),
+      (table) => withDeadline(database, async (signal) => change(await table.operator(), signal)),
+    )
+  }
+
+  /** Throws `INSPECT_NOT_FOUND`. */
+  workflowsNamed(name: string): DatabaseTarget {
+    const target = targetsOf(this.settings, 'workflows').find((each) => each.name === name)
+    if (target === undefined) throw inspectError('INSPECT_NOT_FOUND', `no database has the name ${name}`)
+    return target
   }
 
   runsWithId(
@@ -357,10 +392,8 @@ export class Inspector {
     database?: string,
   ): Promise<Types.Answers<Item>> {
     const { settings } = this
-    const targets = targetsOf(settings, 'workflows').filter(
-      ({ name }) => database === undefined || name === database,
-    )
-    if (targets.length === 0) throw inspectError('INSPECT_NOT_FOUND', `no database has the name ${database}`)
+    const targets =
+      database === undefined ? targetsOf(settings, 'workflows') : [this.workflowsNamed(database)]
 
     const ask = (target: DatabaseTarget, limit: AbortSignal): Promise<readonly Item[]> =>
       this.#clients.use(

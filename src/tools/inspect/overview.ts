@@ -2,13 +2,11 @@
 import type { BrokerAlarm, WatchedQueue } from './queues/index.ts'
 import type { OutboxState } from './transactions/index.ts'
 import type {
-  Answers,
   CallHealth,
   Cluster,
   Failure,
   Problem,
   ProblemCause,
-  RunGroup,
   ServiceRow,
   Source,
   TransactionRow,
@@ -29,6 +27,8 @@ const ORDER: readonly ProblemCause['code'][] = [
   'run-stuck',
   'run-overdue',
   'run-unread',
+  'run-failed',
+  'schedule-failed',
   'no-consumer',
   'queue-growing',
   'dead-letters',
@@ -146,19 +146,6 @@ export function outboxProblems({ topics, failure }: OutboxState): readonly Probl
   return failure ? [sourceProblem('outbox', failure), ...stuck] : stuck
 }
 
-/** A bad deploy makes thousands of runs stuck. They are one problem, so that they do not hide the others. */
-export function runProblems({ items, failure }: Answers<RunGroup>): readonly Problem[] {
-  const problems = items.flatMap(({ runs, ...group }) => {
-    const cause = { code: `run-${group.attention}`, ...group } as const
-    if (runs.length < group.count)
-      return problem({ ...cause, error: runs[0]?.problem }, { view: 'workflows' })
-    return runs.map(({ id, workflow, database, problem: error }) =>
-      problem({ ...cause, count: 1, id, error }, { view: 'run', id, workflow, database }),
-    )
-  })
-  return failure ? [sourceProblem('workflows', failure), ...problems] : problems
-}
-
 function alarmCause(
   { node, resource }: BrokerAlarm,
   disk?: Cluster['members'][number]['disk'],
@@ -169,6 +156,6 @@ function alarmCause(
     : { code: 'resource-alarm', node, resource }
 }
 
-function problem(cause: ProblemCause, link: Problem['link']): Problem {
+export function problem(cause: ProblemCause, link: Problem['link']): Problem {
   return { ...cause, severity: ORDER.indexOf(cause.code) < FIRST_WARNING ? 'critical' : 'warning', link }
 }

@@ -132,6 +132,7 @@ export type ProblemCause =
       readonly id?: string
       readonly error?: string | undefined
     } & Omit<RunGroup, 'runs'>)
+  | ({ readonly code: 'schedule-failed' } & Pick<RunRow, 'database' | 'workflow' | 'id' | 'problem'>)
   | { readonly code: 'no-consumer'; readonly queue: string; readonly ready: number }
   | {
       readonly code: 'queue-growing'
@@ -486,7 +487,7 @@ export interface RetryRequest {
 }
 
 /** The reason why a run of a workflow needs attention. `unread`: it has ended without reading a signal that it had accepted. */
-export type RunAttention = 'stuck' | 'overdue' | 'unread'
+export type RunAttention = 'stuck' | 'overdue' | 'unread' | 'failed'
 
 /** The runs and the counts have a poll each, and are absent until it has answered. */
 export interface WorkflowList {
@@ -519,6 +520,31 @@ export interface RunGroup {
   readonly runs: readonly RunRow[]
 }
 
+export interface RunsQuery {
+  readonly workflow?: string | undefined
+  readonly state?: Exclude<RunRow['state'], 'unreadable'> | RunAttention | undefined
+}
+
+/** The runs of one database that match a `RunsQuery`. */
+export interface RunSearch {
+  readonly runs: readonly RunRow[]
+  /** True if further runs may match. */
+  readonly isPartial: boolean
+  /** The names of all of its workflows and schedules. */
+  readonly workflows: readonly string[]
+}
+
+/** A schedule that has a stored tick. The id of a tick is its time. */
+export interface ScheduleRow {
+  readonly latest: RunRow
+  /** The latest tick that has run to its end, if it has failed unexpectedly. */
+  readonly failed: RunRow | undefined
+  readonly lastSuccessMs: number | undefined
+}
+
+export type TriggerRequest = Pick<RunRow, 'database' | 'workflow'>
+export type RestartRequest = Pick<RunRow, 'database' | 'workflow' | 'id'>
+
 export interface RunQuery {
   readonly id: string
   readonly workflow?: string | undefined
@@ -542,7 +568,7 @@ export interface RunRow {
     | 'skipped'
     | 'unreadable'
   readonly attention: RunAttention | undefined
-  /** The reason why it is stuck or unreadable. */
+  /** The reason why it is stuck or unreadable, or has failed. */
   readonly problem: string | undefined
   readonly startedMs: number | undefined
 }
@@ -563,7 +589,7 @@ export interface RunDetail extends RunRow {
   }[]
   /** The commands that apply to its present state. */
   readonly commands: readonly {
-    readonly action: 'retry' | 'resolve' | 'cancel' | 'signal'
+    readonly action: 'retry' | 'restart' | 'resolve' | 'cancel' | 'signal'
     readonly command: string
   }[]
 }

@@ -1,6 +1,7 @@
 // The changes that any process may make to a run. Each returns the next row, or the same one if the change was made before. The
 // caller gives it a new stamp, and writes it on the condition that the old stamp is still there.
 import { shown } from '../../platform/base/index.ts'
+import { labelOf } from './entries.ts'
 import { workflowError } from './errors.ts'
 import { excessOf } from './limits.ts'
 import {
@@ -79,6 +80,42 @@ export function retried(run: Run, nowMs: number): Run {
   if (stateOf(run.record) !== 'stuck') throw refusal(run, 'retried', 'it is not stuck')
   checkNotLeased(run, 'retried', nowMs)
   return dueNow(run, nowMs)
+}
+
+/** Continues a failed run. Its failed operation keeps its key, because one of its attempts may have taken effect. */
+export function restarted(run: Run, nowMs: number): Run {
+  const obstacle = restartObstacleOf(run.record)
+  if (obstacle !== undefined) throw notRestartable(run, obstacle)
+
+  const record = { ...run.record, outcome: undefined, endedMs: undefined }
+  const last = record.journal.at(-1)
+  if (last?.state !== 'failed') return { ...run, dueMs: nowMs, record }
+
+  const reopened: Entry = { ...last, state: 'waiting', failures: undefined, endedMs: undefined }
+  return { ...run, dueMs: nowMs, record: withEntry(record, record.journal.length - 1, reopened) }
+}
+
+/** The reason why a run cannot be restarted, as a clause. Undefined if it can. */
+export function restartObstacleOf({
+  outcome,
+  endedMs,
+  journal,
+  areSignalsResolved,
+}: RunRecord): string | undefined {
+  if (outcome === undefined) return 'it is unfinished'
+  if (outcome.type !== 'failed') return `its outcome is "${outcome.type}"`
+  if (endedMs === undefined) return 'it is being compensated'
+
+  // The function would continue as if the undone work, or the refunded payment, were still in effect.
+  const undone = journal.find(({ compensation }) => compensation === 'done' || compensation === 'resolved')
+  if (undone) return `${labelOf(undone)} was compensated: start a run with another id`
+  return areSignalsResolved
+    ? 'its unread signals were handled by hand: start a run with another id'
+    : undefined
+}
+
+export function notRestartable(key: RunKey, reason: string): Error {
+  return workflowError('WORKFLOW_NOT_RESTARTABLE', `${runLabel(key)} cannot be restarted, because ${reason}`)
 }
 
 /** The work that `resolved` would record as done by hand. */

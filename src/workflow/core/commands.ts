@@ -56,6 +56,12 @@ export type Request =
       readonly location?: string | undefined
     }
   | { readonly type: 'defect'; readonly defect: Defect }
+  | Interruption
+
+/** The worker has told the application's code to stop, and it has stopped or was rolled back. That is no failure of the run. */
+interface Interruption {
+  readonly type: 'interrupted'
+}
 
 export type Operation = EffectOperation | WaitOperation
 
@@ -64,6 +70,8 @@ export interface EffectOperation {
   readonly name: string
   readonly attempts: number
   readonly delayMs: number
+  /** The consequence of the last failed attempt, unless its error is `final`. */
+  readonly exhausted: 'fail' | 'stuck'
   readonly timeoutMs: number
   readonly hasCompensation: boolean
   /** True if the operation may rely on a barrier, whose rows expire. */
@@ -82,6 +90,7 @@ export type Attempt =
   | { readonly type: 'succeeded'; readonly value: Encoded }
   | { readonly type: 'failed'; readonly error: StoredError; readonly reason: FailureReason }
   | { readonly type: 'defect'; readonly defect: Defect }
+  | Interruption
 
 /**
  * - `final`: the application's answer, which a retry would not change.
@@ -98,6 +107,8 @@ export interface WorkerWorld {
   readonly isStopping: boolean
   /** For `fenbu/testing`: replay after every operation, and run each step twice. */
   readonly isTesting: boolean
+  /** True if a run that has had its slot for `heldMs` should leave it to a waiting one. */
+  isSlotWanted(run: Run, heldMs: number): boolean
   /** The database's time, as a whole number. */
   nowMs(): number
   /** Returns a token that no process has used. */

@@ -1,7 +1,7 @@
 // Steps and transactions, with their retries and compensations.
 import { assert } from '../../platform/base/index.ts'
 import type { Attempt, Call, EffectOperation, Procedure, Settlement, Write } from './commands.ts'
-import { labelOf, newEntry } from './entries.ts'
+import { labelOf, newEntry, reasonOf } from './entries.ts'
 import { excessOf } from './limits.ts'
 import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
 import { type Defect, type Encoded, type Entry, needsCompensation, withEntry } from './run.ts'
@@ -80,11 +80,10 @@ export class Effect {
         if (this.#entry.state === 'result-lost' && !run.record.outcome) run.amend(this.#index, compensated())
         else run.progress(this.#index, compensated())
       }
+      if (attempt?.type === 'interrupted') yield* run.release()
       if (attempt?.type === 'defect') yield* run.markStuck(attempt.defect)
       if (attempt?.type === 'failed') {
-        const { code, name, message: text, cause } = attempt.error
-        const reason = cause === undefined ? text : `${text}, caused by ${cause}`
-        const message = `the compensation of ${label} has failed, and is retried (${code ?? name}: ${reason})`
+        const message = `the compensation of ${label} has failed, and is retried (${reasonOf(attempt.error)})`
         yield* run.markStuck({ code: 'WORKFLOW_COMPENSATION_FAILED', message })
       }
     }
@@ -109,6 +108,7 @@ export class Effect {
 
     const attempt = yield* this.#execute('action', (value) => this.#completed(value))
     if (attempt === undefined) return
+    if (attempt.type === 'interrupted') return yield* run.release()
     if (attempt.type === 'defect') return yield* this.#markStuck(attempt.defect)
     if (attempt.type === 'failed') return yield* this.#recordFailure(attempt)
 
@@ -151,7 +151,7 @@ export class Effect {
 
   *#recordFailure({ error, reason }: Failure): Procedure<void> {
     const run = this.#run
-    const { attempts, delayMs, hasCompensation } = this.#operation
+    const { attempts, delayMs, exhausted, hasCompensation } = this.#operation
     const isResultLost = reason === 'duplicate'
     if (isResultLost && !hasCompensation) {
       const message = `${labelOf(this.#operation)} has committed behind a barrier, and its result was lost: give it compensate, or catch TX_STEP_OVER in its action, or resolve the run with the result`
@@ -166,11 +166,19 @@ export class Effect {
     const nowMs = run.world.nowMs()
     const failures = (this.#entry.failures ?? 0) + 1
     const entry = { ...this.#entry, error, failures }
+    const state = isResultLost ? 'result-lost' : 'waiting'
+    const becomesStuck = exhausted === 'stuck' && reason !== 'final' && !run.record.outcome
+    if (becomesStuck && failures >= attempts) {
+      // This is no progress, so the backoff of the stuck run grows with each further attempt.
+      run.amend(this.#index, { ...entry, state })
+      const message = `${labelOf(entry)} has used up its attempts, and is retried until it succeeds (${reasonOf(error)})`
+      yield* run.markStuck({ code: 'WORKFLOW_RETRIES_EXHAUSTED', message })
+    }
     if (reason === 'final' || failures >= attempts)
       return run.progress(this.#index, { ...entry, state: 'failed', endedMs: nowMs })
 
     const dueMs = nowMs + run.backoffMs(delayMs, Math.max(delayMs, BACKOFF_MS_MAX), failures - 1)
-    run.progress(this.#index, { ...entry, state: isResultLost ? 'result-lost' : 'waiting', dueMs })
+    run.progress(this.#index, { ...entry, state, dueMs })
   }
 
   /** Undefined if the caller must look at the entry again, because a transaction has committed it or has had a conflict. */
@@ -213,7 +221,7 @@ export class Effect {
     if (this.#entry.state !== before.state || this.#entry.compensation !== before.compensation)
       return undefined
 
-    if (attempt.type === 'defect' || attempt.reason !== 'conflict' || this.#conflicts === CONFLICTS_MAX)
+    if (attempt.type !== 'failed' || attempt.reason !== 'conflict' || this.#conflicts === CONFLICTS_MAX)
       return attempt
     const delayMs = run.backoffMs(CONFLICT_BACKOFF_MS, CONFLICT_BACKOFF_MS_MAX, this.#conflicts++)
     yield { type: 'sleep', delayMs }
@@ -224,7 +232,7 @@ export class Effect {
     const ageMs = this.#run.world.nowMs() - this.#entry.startedMs
     if (!this.#operation.isGuarded || ageMs <= GUARDED_DAYS_MAX * DAY_MS) return
 
-    const message = `${labelOf(this.#operation)} must be ${verb}, but began over ${GUARDED_DAYS_MAX} days ago, so a barrier may have deleted its record: declare guarded: false if it uses none, or do the work by hand and resolve the run`
+    const message = `${labelOf(this.#operation)} must be ${verb}, but began over ${GUARDED_DAYS_MAX} days ago, so a barrier may have deleted its record: if it uses none, deploy it as flow.step(name, action, { compensate, guarded: false }), and the run continues; otherwise do the work by hand and resolve the run`
     yield* this.#run.markStuck({ code: 'WORKFLOW_STEP_EXPIRED', message })
   }
 

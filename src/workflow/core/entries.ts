@@ -2,7 +2,7 @@ import { shown } from '../../platform/base/index.ts'
 import type { Operation, Procedure } from './commands.ts'
 import { excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
-import { type Entry, type EntryState, withEntry } from './run.ts'
+import { type Entry, type EntryState, type StoredError, withEntry } from './run.ts'
 
 /** Creates the entry of an operation that begins now. The run becomes stuck if its record has no room for it. */
 export function* newEntry(
@@ -21,4 +21,9 @@ export function* newEntry(
 /** Names an operation in a message. */
 export function labelOf({ kind, name }: Pick<Entry, 'kind' | 'name'>): string {
   return `the ${kind} ${shown(name)}`
+}
+
+/** Describes a stored error in a message. */
+export function reasonOf({ code, name, message, cause }: StoredError): string {
+  return `${code ?? name}: ${message}${cause === undefined ? '' : `, caused by ${cause}`}`
 }

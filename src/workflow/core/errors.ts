@@ -18,6 +18,7 @@ export type WorkflowErrorCode =
   | 'WORKFLOW_INTERRUPTED'
   | 'WORKFLOW_IN_TRANSACTION'
   | 'WORKFLOW_NOT_STUCK'
+  | 'WORKFLOW_NOT_RESTARTABLE'
   | 'WORKFLOW_RECORD_UNREADABLE'
   | 'WORKFLOW_UNAVAILABLE'
   | 'WORKFLOW_CLOSED'
@@ -26,7 +27,8 @@ export type WorkflowErrorCode =
 export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_ID_REUSED: {
     outcome: 'not-executed',
-    meaning: 'A run with this id exists, and has another input.',
+    meaning:
+      'A run with this id exists, and has another input. For trigger, the tick of that time has ended without success.',
     remedy:
       'Give the new run another id. To repeat a start, pass the same input, without a fresh timestamp in it.',
   },
@@ -66,8 +68,9 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   },
   WORKFLOW_INTERRUPTED: {
     outcome: 'unknown',
-    meaning: 'The signal of a step was aborted, because this process no longer executes the run.',
-    remedy: 'Stop the work of the step. The next worker repeats or compensates it.',
+    meaning:
+      'The signal of a step or a job was aborted, because this process is closing or no longer executes the run.',
+    remedy: 'Stop the work, and let the error propagate. The next worker repeats or compensates it.',
   },
   WORKFLOW_IN_TRANSACTION: {
     outcome: 'not-executed',
@@ -80,6 +83,13 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The run has nothing to retry or resolve, or a worker is executing it.',
     remedy: 'Look at its current state with fenbu workflow show.',
+  },
+  WORKFLOW_NOT_RESTARTABLE: {
+    outcome: 'not-executed',
+    meaning:
+      'The run has not failed, a part of it was undone, or another tick of its schedule is unfinished.',
+    remedy:
+      'Start a run with another id to repeat undone work. Restart a tick when the other one has ended. Use retry for a stuck run.',
   },
   WORKFLOW_RECORD_UNREADABLE: {
     outcome: 'not-executed',
@@ -135,6 +145,12 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
       'A run is stuck, because a step that began over 29 days ago must be repeated or compensated, and a barrier keeps its rows for 30 days.',
     remedy:
       'Declare guarded: false if the step uses no barrier. Otherwise do the work by hand, and run fenbu workflow resolve.',
+  },
+  WORKFLOW_RETRIES_EXHAUSTED: {
+    outcome: 'unknown',
+    meaning:
+      'A run is stuck, because an operation whose retry.exhausted is stuck has used up its attempts. It is retried with a backoff of up to ten minutes.',
+    remedy: 'Remove the cause, and the run continues. Cancel the run to have it compensated instead.',
   },
   WORKFLOW_COMPENSATION_FAILED: {
     outcome: 'unknown',

@@ -37,6 +37,7 @@ function* runFunction(run: OwnedRun): Procedure<readonly Effect[]> {
   for (let index = 0; ; index++) {
     const request = yield* resume(run, index, settlement)
     if (request === undefined) return effects
+    if (request.type === 'interrupted') return yield* run.release()
 
     const defect = defectOf(request, run.record, index)
     if (defect) {
@@ -79,7 +80,11 @@ function* resume(run: OwnedRun, index: number, settlement?: Settlement): Procedu
 }
 
 /** Finds the faults that a deploy can repair. They must not start compensation, which nothing could take back. */
-function defectOf(request: Request, record: RunRecord, index: number): Defect | undefined {
+function defectOf(
+  request: Exclude<Request, { type: 'interrupted' }>,
+  record: RunRecord,
+  index: number,
+): Defect | undefined {
   if (request.type === 'defect') return request.defect
 
   // A plain job does its work in the function, where `fetch`, for example, reports a network failure as a `TypeError`.

@@ -1,4 +1,16 @@
-export { cancelled, repairOf, resolved, retried, runLabel, signalled, skipped, started } from './changes.ts'
+export {
+  cancelled,
+  notRestartable,
+  repairOf,
+  resolved,
+  restarted,
+  restartObstacleOf,
+  retried,
+  runLabel,
+  signalled,
+  skipped,
+  started,
+} from './changes.ts'
 export type {
   Attempt,
   Call,
@@ -12,15 +24,18 @@ export type {
   WorkerWorld,
   Write,
 } from './commands.ts'
-export { labelOf } from './entries.ts'
+export { labelOf, reasonOf } from './entries.ts'
 export { WORKFLOW_ERRORS, type WorkflowErrorCode, workflowError } from './errors.ts'
 export { execute } from './execution.ts'
+export { retryDelayMsMax, TakeoverGrace } from './leases.ts'
 export { bytesOf } from './limits.ts'
 export { OwnedRun } from './owned-run.ts'
 export {
   type Defect,
   type Encoded,
   type Entry,
+  FAILURE_REPORT_MS,
+  hasFailedUnexpectedly,
   isOverdue,
   mutexOf,
   NEVER_MS,
@@ -29,6 +44,7 @@ export {
   type Run,
   type RunKey,
   type RunRecord,
+  reportedFailureMs,
   type StoredError,
   stateOf,
   wasRead,

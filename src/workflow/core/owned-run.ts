@@ -1,12 +1,11 @@
 import { AssertionError, backoffMs } from '../../platform/base/index.ts'
 import type { Procedure, WorkerWorld, Write } from './commands.ts'
+import { RENEWALS_PER_LEASE, retryDelayMsMax } from './leases.ts'
 import { type Defect, type Entry, finished, NEVER_MS, type Run, type RunRecord, withEntry } from './run.ts'
 
-const RENEWALS_PER_LEASE = 3
 /** A write extends a lease only by more than this share of `leaseMs`. */
 const LEASE_SLACK = 0.02
 const WRITE_BACKOFF_MS = 50
-const WRITE_BACKOFF_MS_MAX = 2_000
 const STUCK_BACKOFF_MS = 1_000
 /** Longest backoff of a stuck run, of a retry and of a takeover, in ms. */
 export const BACKOFF_MS_MAX = 600_000
@@ -23,12 +22,14 @@ export class OwnedRun {
   readonly world: WorkerWorld
   /** The row as it was last read or written, with the progress since then. */
   #run: Run
+  readonly #claimedMs: number
   #renewalMs: number
   #hasProgressed = false
 
   constructor(claimed: Run, world: WorkerWorld) {
     this.world = world
     this.#run = claimed
+    this.#claimedMs = world.nowMs()
     this.#renewalMs = claimed.dueMs - world.leaseMs + world.leaseMs / RENEWALS_PER_LEASE
   }
 
@@ -82,7 +83,11 @@ export class OwnedRun {
 
   /** Like `tryStore`, before an effect. True if the effect may begin. */
   *tryAnnounce(record: RunRecord, busyMs: number): Procedure<boolean> {
-    if (this.world.isStopping) return yield* this.release()
+    // Each execution makes progress before it gives up its slot, so runs cannot pass a slot around for ever.
+    const heldMs = this.world.nowMs() - this.#claimedMs
+    const givesUpSlot = this.#hasProgressed && this.world.isSlotWanted(this.#run, heldMs)
+    if (this.world.isStopping || givesUpSlot) return yield* this.release()
+
     const isStored = yield* this.tryStore(record, busyMs)
 
     // If this process has stalled since the write, another worker may have taken the run over.
@@ -183,7 +188,10 @@ export class OwnedRun {
 
       const found = (yield { type: 'read' }) as Run | undefined
       if (found?.stamp !== write.expected) return found
-      yield { type: 'sleep', delayMs: this.backoffMs(WRITE_BACKOFF_MS, WRITE_BACKOFF_MS_MAX, failures) }
+      yield {
+        type: 'sleep',
+        delayMs: this.backoffMs(WRITE_BACKOFF_MS, retryDelayMsMax(this.world.leaseMs), failures),
+      }
     }
   }
 

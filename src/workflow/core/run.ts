@@ -6,6 +6,8 @@ export const RECORD_FORMAT = 1
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 /** Time after its due time from which a run is reported as overdue, in ms. */
 export const OVERDUE_MS = 60_000
+/** Time for which an unexpected failure is reported, in ms. */
+export const FAILURE_REPORT_MS = 3_600_000
 
 /** A value of the application, as MessagePack in base64. The core never decodes it. */
 export type Encoded = string
@@ -43,7 +45,7 @@ export interface RunRecord {
   readonly input: Encoded
   readonly journal: readonly Entry[]
   readonly signals: readonly Signal[]
-  /** Once set, it never changes. Compensations may still be owed until `endedMs` is set too. */
+  /** Once it is set, only a restart removes it. Compensations may still be owed until `endedMs` is set too. */
   readonly outcome?: RunOutcome | undefined
   readonly endedMs?: number | undefined
   /** The reason why the run is stuck. */
@@ -96,6 +98,8 @@ export interface StoredError {
   readonly code?: string | number | undefined
   readonly cause?: string | undefined
   readonly data?: Encoded | undefined
+  /** True for the application's answer, such as an error of `defineError`. Release 0.3.0 did not store it. */
+  readonly isDeclared?: boolean | undefined
 }
 
 export type RunOutcome =
@@ -111,6 +115,7 @@ export type ProblemCode =
   | 'WORKFLOW_TOO_LARGE'
   | 'WORKFLOW_RESULT_LOST'
   | 'WORKFLOW_STEP_EXPIRED'
+  | 'WORKFLOW_RETRIES_EXHAUSTED'
   | 'WORKFLOW_COMPENSATION_FAILED'
   | 'WORKFLOW_CRASH_LOOP'
 
@@ -134,6 +139,16 @@ export function stateOf(record: RunRecord): RowState {
   if (record.endedMs === undefined) return record.problem === undefined ? 'live' : 'stuck'
   const hasUnread = record.signals.some(({ name }) => !wasRead(record, name))
   return hasUnread && !record.areSignalsResolved ? 'unread' : 'done'
+}
+
+/** True if the run has ended with an error that the application has not declared. */
+export function hasFailedUnexpectedly({ outcome, endedMs }: RunRecord): boolean {
+  return endedMs !== undefined && outcome?.type === 'failed' && outcome.error.isDeclared === false
+}
+
+/** The end of a run that is reported as failed for `FAILURE_REPORT_MS`. A tick is reported through its schedule instead. */
+export function reportedFailureMs(record: RunRecord): number | undefined {
+  return hasFailedUnexpectedly(record) && record.overlap === undefined ? record.endedMs : undefined
 }
 
 /** The unique column `mutex`, which keeps a schedule from having two unfinished runs. */

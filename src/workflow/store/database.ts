@@ -31,6 +31,9 @@ import { columnsOf, INDEXED_COLUMNS, TABLE } from './table.ts'
 
 export type Query = <Row>(text: string, values?: readonly string[]) => Promise<readonly Row[]>
 
+/** The high cost of a disabled plan node that is used all the same would start the JIT compiler. */
+const POSTGRES_INDEX_ORDER = `select ${['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit'].map((name) => `set_config('${name}', 'off', true) as ${name}`)}`
+
 const CONFLICT_BACKOFF_MS = 4
 const CONFLICT_BACKOFF_MS_MAX = 500
 
@@ -80,6 +83,15 @@ export class WorkflowDatabase {
   /** Runs a statement in a transaction of its own. */
   query<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
     return this.retrying(() => this.local.query<Row>(text, values, signal), signal)
+  }
+
+  /** Like `query`, for a range of the index that its `order by` names. PostgreSQL then uses that index whatever its statistics say. */
+  queryRange<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
+    if (this.dialect !== 'postgres') return this.query(text, values, signal)
+    return this.transaction(async (query) => {
+      await query(POSTGRES_INDEX_ORDER)
+      return query<Row>(text, values)
+    }, signal)
   }
 
   /** Like `query`, for at most one row that has `timeColumn`. It sets the clock. */

@@ -1,6 +1,6 @@
-// The ways in which the databases differ when they write a run.
+// The ways in which the databases differ when they find and write a run.
 import { classifySqlError, POSTGRES_ON_DISK, type SqlDialect } from '../../platform/engines/index.ts'
-import { MYSQL_UNLOCKED } from '../../transaction/internal.ts'
+import { MYSQL_UNLOCKED, TABLE_SQL } from '../../transaction/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow } from './table.ts'
@@ -10,6 +10,8 @@ export interface RunSql {
   readonly lockOrSkip: string
   /** Suffix of a query in the application's transaction that must see the row with which an insert has just collided. */
   readonly readLatest: string
+  /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
+  hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Runs one of the functions below outside of the application's transactions. */
   alone<Result>(
     database: WorkflowDatabase,
@@ -25,22 +27,35 @@ export interface RunSql {
   replace(query: Query, table: string, write: Write, commitMs?: number): Promise<boolean>
   /** Updates and returns the earliest due rows that no other transaction has locked. */
   claim(query: Query, table: string, claim: ClaimSql): Promise<readonly RunRow[]>
+  /** Deletes a batch of the rows in a state that were due before a time. True if more may be left. */
+  removeExpired(
+    database: WorkflowDatabase,
+    state: string,
+    beforeMs: number,
+    signal: AbortSignal,
+  ): Promise<boolean>
 }
 
 export interface ClaimSql {
   readonly parameters: Parameters
-  readonly isDue: string
+  /** The condition for the claimable rows of one queue, whether they are due or not. */
+  readonly isInQueue: string
+  readonly dueByMs: number
   readonly assignments: string
   readonly limit: number
 }
 
 /** Number of further candidates, which replace those that other workers claim at the same time. */
 const SPARE_CANDIDATES = 64
+/** Most expired rows that one statement deletes. */
+const REMOVED_MAX = 1_000
 
 /** MySQL has no `update … returning`, and not every ORM passes on the number of changed rows. */
 const MYSQL: RunSql = {
   lockOrSkip: MYSQL_UNLOCKED,
   readLatest: 'lock in share mode',
+  hasKey: hasPlainKey,
+  removeExpired,
   alone: (database, work, signal) => database.transaction(work, signal),
 
   async insert(query, text, values) {
@@ -55,7 +70,7 @@ const MYSQL: RunSql = {
 
   async replace(query, table, write) {
     const { name, id, stamp } = write.run
-    await query(...updateOf(table, write, ''))
+    await query(...updateOf(hasPlainKey, table, write, ''))
     const rows = await query(`select stamp from ${table} where name = $1 and id = $2 and stamp = $3`, [
       name,
       id,
@@ -65,7 +80,8 @@ const MYSQL: RunSql = {
   },
 
   /** InnoDB locks every row and gap that a locking read scans. So a plain read finds the rows, which are then locked by key. */
-  async claim(query, table, { parameters, isDue, assignments, limit }) {
+  async claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
+    const isDue = `${isInQueue} and due_ms <= ${dueByMs}`
     const { values } = parameters
     const byKey = `${table} force index (primary)`
     const earliest = `select name, id from ${table} where ${isDue} order by due_ms limit ${limit + SPARE_CANDIDATES}`
@@ -85,16 +101,60 @@ const MYSQL: RunSql = {
   },
 }
 
+/**
+ * After a vacuum that has found no rows, PostgreSQL rates a scan of any whole index as cheap as a lookup. `id` and `due_ms` are each
+ * in two indexes, so these statements give the planner only conditions that begin with the first column of the right one.
+ */
+const POSTGRES: RunSql = {
+  ...withReturning(hasPostgresKey, postgresWritten),
+  lockOrSkip: 'for update skip locked',
+
+  /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
+  claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
+    const text = `update ${table} set ${assignments} where ctid = any (array(
+  select locked.ctid
+  from (select ctid, stamp, due_ms from ${table} where ${isInQueue} order by due_ms limit (select ${limit + SPARE_CANDIDATES})) as earliest,
+    lateral (select ctid from ${table} where ctid = earliest.ctid and stamp = earliest.stamp for update skip locked) as locked
+  where earliest.due_ms <= ${dueByMs} limit ${limit}
+)) returning ${RUN_COLUMNS}`
+    return query(text, parameters.values)
+  },
+
+  async removeExpired(database, state, beforeMs, signal) {
+    const text = `delete from ${database.table} where ctid = any (array(
+  select ctid from ${database.table} where state = '${state}' and due_ms < ${beforeMs} order by due_ms limit ${REMOVED_MAX} for update skip locked
+)) returning 'yes' as removed`
+    return (await database.queryRange(text, [], signal)).length === REMOVED_MAX
+  },
+}
+
+const SQLITE: RunSql = {
+  ...withReturning(hasPlainKey, () => 'stamp'),
+  lockOrSkip: '',
+  removeExpired,
+
+  claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
+    const earliest = `select rowid from ${table} where ${isInQueue} and due_ms <= ${dueByMs} order by due_ms limit ${limit}`
+    return query(
+      `update ${table} set ${assignments} where rowid in (${earliest}) returning ${RUN_COLUMNS}`,
+      parameters.values,
+    )
+  },
+}
+
 export const RUN_SQL: Readonly<Record<SqlDialect, RunSql>> = {
-  postgres: withReturning('for update skip locked', postgresWritten),
+  postgres: POSTGRES,
   mysql: MYSQL,
-  sqlite: withReturning('', () => 'stamp'),
+  sqlite: SQLITE,
 }
 
 /** For a database in which each function takes one statement. `written` gives the expressions that a write returns. */
-function withReturning(lockOrSkip: string, written: (commitMs?: number) => string): RunSql {
+function withReturning(
+  hasKey: RunSql['hasKey'],
+  written: (commitMs?: number) => string,
+): Omit<RunSql, 'lockOrSkip' | 'claim' | 'removeExpired'> {
   return {
-    lockOrSkip,
+    hasKey,
     readLatest: '',
     alone: (database, work, signal) => work((text, values = []) => database.query(text, values, signal)),
 
@@ -102,14 +162,42 @@ function withReturning(lockOrSkip: string, written: (commitMs?: number) => strin
       (await query(`${text} on conflict do nothing returning ${written()}`, values)).length > 0,
 
     replace: async (query, table, write, commitMs) =>
-      (await query(...updateOf(table, write, `returning ${written(commitMs)}`))).length > 0,
-
-    claim(query, table, { parameters, isDue, assignments, limit }) {
-      const text = `with due as (select name, id from ${table} where ${isDue} order by due_ms limit ${limit} ${lockOrSkip})
-update ${table} set ${assignments} where (name, id) in (select name, id from due) returning ${RUN_COLUMNS}`
-      return query(text, parameters.values)
-    },
+      (await query(...updateOf(hasKey, table, write, `returning ${written(commitMs)}`))).length > 0,
   }
+}
+
+function hasPlainKey(_table: string, parameters: Parameters, keys: readonly RunKey[]): string {
+  return parameters.isAnyOf(keys)
+}
+
+/** Reads the first row at or after each key, and then compares it with the key. */
+function hasPostgresKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string {
+  const lookUp = (key: string): string =>
+    `(select case when (name, id) = ${key} then ctid end from ${table} where (name, id) >= ${key} order by name, id limit 1)`
+
+  const wanted = keys.map(({ name, id }) => `(${parameters.of(name)}::text, ${parameters.of(id)}::text)`)
+  if (wanted.length === 1) return `ctid = ${lookUp(wanted.join())}`
+  return `ctid = any (array(select ${lookUp('(wanted.name, wanted.id)')} from (values ${wanted}) as wanted (name, id)))`
+}
+
+async function removeExpired(
+  database: WorkflowDatabase,
+  state: string,
+  beforeMs: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const session = await database.local.open(signal)
+  const expiry = {
+    key: ['name', 'id'],
+    column: 'due_ms',
+    before: String(beforeMs),
+    isUpdated: true,
+    condition: `state = '${state}'`,
+  }
+  return database.retrying(
+    () => TABLE_SQL[database.dialect].removeExpired(session, database.table, expiry),
+    signal,
+  )
 }
 
 function postgresWritten(commitMs?: number): string {
@@ -118,6 +206,7 @@ function postgresWritten(commitMs?: number): string {
 }
 
 function updateOf(
+  hasKey: RunSql['hasKey'],
   table: string,
   { run, expected }: Write,
   suffix: string,
@@ -126,6 +215,6 @@ function updateOf(
   const assignments = Object.entries(changingColumnsOf(run)).map(
     ([column, value]) => `${column} = ${parameters.of(value)}`,
   )
-  const isUnchanged = `${parameters.isAnyOf([run])} and stamp = ${parameters.of(expected)}`
+  const isUnchanged = `${hasKey(table, parameters, [run])} and stamp = ${parameters.of(expected)}`
   return [`update ${table} set ${assignments} where ${isUnchanged} ${suffix}`, parameters.values]
 }

@@ -1,8 +1,11 @@
 // The queries of `fenbu workflow` and the console. None takes a lock, so they need only the privilege `select`.
+
+import { OVERDUE_MS, type RunKey } from '../core/index.ts'
 import type { RunState } from '../status.ts'
 import type { WorkflowDatabase } from './database.ts'
+import { RUN_SQL } from './dialects.ts'
 import { hasProblemSql, type ProblemKind } from './reports.ts'
-import { Parameters, RUN_COLUMNS, type RunRow } from './table.ts'
+import { hasFailedSinceSql, keyOf, Parameters, RUN_COLUMNS, type RunRow, unindexed } from './table.ts'
 
 export interface RunFilter {
   readonly workflow?: string | undefined
@@ -21,7 +24,12 @@ export interface VersionCount {
 /** The ranges of the index on the state and the due time, in the order of a list. Each run is in one of them. */
 const RANGES = ['stuck', 'overdue', 'unread', 'live', 'done'] as const
 
-type Range = (typeof RANGES)[number]
+/** `unexpected` is the range of the unexpected failures in the index on the queue. Its runs are in one of the others too. */
+type Range = (typeof RANGES)[number] | 'unexpected'
+
+/** Most runs of one range that `searchRows` examines. */
+const SEARCHED_MAX = 2_000
+const PAGE_SIZE = 100
 
 /** Reads each unfinished run once, because the index does not have the version. */
 export async function countUnfinished(
@@ -37,7 +45,7 @@ export async function countUnfinished(
   const text = `select name, version, count(*) as unfinished, ${countOf('stuck')}, ${countOf('overdue')}
 from ${database.table} ${hint} where state in ('live', 'stuck') group by name, version order by name, version`
 
-  const rows = await database.query<VersionCount>(text, [], signal)
+  const rows = await database.queryRange<VersionCount>(text, [], signal)
   return rows.map((row) => ({
     name: row.name,
     version: Number(row.version),
@@ -47,26 +55,88 @@ from ${database.table} ${hint} where state in ('live', 'stuck') group by name, v
   }))
 }
 
-/** Runs with a problem come first, then the other unfinished ones by their due time, and then the latest finished ones. */
+/**
+ * Runs with a problem come first, then the other unfinished ones by their due time, and then the latest finished ones. It reads
+ * until it has found `limit` runs, so a poll uses `searchRows`.
+ */
 export async function listRows(
   database: WorkflowDatabase,
-  { workflow, state }: RunFilter,
+  filter: RunFilter,
   limit: number,
   signal: AbortSignal,
 ): Promise<readonly RunRow[]> {
   const nowMs = await database.readTime(signal)
-  const { ranges, conditions } = selectionOf(state, nowMs)
-  const parameters = new Parameters()
-  const filters = workflow === undefined ? conditions : [...conditions, `name = ${parameters.of(workflow)}`]
+  const { ranges, matches, values } = filterSql(filter, nowMs)
 
   const rows: RunRow[] = []
   for (const range of ranges) {
     if (rows.length === limit) break
-    const text = `select ${RUN_COLUMNS} from ${database.table} where ${[isInRangeSql(range, nowMs), ...filters].join(' and ')}
-order by due_ms ${range === 'done' ? 'desc' : 'asc'} limit ${limit - rows.length}`
-    rows.push(...(await database.query<RunRow>(text, parameters.values, signal)))
+    const text = `select ${RUN_COLUMNS} from ${database.table} where ${isInRangeSql(range, nowMs)} and ${matches}
+order by ${orderOf(range)} limit ${limit - rows.length}`
+    rows.push(...(await database.queryRange<RunRow>(text, values, signal)))
   }
   return rows
+}
+
+/** Like `listRows`, with a bound on the rows that it reads. `isPartial` is true if further runs may match. */
+export async function searchRows(
+  database: WorkflowDatabase,
+  filter: RunFilter,
+  limit: number,
+  signal: AbortSignal,
+): Promise<{ readonly rows: readonly RunRow[]; readonly isPartial: boolean }> {
+  const nowMs = await database.readTime(signal)
+  const { ranges, matches, values } = filterSql(filter, nowMs)
+  const exceedsSearch = async (source: string, given: readonly string[]): Promise<boolean> =>
+    (await database.queryRange(`select id from ${source} limit 1 offset ${SEARCHED_MAX}`, given, signal))
+      .length > 0
+
+  // The few runs of a nightly job would not be among the latest of all workflows, so they are read through the primary key.
+  const ofWorkflow = `${database.table} where name = $1 order by id`
+  const isSmall = filter.workflow !== undefined && !(await exceedsSearch(ofWorkflow, values))
+  const searched: readonly Range[] = filter.state === 'failed' ? ['unexpected', ...ranges] : ranges
+
+  const keys = new Map<string, RunKey>()
+  let isPartial = false
+  for (const range of searched) {
+    const isInRange = isInRangeSql(range, nowMs)
+    const source = isSmall ? ofWorkflow : `${database.table} where ${isInRange} order by ${orderOf(range)}`
+    const text = `select name, id from (select name, id, state, outcome, queue, due_ms, owner from ${source} limit ${SEARCHED_MAX}) as searched
+where ${isInRange} and ${matches} order by ${orderOf(range)} limit ${limit + 1}`
+    for (const key of await database.queryRange<RunKey>(text, values, signal)) keys.set(keyOf(key), key)
+
+    isPartial ||= keys.size > limit || (!isSmall && (await exceedsSearch(source, [])))
+    if (keys.size > limit) break
+  }
+  return { rows: await rowsWithKeys(database, [...keys.values()].slice(0, limit), signal), isPartial }
+}
+
+/** The next failed or stuck runs of a workflow in the order of their ids. All pages together read each of its runs once. */
+export function rowsAfter(
+  database: WorkflowDatabase,
+  { name, id }: RunKey,
+  state: 'failed' | 'stuck',
+  signal: AbortSignal,
+): Promise<readonly RunRow[]> {
+  const matches = unindexed(state === 'stuck' ? `state = 'stuck'` : `outcome = 'failed'`)
+  const text = `select ${RUN_COLUMNS} from ${database.table} where name = $1 and id > $2 and ${matches} order by id limit ${PAGE_SIZE}`
+  return database.queryRange(text, [name, id], signal)
+}
+
+/** The rows that exist, in the order of the keys. */
+export async function rowsWithKeys(
+  database: WorkflowDatabase,
+  keys: readonly RunKey[],
+  signal: AbortSignal,
+): Promise<readonly RunRow[]> {
+  if (keys.length === 0) return []
+  const { table, dialect } = database
+  const parameters = new Parameters()
+  const text = `select ${RUN_COLUMNS} from ${table} where ${RUN_SQL[dialect].hasKey(table, parameters, keys)} limit ${keys.length}`
+
+  const rows = await database.query<RunRow>(text, parameters.values, signal)
+  const byKey = new Map(rows.map((row) => [keyOf(row), row]))
+  return keys.flatMap((key) => byKey.get(keyOf(key)) ?? [])
 }
 
 /** The runs with an id, in one workflow or in all. */
@@ -78,16 +148,18 @@ export async function rowsWithId(
 ): Promise<readonly RunRow[]> {
   // The primary key begins with the name, so a condition on the id alone would read the whole table.
   const names = workflow === undefined ? await workflowNames(database, signal) : [workflow]
-  if (names.length === 0) return []
-
-  const parameters = new Parameters()
-  const text = `select ${RUN_COLUMNS} from ${database.table}
-where name in (${names.map((name) => parameters.of(name))}) and id = ${parameters.of(id)} order by name`
-  return database.query(text, parameters.values, signal)
+  return rowsWithKeys(
+    database,
+    names.map((name) => ({ name, id })),
+    signal,
+  )
 }
 
 /** Takes one index lookup for each name. On PostgreSQL, `select distinct` would read every run. */
-async function workflowNames(database: WorkflowDatabase, signal: AbortSignal): Promise<readonly string[]> {
+export async function workflowNames(
+  database: WorkflowDatabase,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
   const text = `select name from ${database.table} where name > $1 order by name limit 1`
   const names: string[] = []
   for (;;) {
@@ -97,8 +169,23 @@ async function workflowNames(database: WorkflowDatabase, signal: AbortSignal): P
   }
 }
 
+function filterSql(
+  { workflow, state }: RunFilter,
+  nowMs: number,
+): { readonly ranges: readonly Range[]; readonly matches: string; readonly values: readonly string[] } {
+  const { ranges, conditions } = selectionOf(state, nowMs)
+  const matches = [workflow === undefined ? '1 = 1' : 'name = $1', ...conditions].join(' and ')
+  return { ranges, matches, values: workflow === undefined ? [] : [workflow] }
+}
+
+function orderOf(range: Range): string {
+  if (range === 'unexpected') return 'queue desc'
+  return range === 'done' ? 'due_ms desc' : 'due_ms'
+}
+
 function isInRangeSql(range: Range, nowMs: number): string {
-  if (range === 'live') return `state = 'live' and not (${hasProblemSql('overdue', nowMs)})`
+  if (range === 'unexpected') return hasFailedSinceSql(0)
+  if (range === 'live') return `state = 'live' and due_ms >= ${nowMs - OVERDUE_MS}`
   return range === 'done' ? `state = 'done'` : hasProblemSql(range, nowMs)
 }
 

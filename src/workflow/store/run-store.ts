@@ -1,14 +1,25 @@
 import { randomUUID } from 'node:crypto'
-import { TABLE_SQL } from '../../transaction/internal.ts'
-import { RECORD_FORMAT, type Run, type RunKey, runLabel, type Write, workflowError } from '../core/index.ts'
+import { classifySqlError } from '../../platform/engines/index.ts'
+import {
+  notRestartable,
+  RECORD_FORMAT,
+  type Run,
+  type RunKey,
+  restarted,
+  runLabel,
+  type Write,
+  workflowError,
+} from '../core/index.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
 import { RUN_SQL, type RunSql } from './dialects.ts'
-import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow, runOf } from './table.ts'
+import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow, runOf, unindexed } from './table.ts'
 
 /** The runs of a queue that a worker may claim. */
 export interface Claimable {
   readonly dueByMs: number
+  /** If it is set, a run with an owner is claimable only if its lease had expired by then. */
+  readonly expiredByMs: number | undefined
   readonly except: readonly RunKey[]
 }
 
@@ -41,12 +52,13 @@ export class RunStore {
 
   /** Inserts a run in the application's transaction. If its id is taken, it returns the run with that id instead. */
   async insertWithin(query: Query, run: Run): Promise<Run | undefined> {
-    const text = `select ${RUN_COLUMNS} from ${this.#table} where name = $1 and id = $2 ${this.#sql.readLatest}`
+    const { source, values } = this.#byKey([run])
+    const text = `select ${RUN_COLUMNS} from ${source} ${this.#sql.readLatest}`
 
     // The sweep may delete the other run between the two statements.
     for (let attempt = 1; attempt <= 2; attempt++) {
       if (await this.#insert(query, run)) return undefined
-      const [row] = await query<RunRow>(text, [run.name, run.id])
+      const [row] = await query<RunRow>(text, values)
       if (row) return runOf(row)
     }
     throw workflowError('WORKFLOW_UNAVAILABLE', `${runLabel(run)} exists, but the transaction cannot read it`)
@@ -65,15 +77,15 @@ export class RunStore {
    * Reads a run for a decision. The statement locks the row, so a standby, which may lack what has committed, refuses it. While
    * another transaction has the lock, the caller waits without a connection.
    */
-  async read({ name, id }: RunKey, signal: AbortSignal): Promise<Run | undefined> {
-    const row = `${this.#table} where name = $1 and id = $2`
+  async read(key: RunKey, signal: AbortSignal): Promise<Run | undefined> {
+    const { source, values } = this.#byKey([key])
     const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn},
-  (select stamp from ${row} ${this.#sql.lockOrSkip}) as locked_stamp from ${row}`
+  (select stamp from ${source} ${this.#sql.lockOrSkip}) as locked_stamp from ${source}`
 
     for (let conflicts = 0; ; conflicts++) {
       const found = await this.database.queryWithTime<RunRow & { locked_stamp: unknown }>(
         text,
-        [name, id],
+        values,
         signal,
       )
       if (found === undefined) return undefined
@@ -84,8 +96,9 @@ export class RunStore {
 
   /** Reads a run without a lock, for display. Only its absence is checked on the primary. */
   async find(key: RunKey, signal: AbortSignal): Promise<Run | undefined> {
-    const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn} from ${this.#table} where name = $1 and id = $2`
-    const row = await this.database.queryWithTime<RunRow>(text, [key.name, key.id], signal)
+    const { source, values } = this.#byKey([key])
+    const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn} from ${source}`
+    const row = await this.database.queryWithTime<RunRow>(text, values, signal)
     return row ? runOf(row) : this.read(key, signal)
   }
 
@@ -100,6 +113,16 @@ export class RunStore {
       const run = { ...changed, stamp: randomUUID() }
       if (await this.replace({ run, expected: found.stamp }, signal)) return run
       await backOff(conflicts, signal)
+    }
+  }
+
+  /** Like `change`, for a restart, with which a tick takes the mutex of its schedule again. */
+  async restart(key: RunKey, signal: AbortSignal): Promise<Run> {
+    try {
+      return await this.change(key, restarted, signal)
+    } catch (error) {
+      if (classifySqlError(this.database.dialect, error) !== 'duplicate-key') throw error
+      throw notRestartable(key, 'another tick of its schedule is unfinished: wait for that one, or cancel it')
     }
   }
 
@@ -120,7 +143,7 @@ export class RunStore {
     const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
     return queues
       .map((queue, index) => ({ queue, dueMs: Number(row?.[`due${index}`] ?? Number.POSITIVE_INFINITY) }))
-      .filter(({ dueMs }) => Number.isFinite(dueMs))
+      .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
       .sort((a, b) => a.dueMs - b.dueMs)
   }
 
@@ -133,14 +156,14 @@ export class RunStore {
     signal: AbortSignal,
   ): Promise<readonly RunRow[]> {
     const parameters = new Parameters()
-    const isDue = `queue = ${parameters.of(queue)} and ${isClaimableSql(parameters, claimable)}`
+    const isInQueue = `queue = ${parameters.of(queue)} and ${isClaimableSql(parameters, claimable)}`
 
     // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
     const token = parameters.of(randomUUID())
     const assignments = `takeovers = takeovers + case when owner is null then 0 else 1 end,
   owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}`
 
-    const claim = { parameters, isDue, assignments, limit }
+    const claim = { parameters, isInQueue, dueByMs: claimable.dueByMs, assignments, limit }
     return this.#sql.alone(this.database, (query) => this.#sql.claim(query, this.#table, claim), signal)
   }
 
@@ -149,35 +172,30 @@ export class RunStore {
     keys: readonly RunKey[],
     signal: AbortSignal,
   ): Promise<readonly (RunRow | (RunKey & { readonly record: null }))[]> {
-    const parameters = new Parameters()
+    const { source, values } = this.#byKey(keys)
     const columns = RUN_COLUMNS.replace(
       'record',
       `case when state in ('done', 'unread') then record end as record`,
     )
-    const text = `select ${columns} from ${this.#table} where ${parameters.isAnyOf(keys)} limit ${keys.length}`
-    return this.database.query(text, parameters.values, signal)
+    const text = `select ${columns} from ${source} limit ${keys.length}`
+    return this.database.query(text, values, signal)
   }
 
   /** Deletes a batch of the finished runs that have expired. True if more may be left. */
   async removeExpired(signal: AbortSignal): Promise<boolean> {
-    const { database } = this
-    const session = await database.local.open(signal)
-    const expiry = {
-      key: ['name', 'id'],
-      column: 'due_ms',
-      before: String(await database.readTime(signal)),
-      isUpdated: true,
-    }
-
-    for (const state of FINISHED) {
-      const remove = (): Promise<boolean> =>
-        TABLE_SQL[database.dialect].removeExpired(session, this.#table, {
-          ...expiry,
-          condition: `state = '${state}'`,
-        })
-      if (await database.retrying(remove, signal)) return true
-    }
+    const nowMs = await this.database.readTime(signal)
+    for (const state of FINISHED)
+      if (await this.#sql.removeExpired(this.database, state, nowMs, signal)) return true
     return false
+  }
+
+  /** The part of a query after `from` that selects these runs, with its parameters. */
+  #byKey(keys: readonly RunKey[]): { readonly source: string; readonly values: readonly string[] } {
+    const parameters = new Parameters()
+    return {
+      source: `${this.#table} where ${this.#sql.hasKey(this.#table, parameters, keys)}`,
+      values: parameters.values,
+    }
   }
 
   #insert(query: Query, run: Run): Promise<boolean> {
@@ -198,7 +216,9 @@ export function notFound(key: RunKey): Error {
   return workflowError('WORKFLOW_NOT_FOUND', text)
 }
 
-function isClaimableSql(parameters: Parameters, { dueByMs, except }: Claimable): string {
-  const isDue = `due_ms <= ${dueByMs}`
-  return except.length === 0 ? isDue : `${isDue} and not ${parameters.isAnyOf(except)}`
+/** The caller compares the due time. */
+function isClaimableSql(parameters: Parameters, { expiredByMs, except }: Claimable): string {
+  const isOfOthers = `not ${parameters.isAnyOf(except)}`
+  if (expiredByMs === undefined) return isOfOthers
+  return `${isOfOthers} and (owner is null or ${unindexed(`due_ms <= ${expiredByMs}`)})`
 }

@@ -7,6 +7,7 @@ import {
   type Run,
   type RunKey,
   type RunRecord,
+  reportedFailureMs,
   runLabel,
   stateOf,
   workflowError,
@@ -63,7 +64,7 @@ export function changingColumnsOf(run: Run): ColumnValues {
   return {
     state: stateOf(run.record),
     outcome: run.record.outcome?.type,
-    queue: run.record.endedMs === undefined ? queueOf(run) : undefined,
+    queue: run.record.endedMs === undefined ? queueOf(run) : failureKeyOf(run),
     due_ms: run.dueMs,
     owner: run.owner,
     stamp: run.stamp,
@@ -79,6 +80,26 @@ export function changingColumnsOf(run: Run): ColumnValues {
  */
 export function queueOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
   return `${RECORD_FORMAT} ${version} ${name}`
+}
+
+/** The condition for the runs with a `reportedFailureMs` from `sinceMs` on. It is one range of the index on `queue`. */
+export function hasFailedSinceSql(sinceMs: number): string {
+  return `queue >= '${failurePrefix(sinceMs)}' and queue < '${failurePrefix(Number.MAX_SAFE_INTEGER)}'`
+}
+
+/** The column `queue` of a finished run. No worker polls such a value, and the name keeps the index unique. */
+function failureKeyOf({ name, record }: Run): string | undefined {
+  const failedMs = reportedFailureMs(record)
+  return failedMs === undefined ? undefined : `${failurePrefix(failedMs)} of ${name}`
+}
+
+function failurePrefix(timeMs: number): string {
+  return `failed ${String(timeMs).padStart(16, '0')}`
+}
+
+/** Hides a condition from the planner, so that the other conditions of the query decide on the index. */
+export function unindexed(condition: string): string {
+  return `case when ${condition} then 1 else 0 end = 1`
 }
 
 /** A text that identifies a run within this process. */

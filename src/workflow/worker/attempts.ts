@@ -125,14 +125,18 @@ export class Attempts {
       const value = await context.run(() => (spans ? spans.attempt(this.#run, name, limited) : limited()))
       return { type: 'succeeded', value }
     } catch (error) {
+      // An action that has timed out may still be running, so it has not stopped.
+      const hasStopped = !current.signal.aborted && this.#function.isStoppedBy(error)
+
       // An ORM may report a lost connection while the application's work is still running.
       if (isTransaction) current.abort(error)
       if (error instanceof DefectError) return { type: 'defect', defect: error.defect }
+      if (hasStopped || this.#interruption) return { type: 'interrupted' }
 
       const reason = this.#reasonOf(error, operation.kind)
       if (reason === 'transient' || (reason === 'final' && !isAction))
         log('workflow.attempt.failed', { workflow: this.#run.name, id: this.#run.id, operation: name, error })
-      return { type: 'failed', error: storedErrorOf(error), reason }
+      return { type: 'failed', error: { ...storedErrorOf(error), isDeclared: reason === 'final' }, reason }
     } finally {
       timer.cancel()
       this.#current = undefined

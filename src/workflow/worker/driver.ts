@@ -8,16 +8,16 @@ import {
   OwnedRun,
   type Request,
   type Run,
+  retryDelayMsMax,
   runLabel,
   type WorkerWorld,
   workflowError,
 } from '../core/index.ts'
 import { withDeadline } from '../store/database.ts'
 import { Attempts, type AttemptTools } from './attempts.ts'
-import { RunningFunction, type WorkflowFunction } from './running-function.ts'
+import { type Definition, RunningFunction } from './running-function.ts'
 
 const READ_BACKOFF_MS = 50
-const READ_BACKOFF_MS_MAX = 2_000
 const STATEMENT_MS_MIN = 2_000
 const STATEMENT_MS_MAX = 120_000
 
@@ -33,13 +33,15 @@ export class Driver {
   readonly #abandoned = new AbortController()
   readonly #log = new TaskLog('write of a workflow run')
   #work: Promise<Request | Attempt | undefined> = Promise.resolve(undefined)
+  /** True while the function or a step runs. Unlike a transaction, neither can be stopped by force. */
+  #isWorking = false
   #failures = 0
 
-  constructor(claimed: Run, workflowFunction: WorkflowFunction, world: WorkerWorld, tools: AttemptTools) {
+  constructor(claimed: Run, definition: Definition, world: WorkerWorld, tools: AttemptTools) {
     this.claimed = claimed
     this.#owned = new OwnedRun(claimed, world)
     this.#tools = tools
-    this.#function = new RunningFunction(claimed, workflowFunction)
+    this.#function = new RunningFunction(claimed, definition)
     this.#attempts = new Attempts(claimed, this.#function, tools)
   }
 
@@ -56,31 +58,64 @@ export class Driver {
   async run(): Promise<Run | undefined> {
     const { signal } = this.#abandoned
     const execution = execute(this.#owned)
+    const freeConnection = this.#tools.transactions.keepConnectionFree()
     try {
       let command = execution.next().value
       while (command.type !== 'stop') {
         const reply = await this.#carryOut(command)
         signal.throwIfAborted()
         command = execution.next(reply).value
+        this.#reportCancellation()
       }
       if (command.released) return command.released
       log('workflow.lost', { workflow: this.claimed.name, id: this.claimed.id })
     } catch (error) {
       if (!signal.aborted) throw error
+    } finally {
+      freeConnection?.()
     }
 
     this.abandon()
     return undefined
   }
 
+  /** Tells the function through `flow.signal` that the process is closing. */
+  requestStop(): void {
+    this.#function.requestStop(this.#interruption('is closing, and another one continues'))
+  }
+
+  /** Rolls back a transaction, after which the execution releases its run. Other work in flight is abandoned. */
+  interrupt(): void {
+    if (this.#isWorking) this.abandon()
+    else this.#attempts.interrupt(this.#interruption('no longer executes'))
+  }
+
   /** Ends the execution without a further statement. The run keeps its lease until that expires. */
   abandon(): void {
-    const reason = workflowError(
-      'WORKFLOW_INTERRUPTED',
-      `this process no longer executes ${runLabel(this.claimed)}`,
-    )
+    const reason = this.#interruption('no longer executes')
     this.#abandoned.abort(reason)
     this.#attempts.interrupt(reason)
+    this.#function.requestStop(reason)
+  }
+
+  #interruption(predicate: string): Error {
+    return workflowError('WORKFLOW_INTERRUPTED', `this process ${predicate} ${runLabel(this.claimed)}`)
+  }
+
+  /** An execution that begins after the cancellation only compensates, and must not be stopped. */
+  #reportCancellation(): void {
+    if (this.#owned.record.outcome?.type === 'cancelled' && !this.claimed.record.outcome)
+      this.#function.requestStop(
+        workflowError('WORKFLOW_CANCELLED', `${runLabel(this.claimed)} was cancelled`),
+      )
+  }
+
+  #begin(work: Promise<Request | Attempt>): undefined {
+    const tracked = work.finally(() => {
+      if (this.#work === tracked) this.#isWorking = false
+    })
+    this.#work = tracked
+    this.#isWorking = true
   }
 
   #carryOut(command: Exclude<Command, { type: 'stop' }>): Promise<unknown> | undefined {
@@ -91,11 +126,9 @@ export class Driver {
       case 'read':
         return this.#read()
       case 'resume':
-        this.#work = this.#function.resume(command.settlement)
-        return undefined
+        return this.#begin(this.#function.resume(command.settlement))
       case 'call':
-        this.#work = this.#attempts.step(command)
-        return undefined
+        return this.#begin(this.#attempts.step(command))
       case 'await':
         return withTimeout(nodeTimers, command.timeoutMs, this.#work, () => undefined, signal)
       case 'transact':
@@ -129,7 +162,12 @@ export class Driver {
         if (isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
         this.#failed(error)
       }
-      const delayMs = backoffMs(READ_BACKOFF_MS, READ_BACKOFF_MS_MAX, this.#failures - 1, Math.random())
+      const delayMs = backoffMs(
+        READ_BACKOFF_MS,
+        retryDelayMsMax(this.#tools.leaseMs),
+        this.#failures - 1,
+        Math.random(),
+      )
       await sleep(nodeTimers, delayMs, this.#abandoned.signal)
     }
   }

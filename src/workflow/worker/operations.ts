@@ -10,7 +10,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { EffectOperation, WaitOperation } from '../core/index.ts'
 import type { AttemptOptions, WaitOptions } from '../flow.ts'
-import { checkName, DURATION_MS_MAX } from '../options.ts'
+import { checkName, DURATION_MS_MAX, type Retry, resolveRetry } from '../options.ts'
 
 const OPTIONS = {
   step: ['retry', 'timeoutMs', 'compensate', 'guarded'],
@@ -27,20 +27,19 @@ export function effectOf(
   name: string,
   action: unknown,
   options: EffectOptions,
+  defaults: Retry,
 ): EffectOperation {
   const where = `flow.${kind}(${shown(name)})`
   checkName(where, name)
   checkFunction(where, 'the second argument', action)
   checkKnownOptions(where, options, OPTIONS[kind])
 
-  const { retry = {}, compensate } = options
-  checkKnownOptions(`${where}: retry`, retry, ['attempts', 'delayMs'])
+  const { retry, compensate } = options
   if (compensate !== undefined) checkFunction(where, 'compensate', compensate)
   return {
     kind,
     name,
-    attempts: wholeNumberOption(where, 'retry.attempts', retry.attempts, 5, 1),
-    delayMs: wholeNumberOption(where, 'retry.delayMs', retry.delayMs, 1_000, 0, DURATION_MS_MAX),
+    ...resolveRetry(where, retry, defaults),
     timeoutMs: wholeNumberOption(where, 'timeoutMs', options.timeoutMs, 60_000, 1, TIMER_MS_MAX),
     hasCompensation: compensate !== undefined,
     isGuarded: booleanOption(where, 'guarded', options.guarded, kind === 'step'),

@@ -8,15 +8,24 @@ import {
   type Request,
   type Run,
   type Settlement,
+  type StoredError,
   workflowError,
 } from '../core/index.ts'
 import { storableOf } from '../driver-results.ts'
 import type { Flow, WaitOptions } from '../flow.ts'
+import type { Retry } from '../options.ts'
 import { decode, encode, errorOf, storedErrorOf } from '../values.ts'
+import { isAnswer } from './failures.ts'
 import { type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
 
 export type WorkflowFunction = (flow: Flow, input: unknown) => unknown
+
+export interface Definition extends Pick<Run, 'name' | 'version'> {
+  readonly run: WorkflowFunction
+  /** The defaults of its steps and transactions. */
+  readonly retry: Retry
+}
 
 /** A step or a transaction with the application's functions. Their last argument is the call or the transaction. */
 export interface RequestedEffect {
@@ -47,17 +56,19 @@ export class RunningFunction {
   /** The value that the function has thrown, for the log. */
   thrown: unknown
   readonly #run: Run
-  readonly #function: WorkflowFunction
+  readonly #definition: Definition
   readonly #effects = new Map<number, RequestedEffect>()
   /** The errors of operations. They are no bugs of the function if it passes them on. */
-  readonly #operationErrors = new Set<unknown>()
+  readonly #operationErrors = new Map<unknown, StoredError>()
+  readonly #stop = new AbortController()
+  #hasReadSignal = false
   #operations = 0
   #pending: Pending | undefined
   #onRequest: (request: Request) => void = () => {}
 
-  constructor(run: Run, workflowFunction: WorkflowFunction) {
+  constructor(run: Run, definition: Definition) {
     this.#run = run
-    this.#function = workflowFunction
+    this.#definition = definition
   }
 
   /** Starts the function, or settles its pending operation. Resolves with what it does next. */
@@ -79,10 +90,20 @@ export class RunningFunction {
     return effect
   }
 
+  /** Aborts `flow.signal`. */
+  requestStop(reason: Error): void {
+    this.#stop.abort(reason)
+  }
+
+  /** True if an error counts as the reaction to `flow.signal`. Libraries replace the reason of an abort by errors of their own. */
+  isStoppedBy(thrown: unknown): boolean {
+    return this.#hasReadSignal && this.#stop.signal.aborted && !isAnswer(thrown)
+  }
+
   async #start(): Promise<void> {
     let end: Request
     try {
-      const workflowFunction = this.#function
+      const workflowFunction = this.#definition.run
       const result = await workflowFunction(this.#flow(), decode(this.#run.record.input))
       const encoded = encodeResult('the result of the function', result)
       end =
@@ -90,20 +111,20 @@ export class RunningFunction {
           ? { type: 'returned', value: encoded }
           : { type: 'defect', defect: encoded }
     } catch (thrown) {
-      const error = storedErrorOf(thrown)
-      this.thrown = thrown
-      const location = /^\s+(at .{1,500})/m.exec(String(Object(thrown).stack))?.[1]
-      end = {
-        type: 'threw',
-        error,
-        location,
-        isBug: BUGS.includes(error.name) && !this.#operationErrors.has(thrown),
-      }
+      end = this.isStoppedBy(thrown) ? { type: 'interrupted' } : this.#threw(thrown)
     }
 
     if (this.#pending)
       this.#refuse(`the function has ended without awaiting ${labelOf(this.#pending.operation)}`)
     else this.#onRequest(end)
+  }
+
+  #threw(thrown: unknown): Request {
+    this.thrown = thrown
+    const ofOperation = this.#operationErrors.get(thrown)
+    const error = { ...storedErrorOf(thrown), isDeclared: ofOperation?.isDeclared ?? isAnswer(thrown) }
+    const location = /^\s+(at .{1,500})/m.exec(String(Object(thrown).stack))?.[1]
+    return { type: 'threw', error, location, isBug: BUGS.includes(error.name) && !ofOperation }
   }
 
   #settle(settlement: Settlement): void {
@@ -115,7 +136,7 @@ export class RunningFunction {
     }
 
     const error = errorOf(settlement.error)
-    this.#operationErrors.add(error)
+    this.#operationErrors.set(error, settlement.error)
     pending?.reject(error)
   }
 
@@ -124,7 +145,7 @@ export class RunningFunction {
       (kind: EffectOperation['kind']) =>
       <Result>(name: string, action: unknown, options: EffectOptions = {}): Promise<Result> =>
         this.#request(() => {
-          const operation = effectOf(kind, name, action, options)
+          const operation = effectOf(kind, name, action, options, this.#definition.retry)
           const requested = {
             operation,
             action,
@@ -135,8 +156,16 @@ export class RunningFunction {
           return operation
         })
 
+    const readSignal = (): AbortSignal => {
+      this.#hasReadSignal = true
+      return this.#stop.signal
+    }
+
     return {
       id: this.#run.id,
+      get signal() {
+        return readSignal()
+      },
       step: effect('step'),
       transaction: effect('transaction'),
       sleep: (name, durationMs) => this.#request(() => sleepOf(name, durationMs)),

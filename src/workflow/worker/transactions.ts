@@ -57,6 +57,11 @@ export class Transactions {
     )
   }
 
+  /** Keeps transactions from filling the pool, through which leases are renewed. Returns the function that ends this. */
+  keepConnectionFree(): (() => void) | undefined {
+    return this.#handlers.pool?.admission.keepLastConnection()
+  }
+
   close(): void {
     this.#bypass.close()
   }

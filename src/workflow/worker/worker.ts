@@ -10,7 +10,7 @@ import {
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import { closeTask, PollDelay } from '../../transaction/internal.ts'
-import { type Run, type RunKey, runLabel, type WorkerWorld } from '../core/index.ts'
+import { type Run, type RunKey, runLabel, TakeoverGrace, type WorkerWorld } from '../core/index.ts'
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'
 import type { Claimable, Due, RunStore } from '../store/run-store.ts'
@@ -18,13 +18,9 @@ import { queueOf, runOf } from '../store/table.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
 import { Driver } from './driver.ts'
-import type { WorkflowFunction } from './running-function.ts'
+import type { Definition } from './running-function.ts'
 import { Steps } from './steps.ts'
 import { Transactions } from './transactions.ts'
-
-export interface Definition extends Pick<Run, 'name' | 'version'> {
-  readonly run: WorkflowFunction
-}
 
 export interface WorkerOptions extends Settings {
   readonly spans: Spans | undefined
@@ -33,8 +29,11 @@ export interface WorkerOptions extends Settings {
   onReleased(claimed: Run, released: Run, thrown: unknown): void
 }
 
-/** Time that `close` gives the operations in flight, in ms. */
-const CLOSE_MS = 10_000
+/** Time after the drain for returning the leases of rolled-back transactions, in ms. */
+const RELEASE_MS = 3_000
+/** Time after which a run leaves its slot to a workflow that has fewer slots, and to any waiting run, in ms. Each change costs a replay. */
+const UNEQUAL_SLICE_MS = 1_000
+const SLICE_MS = 10_000
 /** Most runs that one statement claims. */
 const CLAIMED_MAX = 100
 
@@ -54,8 +53,9 @@ export class Worker {
   readonly #idleListeners: (() => void)[] = []
   /** Slots of the claims and inserts in flight. */
   #reserved = 0
-  /** True if due runs may be waiting for a slot. New runs then queue behind them. */
-  #hasBacklog = false
+  /** The queues whose due runs may be waiting for a slot. New runs then queue behind them. */
+  #backlog = new Set<string>()
+  #grace: TakeoverGrace | undefined
   #isPaused = false
   #isClosed = false
 
@@ -75,10 +75,12 @@ export class Worker {
       leaseMs,
       isTesting,
       isStopping: false,
+      isSlotWanted: (run, heldMs) => this.#isSlotWanted(run, heldMs),
       nowMs: () => store.clock.nowMs(),
       token: randomUUID,
       jitter: Math.random,
     }
+    this.#grace = new TakeoverGrace(leaseMs)
     this.#delay = new PollDelay(options.pollMs)
     this.#poll = workflowTask('workflow poll', { run: (signal) => this.poll(signal) })
   }
@@ -114,9 +116,15 @@ export class Worker {
     this.#pollWithin(0)
   }
 
+  /** For `fenbu/testing`, where skipped time would look like an outage of the database. */
+  takeOverWithoutGrace(): void {
+    this.#grace = undefined
+  }
+
   /** Inserts a new run. With a free slot, the same statement claims it. False if its id or its mutex is taken. */
   async start(run: Run, signal: AbortSignal): Promise<boolean> {
-    if (this.#freeSlots === 0 || this.#hasBacklog || !this.#canClaim) {
+    const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0
+    if (!hasSlot || !this.#canClaim || !this.#definitions.has(queueOf(run))) {
       const isNew = await this.#store.insert(run, signal)
       if (isNew) this.noteDue(run)
       return isNew
@@ -131,10 +139,12 @@ export class Worker {
   }
 
   /** Polls in time for a row that this process has just written. */
-  noteDue({ owner, dueMs, record }: Run): void {
-    if (owner !== undefined || record.endedMs !== undefined) return
+  noteDue(run: Run): void {
+    const { owner, dueMs, record } = run
+    if (owner !== undefined || record.endedMs !== undefined || !this.#definitions.has(queueOf(run))) return
+
     const delayMs = dueMs - this.#world.nowMs()
-    if (delayMs <= 0 && this.#freeSlots === 0) this.#hasBacklog = true
+    if (delayMs <= 0 && this.#freeSlots === 0) this.#backlog.add(queueOf(run))
     else if (delayMs < this.#options.pollMs) this.#pollWithin(delayMs)
   }
 
@@ -150,6 +160,7 @@ export class Worker {
     const found = await this.findDue(this.#world.nowMs() + this.#options.pollMs, signal)
 
     const nowMs = this.#world.nowMs()
+    this.#grace?.answered(nowMs)
     const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
@@ -169,19 +180,23 @@ export class Worker {
     if (!this.isIdle) await new Promise<void>((resolve) => this.#idleListeners.push(resolve))
   }
 
-  async close(): Promise<void> {
+  async close(drainTimeoutMs: number): Promise<void> {
     this.#world.isStopping = true
+    for (const driver of this.#drivers) driver.requestStop()
     await Promise.all([
       closeTask(nodeTimers, this.#poll),
-      withTimeout(nodeTimers, CLOSE_MS, this.idle(), () => {}),
+      withTimeout(nodeTimers, drainTimeoutMs, this.idle(), () => {}),
     ])
 
-    this.#isClosed = true
     for (const driver of this.#drivers) {
-      const text = `${runLabel(driver.claimed)} was still running ${CLOSE_MS} ms after close(): another process repeats its current work when its lease expires`
+      const text = `${runLabel(driver.claimed)} was still running ${drainTimeoutMs} ms after close(), so another process repeats its current work: raise drainTimeoutMs to let it finish`
       warn(text, { type: 'FenbuWorkflow' })
-      driver.abandon()
+      driver.interrupt()
     }
+    await withTimeout(nodeTimers, RELEASE_MS, this.idle(), () => {})
+
+    this.#isClosed = true
+    for (const driver of this.#drivers) driver.abandon()
     this.#tools.transactions.close()
   }
 
@@ -201,7 +216,20 @@ export class Worker {
   #claimable(dueByMs: number): Claimable {
     // After a blocked event loop or a busy pool, this process must not take over what it is still executing.
     const expiring = [...this.#drivers].filter(({ leaseEndMs }) => leaseEndMs <= dueByMs)
-    return { dueByMs, except: expiring.map(({ claimed }) => claimed) }
+    const expiredByMs = this.#grace?.expiredByMs(this.#world.nowMs())
+    return { dueByMs, expiredByMs, except: expiring.map(({ claimed }) => claimed) }
+  }
+
+  #slotsOf(queue: string): number {
+    return this.executing.filter((run) => queueOf(run) === queue).length
+  }
+
+  #isSlotWanted(run: Run, heldMs: number): boolean {
+    if (heldMs < UNEQUAL_SLICE_MS || this.#freeSlots > 0 || this.#backlog.size === 0) return false
+    if (heldMs >= SLICE_MS) return true
+
+    const ownSlots = this.#slotsOf(queueOf(run))
+    return [...this.#backlog].some((queue) => this.#slotsOf(queue) < ownSlots)
   }
 
   /**
@@ -209,27 +237,21 @@ export class Worker {
    * the backlog of one workflow does not hold up the runs and ticks of the others. True if it has claimed a run.
    */
   async #claimShares(queues: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
-    const executing = this.executing.map(queueOf)
-    const loadOf = (queue: string): number => executing.filter((each) => each === queue).length
-    const ordered = [...this.#definitions]
-      .filter(([queue]) => queues.has(queue))
-      .sort(([a], [b]) => loadOf(a) - loadOf(b))
+    const ordered = [...this.#definitions.keys()]
+      .filter((queue) => queues.has(queue))
+      .sort((a, b) => this.#slotsOf(a) - this.#slotsOf(b))
 
     let hasClaimed = false
-    let hasBacklog = false
-    for (const [index, [queue, definition]] of ordered.entries()) {
+    const backlog = new Set<string>()
+    for (const [index, queue] of ordered.entries()) {
       const share = Math.min(Math.ceil(this.#freeSlots / (ordered.length - index)), CLAIMED_MAX)
       const claimed = await this.#claim(queue, share, signal)
-      if (claimed > 0) {
-        this.#definitions.delete(queue)
-        this.#definitions.set(queue, definition)
-      }
       hasClaimed ||= claimed > 0
-      hasBacklog ||= claimed === share
+      if (claimed === share) backlog.add(queue)
     }
 
     // An execution that has ended meanwhile has not seen the backlog.
-    this.#hasBacklog = hasBacklog
+    this.#backlog = backlog
     this.#onSlotFreed()
     return hasClaimed
   }
@@ -264,10 +286,13 @@ export class Worker {
 
   #execute(claimed: Run): void {
     if (this.#isClosed) return
-    const definition = this.#definitions.get(queueOf(claimed))
+    const queue = queueOf(claimed)
+    const definition = this.#definitions.get(queue)
     assert(definition !== undefined, 'a worker claims only the versions that it defines')
+    this.#definitions.delete(queue)
+    this.#definitions.set(queue, definition)
 
-    const driver = new Driver(claimed, definition.run, this.#world, this.#tools)
+    const driver = new Driver(claimed, definition, this.#world, this.#tools)
     this.#drivers.add(driver)
     this.executions++
     runDetached(async () => {
@@ -283,7 +308,7 @@ export class Worker {
   }
 
   #onSlotFreed(): void {
-    if (this.#hasBacklog && this.#freeSlots > 0) this.#pollWithin(0)
+    if (this.#backlog.size > 0 && this.#freeSlots > 0) this.#pollWithin(0)
     if (this.isIdle) for (const listener of this.#idleListeners.splice(0)) listener()
   }
 }

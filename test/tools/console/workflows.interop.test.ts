@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
 import { closing, openDatabase } from '../../platform/orm/databases.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
-import { openRuns, readerUrl } from '../workflow-runs.ts'
+import { openFailures, openRuns, readerUrl } from '../workflow-runs.ts'
 import { startConsole } from './client.ts'
 import { button, followProblem, link, MARKUP, row, visit } from './page.ts'
 
@@ -37,7 +37,9 @@ it.each(['postgres', 'mysql', 'sqlite'])(
         { version: 2, overdue: 1 },
       ],
     })
+    expect(await view('schedules')).toEqual({ items: [] })
     for (const id of kinds) {
+      expect((await view('runs', { workflow: 'fulfil', state: id })).items).toMatchObject([{ runs: [{ id }] }])
       const { items } = await view('run', { id })
       expect(items).toMatchObject([{ attention: id, input: { isCut: true, hasHidden: true } }])
       expect(JSON.stringify(items)).not.toMatch(/hunter2|:pw/)
@@ -101,4 +103,31 @@ it('in Chromium, the overview leads to a stuck run and its command, and the keyb
   await button(page, '中文').click()
   await page.reload()
   await row(page, 'print').getByText('步骤').waitFor()
+})
+
+it('in Chromium, an operator finds the failures, restarts a run and triggers a job', async () => {
+  const { url, notify } = await openFailures('postgres')
+  const served = await startConsole(['--write', '--workflows', `shop=${url}`])
+  const page = await visit(await closing(launchChromium()), served.link)
+  await row(page, 'Scheduled job failed').getByText('costumer').waitFor()
+
+  await followProblem(page, 'Run failed', 'A-1')
+  await button(page, 'Restart…').click()
+  await button(page, 'Restart').click()
+  await page.getByText('The run was restarted.').waitFor()
+  await notify.result('A-1')
+  await button(page, 'Close').click()
+
+  await page.keyboard.press('7')
+  await link(page, 'Runs').click()
+  await page.getByRole('combobox', { name: 'Workflow' }).selectOption('notify')
+  await page.getByRole('combobox', { name: 'State' }).selectOption('completed')
+  await expect.poll(() => page.getByRole('table').getByRole('link').allTextContents()).toEqual(['A-1'])
+
+  await link(page, 'Schedules').click()
+  await button(page, 'Run now…').click()
+  await button(page, 'Run now').click()
+  await page.getByText('The tick was started').waitFor()
+  await expect.poll(async () => (await served.problems()).map(({ id }) => id)).toEqual(['A-2', 'refunded'])
+  expect(await served.act('restart', { database: 'shop', workflow: 'notify', id: 'refunded' })).toMatchObject({ code: 'WORKFLOW_NOT_RESTARTABLE' })
 })

@@ -92,7 +92,7 @@ export async function expectRecovery(
       // The survivor gets as far as the locks of the frozen process allow. PostgreSQL releases the lock of a run by itself.
       if (hit.locksRun && checker.dialect !== 'postgres')
         await sleep(Math.max(0, row?.owner ? row.due_ms - Date.now() : 0) + LEASE_MS)
-      else if (hit.phase === 'during') await untilTakenOver(checker, id, row)
+      else if (hit.phase === 'during' || hit.locksBarrier) await untilTakenOver(checker, id, row)
       else await finished
       worker.child.kill('SIGCONT')
     }

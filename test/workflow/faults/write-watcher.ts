@@ -15,19 +15,28 @@ export interface Hit extends Point {
   readonly record?: object
   /** True if an open transaction of the process may lock the run's row, which prevents a takeover. */
   readonly locksRun: boolean
+  /** True if a guarded function is in its transaction. On a slow machine, a renewal of the lease can fall into that time. */
+  readonly locksBarrier: boolean
 }
 
 /** Calls `onPoint` synchronously at each point. If that throws, the statement fails, and its connection is destroyed. */
 export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) => void): void {
   const writeOf = writeRecognizer()
   const lockingConnections = new Set()
+  const guardedConnections = new Set()
 
   /** Returns a function to call before each statement of one connection. That returns one to call after its success. */
   function watchConnection(destroy: () => void) {
     let transaction: { write?: object } | undefined
     const reach = (phase, write) => {
       try {
-        if (write) onPoint({ ...write, phase, locksRun: lockingConnections.size > 0 })
+        if (write)
+          onPoint({
+            ...write,
+            phase,
+            locksRun: lockingConnections.size > 0,
+            locksBarrier: guardedConnections.size > 0,
+          })
       } catch (error) {
         destroy()
         throw error
@@ -41,11 +50,13 @@ export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) =
         reach('during', write)
         transaction = undefined
         lockingConnections.delete(destroy)
+        guardedConnections.delete(destroy)
         return () => reach('after', write)
       }
 
       const write = transaction?.write ? undefined : writeOf(text, values)
       reach('before', write)
+      if (write?.write.startsWith('guarded')) guardedConnections.add(destroy)
       if (transaction && text.includes('fenbu_workflow') && /\b(?:update|insert)\b/.test(text))
         lockingConnections.add(destroy)
       return () => {

@@ -8,6 +8,7 @@ import { OverviewView } from './pages/overview.tsx'
 import { QueuesView, QueueView } from './pages/queues.tsx'
 import { ServicesView, ServiceView } from './pages/services.tsx'
 import { OutboxView, TransactionsView, TransactionView } from './pages/transactions.tsx'
+import { RunsView, SchedulesView } from './pages/workflow-lists.tsx'
 import { RunView, WorkflowsView } from './pages/workflows.tsx'
 import { badge } from './parts/text.tsx'
 import { currentPlace, navigate, urlOf } from './route.ts'
@@ -40,6 +41,8 @@ const VIEWS: Readonly<Record<ViewName, readonly [PageName, FunctionComponent<{ s
   znode: ['locks', ZnodeView],
   cluster: ['cluster', ClusterView],
   workflows: ['workflows', WorkflowsView],
+  runs: ['workflows', RunsView],
+  schedules: ['workflows', SchedulesView],
   run: ['workflows', RunView],
 }
 

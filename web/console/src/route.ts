@@ -23,6 +23,8 @@ const ROUTES: Readonly<Record<ViewName, { readonly path: string; readonly parame
   cluster: { path: '/cluster' },
   run: { path: '/workflows', parameter: 'id' },
   workflows: { path: '/workflows' },
+  runs: { path: '/runs' },
+  schedules: { path: '/schedules' },
   overview: { path: '/' },
 }
 

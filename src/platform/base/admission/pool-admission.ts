@@ -78,6 +78,8 @@ export class PoolAdmission implements PoolState {
   /** Whether a chain has needed a connection of this pool and a second one, here or elsewhere. */
   #hasLongChains = false
   #hasReleased = false
+  /** Number of callers of `keepLastConnection` that still need it. */
+  #lastConnectionUsers = 0
   /** Whether a request has waited as rule 4 demands, since the pool was last idle. */
   #hasBacklog = false
   #ownGroup: Group = { contended: new Set(), requests: 0 }
@@ -147,6 +149,13 @@ export class PoolAdmission implements PoolState {
   /** Reports work that a holder may be waiting for although no chain shows it, such as a query without a permit. */
   noteOtherWork(): void {
     if (this.granted.size > 0) this.#noteNestedWork()
+  }
+
+  /** Keeps the last connection from new holders, for the renewals of a lease. Returns the function that ends this. */
+  keepLastConnection(): () => void {
+    this.#noteNestedWork()
+    this.#lastConnectionUsers++
+    return () => void this.#lastConnectionUsers--
   }
 
   /** Declares that a chain may use both pools, before the first one does. */
@@ -387,6 +396,9 @@ export class PoolAdmission implements PoolState {
     // Rules 2 and 4 free nothing in a pool of one connection, whose claim is already 1.
     const isSingle = this.#size === 1 && !this.#hasLongChains
     if (isSingle && request.holder.timeLimit && stalledMs >= SINGLE_STALL_MS) return true
+
+    const isLastKept = this.#lastConnectionUsers > 0 && this.#size > 1
+    if (isLastKept && freeIn(this) <= 1 && request.holder.held() === 0) return false
 
     // If the loan causes a deadlock, the time limit of the borrower ends it.
     const limit = request.holder.timeLimit && request.holder.firstTimeLimit

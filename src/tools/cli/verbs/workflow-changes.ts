@@ -1,10 +1,10 @@
-// `fenbu workflow retry`, `cancel`, `signal` and `resolve`.
-import { parseExactJson, shown } from '../../../platform/base/index.ts'
-import { type RepairReport, runLabel } from '../../../workflow/internal.ts'
-import { commandOf, jsonOf } from '../../inspect/workflows/index.ts'
+// `fenbu workflow retry`, `restart`, `trigger`, `cancel`, `signal` and `resolve`.
+import { parseExactJson, shown, TIMER_MS_MAX } from '../../../platform/base/index.ts'
+import { type RepairReport, runLabel, workflowError } from '../../../workflow/internal.ts'
+import { commandOf, errorText, jsonOf } from '../../inspect/workflows/index.ts'
 import { cliError } from '../errors.ts'
 import { print } from '../output.ts'
-import { type WorkflowFlags, withRun } from '../with-workflows.ts'
+import { type WorkflowFlags, withRun, withWorkflows } from '../with-workflows.ts'
 import { printRun } from './workflow-reads.ts'
 
 interface ConfirmedFlags extends WorkflowFlags {
@@ -16,10 +16,38 @@ interface ResolveFlags extends ConfirmedFlags {
   readonly repair?: string
 }
 
-export function retry(id: string, flags: WorkflowFlags): Promise<void> {
+interface ManyRunsFlags extends ConfirmedFlags {
+  readonly state?: 'failed' | 'stuck'
+  readonly since?: Date
+}
+
+interface TriggerFlags extends WorkflowFlags {
+  readonly at?: Date
+  readonly jobVersion?: number
+}
+
+export function retry(id: string | undefined, flags: ManyRunsFlags): Promise<void> {
+  if (id === undefined) return continueAll('retried', flags)
+  checkOneRun(flags)
   return withRun(id, flags, async (key, { operator, signal }) => {
     const state = await operator.retry(key, signal)
     print(`Ended the backoff of ${runLabel(key)}. Its state is now ${state}.`)
+  })
+}
+
+export function restart(id: string | undefined, flags: ManyRunsFlags): Promise<void> {
+  if (id === undefined) return continueAll('restarted', flags)
+  checkOneRun(flags)
+  return withRun(id, flags, async (key, { operator, signal }) => {
+    const state = await operator.restart(key, signal)
+    print(`Restarted ${runLabel(key)}. Its state is now ${state}.`)
+  })
+}
+
+export function trigger(name: string, flags: TriggerFlags): Promise<void> {
+  return withWorkflows(flags, async ({ operator, signal }) => {
+    const run = await operator.trigger(name, { at: flags.at, version: flags.jobVersion }, signal)
+    print(`The tick is ${runLabel(run)}, version ${run.version}. Its state is ${run.state}.`)
   })
 }
 
@@ -70,6 +98,55 @@ export function resolve(id: string, flags: ResolveFlags): Promise<void> {
     )
     throw cliError('CLI_ARGUMENT_INVALID', `nothing was recorded; confirm with --repair ${repair.key} --yes`)
   })
+}
+
+function checkOneRun({ state, since }: ManyRunsFlags): void {
+  if (state || since)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `${state ? '--state' : '--since'} selects many runs; leave out either it or the id`,
+    )
+}
+
+/** The command as a whole has no time limit, because a bad deploy may have left any number of runs. */
+function continueAll(verb: 'retried' | 'restarted', flags: ManyRunsFlags): Promise<void> {
+  const { workflow, state, since, yes } = flags
+  if (workflow === undefined || state === undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      'no run is selected; give the id of one, or both --workflow and --state',
+    )
+
+  return withWorkflows(
+    flags,
+    async ({ operator, signal }) => {
+      if (!(await operator.names(signal)).includes(workflow))
+        throw workflowError('WORKFLOW_NOT_FOUND', `${shown(workflow)} has no runs; see fenbu workflow list`)
+
+      const done = yes ? verb : `would be ${verb}`
+      let accepted = 0
+      let refused = 0
+      for await (const { run, refusal } of operator.continueAll({
+        workflow,
+        state,
+        since,
+        isPreview: !yes,
+      })) {
+        if (refusal === undefined) accepted++
+        else refused++
+        print(refusal ?? `${shown(run.id)} ${done} (${errorText(run.problem ?? run.error ?? {})})`)
+      }
+
+      print(`${accepted} ${done}, ${refused} refused.`)
+      if (!yes) throw cliError('CLI_ARGUMENT_INVALID', `nothing was ${verb}; add --yes to confirm`)
+      if (refused > 0)
+        throw workflowError(
+          state === 'failed' ? 'WORKFLOW_NOT_RESTARTABLE' : 'WORKFLOW_NOT_STUCK',
+          `${refused} of ${accepted + refused} runs were not ${verb}; the output has the reasons`,
+        )
+    },
+    TIMER_MS_MAX,
+  )
 }
 
 function parseValue(what: string, json: string): unknown {

@@ -27,6 +27,7 @@ const SIGNAL_COLUMNS = ['SIGNAL', 'SENT', 'READ', 'VALUE']
 
 const CONDITIONS: Readonly<Record<RunAction['type'], string>> = {
   retry: 'After you have removed the cause, end the backoff:',
+  restart: 'After you have removed the cause, continue the run at its failed operation:',
   resolve: 'To do the remaining work by hand, first see what would be recorded:',
   cancel: 'If the run should not continue, cancel it:',
   signal: 'To send the signal yourself, replace JSON by its value:',

@@ -1,4 +1,4 @@
-import { Command, Option } from 'commander'
+import { Command, InvalidArgumentError, Option } from 'commander'
 import type { RunFilter } from '../../../workflow/internal.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -23,6 +23,9 @@ Examples:
   fenbu workflow list --url postgres://localhost/shop --state stuck
   fenbu workflow show A-17 --url postgres://localhost/shop
   fenbu workflow retry A-17 --url postgres://localhost/shop
+  fenbu workflow restart A-17 --url postgres://localhost/shop
+  fenbu workflow restart --workflow fulfil --state failed --url postgres://localhost/shop --yes
+  fenbu workflow trigger report --url postgres://localhost/shop
   fenbu workflow cancel A-17 --url postgres://localhost/shop --yes
   fenbu workflow signal A-17 paid '{"cents":1999}' --url postgres://localhost/shop
   fenbu workflow resolve A-17 --url postgres://localhost/shop      only show the repair, and the command that records it
@@ -56,10 +59,39 @@ export function workflowCommand(): Command {
         .action(async (id, flags) => (await reads()).show(id, flags)),
     )
     .addCommand(
-      runCommand(
+      manyRunsCommand(
         'retry',
+        'stuck',
         'End the backoff of a stuck run, so that a worker executes it at its next poll.',
       ).action(async (id, flags) => (await changes()).retry(id, flags)),
+    )
+    .addCommand(
+      manyRunsCommand(
+        'restart',
+        'failed',
+        'Continue a failed run at its failed operation, unless it has compensated anything. --state leaves out declared errors.',
+      )
+        .option(
+          '--since <time>',
+          'with --state: only the runs that have failed since then, such as 2030-01-31T08:00Z',
+          instant,
+        )
+        .action(async (id, flags) => (await changes()).restart(id, flags)),
+    )
+    .addCommand(
+      subcommand('trigger', 'Start a tick of a scheduled job now.')
+        .argument('<schedule>', 'name of the schedule')
+        .option(
+          '--at <time>',
+          'the time that the job gets, such as 2030-01-31T03:00+08:00; default: now',
+          instant,
+        )
+        .option(
+          '--job-version <number>',
+          'the version of the job; default: that of its latest stored tick',
+          wholeNumber(1, 2 ** 31 - 1),
+        )
+        .action(async (name, flags) => (await changes()).trigger(name, flags)),
     )
     .addCommand(
       runCommand('cancel', 'Cancel a run. A worker then runs its compensations.')
@@ -101,6 +133,31 @@ function runCommand(name: string, description: string): Command {
   return subcommand(name, description)
     .argument('<id>', 'id of the run')
     .option('--workflow <name>', 'the workflow or schedule; needed only if several have a run with this id')
+}
+
+function manyRunsCommand(name: string, state: string, description: string): Command {
+  return subcommand(name, description)
+    .argument('[id]', 'id of the run')
+    .option(
+      '--workflow <name>',
+      'the workflow or schedule; needed with --state, or if several have a run with this id',
+    )
+    .addOption(
+      new Option('--state <state>', 'instead of an id: all runs of --workflow in this state').choices([
+        state,
+      ]),
+    )
+    .option('--yes', 'confirm --state; without it, only list the runs')
+}
+
+/** `Date` would read a time without an offset in the zone of this machine, and 30 February as a day in March. */
+function instant(text: string): Date {
+  const day = /^(\d{4}-\d\d-\d\d)T[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text)?.[1]
+  const date = new Date(text)
+  if (day && !Number.isNaN(date.getTime()) && new Date(day).toISOString().startsWith(day)) return date
+  throw new InvalidArgumentError(
+    'Expected a time with its offset, such as 2030-01-31T03:00Z or 2030-01-31T03:00+08:00.',
+  )
 }
 
 /** `fenbu outbox` takes several databases, so a second one must not silently replace the first. */

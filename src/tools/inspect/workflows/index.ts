@@ -1,3 +1,4 @@
-export { findRuns, readRunGroups } from './runs.ts'
+export { runProblems, scheduleProblems } from './problems.ts'
+export { findRuns, readRunGroups, readSchedules, searchRuns } from './runs.ts'
 export { openWorkflowTable } from './table.ts'
 export { commandOf, errorText, jsonOf, targetFlags } from './texts.ts'

@@ -3,13 +3,24 @@ import { unlessCode } from '../../../platform/base/index.ts'
 import type { CommandFlags } from '../../../platform/base/internal.ts'
 import type { RunError } from '../../../workflow/index.ts'
 import type { RunReport, RunSummary, WorkflowOperator } from '../../../workflow/internal.ts'
-import type { RunDetail, RunGroup, RunQuery, RunRow, Value } from '../types.ts'
+import type {
+  RunDetail,
+  RunGroup,
+  RunQuery,
+  RunRow,
+  RunSearch,
+  RunsQuery,
+  ScheduleRow,
+  Value,
+} from '../types.ts'
 import { shortText, shownValue } from '../values.ts'
 import { commandOf, errorText, jsonOf } from './texts.ts'
 
 /** Most runs of one group that a poll reads, and most groups of which it reads any. */
 const EXAMPLES_MAX = 10
 const DETAILED_GROUPS_MAX = 20
+/** Most runs of one database in the list of runs. */
+const LISTED_MAX = 100
 /** Most bytes of the result of an operation, and of a signal. A run can have 1,000 of each. */
 const CELL_BYTES_MAX = 2 * 1024
 
@@ -32,6 +43,32 @@ export async function readRunGroups(
     groups.push({ database, workflow, version, attention, count, runs })
   }
   return groups
+}
+
+export async function searchRuns(
+  database: string,
+  operator: WorkflowOperator,
+  query: RunsQuery,
+  signal: AbortSignal,
+): Promise<RunSearch> {
+  const workflows = await operator.names(signal)
+  if (query.workflow !== undefined && !workflows.includes(query.workflow))
+    return { runs: [], isPartial: false, workflows }
+
+  const { runs, isPartial } = await operator.search(query, LISTED_MAX, signal)
+  return { runs: runs.map((run) => rowOf(database, run)), isPartial, workflows }
+}
+
+export async function readSchedules(
+  database: string,
+  operator: WorkflowOperator,
+  signal: AbortSignal,
+): Promise<readonly ScheduleRow[]> {
+  return (await operator.schedules(signal)).map(({ latest, failed, lastSuccessMs }) => ({
+    latest: rowOf(database, latest),
+    failed: failed && rowOf(database, failed),
+    lastSuccessMs,
+  }))
 }
 
 /** The runs with an id. A single readable one has its details, whose commands get `flags`. */
@@ -61,14 +98,14 @@ function rowOf(database: string, run: RunSummary): RunRow {
     version,
     state,
     attention,
-    problem: shortError(run.problem),
+    problem: shortError(run.problem ?? (run.error && { ...run.error, data: undefined })),
     startedMs: run.startedAt?.getTime(),
   }
 }
 
 function detailOf(database: string, run: RunReport, flags: CommandFlags): RunDetail {
   return {
-    ...rowOf(database, run),
+    ...rowOf(database, { ...run, error: undefined }),
     dueMs: run.dueAt?.getTime(),
     endedMs: run.endedAt?.getTime(),
     input: shownValue(jsonOf(run.input, 2)),

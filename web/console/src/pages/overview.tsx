@@ -134,6 +134,9 @@ function describe(problem: Problem): readonly [string, ComponentChildren, (strin
         causes.outbox(number(problem.count), duration(problem.ageMs)),
         problem.error,
       ]
+    case 'schedule-failed':
+      return [`${problem.workflow} → ${problem.id}`, t.workflows.tickFailed, problem.problem]
+    case 'run-failed':
     case 'run-stuck':
     case 'run-overdue':
     case 'run-unread': {

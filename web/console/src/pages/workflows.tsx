@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import type { RunDetail, RunOperation, RunRow, VersionRow } from '../../../../src/tools/console/api.ts'
 import { pageOf } from '../../../../src/tools/inspect/paging.ts'
 import { useView } from '../client.ts'
-import { CommandLine } from '../parts/action.tsx'
+import { Action, CommandLine, dialogButton } from '../parts/action.tsx'
 import { Card, type Column, Facts, List, Table, View } from '../parts/layout.tsx'
 import {
   ago,
@@ -31,10 +31,12 @@ const TONES: Readonly<Partial<Record<State, Tone>>> = {
   unreadable: 'critical',
 }
 
+export const WORKFLOW_TABS = ['workflows', 'runs', 'schedules'] as const
+
 export function WorkflowsView(): VNode {
   const words = t.workflows
   return (
-    <View title={t.pages.workflows} event={useView('workflows', listQuery('runs-'))}>
+    <View title={t.pages.workflows} tabs={WORKFLOW_TABS} event={useView('workflows', listQuery('runs-'))}>
       {({ runs, unlisted, counts, failure }) => (
         <>
           <FindRun />
@@ -45,7 +47,7 @@ export function WorkflowsView(): VNode {
               title={t.overview.problems}
               prefix="runs-"
               page={runs}
-              keyOf={urlOfRun}
+              keyOf={(run) => `${run.attention} ${urlOfRun(run)}`}
               empty={words.allClear}
               columns={runColumns()}
             />
@@ -106,7 +108,7 @@ function FindRun(): VNode {
   )
 }
 
-function runColumns(): readonly Column<RunRow>[] {
+export function runColumns(): readonly Column<RunRow>[] {
   const words = t.workflows
   return [
     [words.id, (run) => <a href={urlOfRun(run)}>{names(run.id)}</a>, 'text'],
@@ -162,7 +164,10 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
       <Timeline operations={run.operations} />
       {run.signals.length > 0 && <Signals signals={run.signals} />}
       {run.commands.length > 0 && (
-        <Card title={words.commands}>
+        <Card
+          title={words.commands}
+          tools={run.commands.some(({ action }) => action === 'restart') && restartButton(run)}
+        >
           <div class="body">
             {run.commands.map(({ action, command }) => (
               <CommandLine key={action} caption={words.conditions[action]} command={command} />
@@ -171,6 +176,27 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
         </Card>
       )}
     </>
+  )
+}
+
+function restartButton({ database, workflow, id }: RunRow): VNode {
+  const words = t.workflows
+  return dialogButton(
+    words.restart,
+    <Action
+      name="restart"
+      label={words.restart}
+      request={{ database, workflow, id }}
+      result={() => <Notice tone="ok">{words.restarted}</Notice>}
+    >
+      <p>{words.restartMeans}</p>
+      <Facts
+        of={[
+          [words.workflow, names(workflow)],
+          [words.id, names(id)],
+        ]}
+      />
+    </Action>,
   )
 }
 
@@ -224,7 +250,7 @@ function stateOf(state: State): VNode {
   return badge(TONES[state] ?? 'neutral', t.workflows.states[state])
 }
 
-function stateOfRun({ state, attention }: RunRow): ComponentChildren {
+export function stateOfRun({ state, attention }: RunRow): ComponentChildren {
   return [
     stateOf(state),
     ' ',

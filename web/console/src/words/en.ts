@@ -26,7 +26,15 @@ export const ENGLISH = {
     cluster: 'Cluster',
     workflows: 'Workflows',
   },
-  tabs: { transactions: 'Unfinished', outbox: 'Outbox', locks: 'Locks', znode: 'Znodes' },
+  tabs: {
+    transactions: 'Unfinished',
+    outbox: 'Outbox',
+    locks: 'Locks',
+    znode: 'Znodes',
+    workflows: 'Summary',
+    runs: 'Runs',
+    schedules: 'Schedules',
+  },
   sources: {
     registry: 'Registry',
     coordination: 'Coordination',
@@ -135,6 +143,8 @@ export const ENGLISH = {
     'run-stuck': 'Run stuck',
     'run-overdue': 'Run overdue',
     'run-unread': 'Signal unread',
+    'run-failed': 'Run failed',
+    'schedule-failed': 'Scheduled job failed',
     'no-consumer': 'No consumer',
     'queue-growing': 'Queue growing',
     'dead-letters': 'Dead letters',
@@ -380,7 +390,8 @@ export const ENGLISH = {
     notFound:
       'No run has this id. Its start may not have committed, or it may have finished and passed its retention time.',
     notInOthers: 'The databases that answer have no run with this id.',
-    allClear: 'No run is stuck or overdue, or has left a signal unread.',
+    allClear:
+      'No run is stuck or overdue, has left a signal unread, or has failed unexpectedly in the last hour.',
     unlisted: (count: string) =>
       `Runs beyond the limit of this list: ${count}. \`fenbu workflow list\` shows more.`,
     several: (count: string, cause: string) => `${cause} This affects ${some(count, 'run')}.`,
@@ -409,11 +420,30 @@ export const ENGLISH = {
     read: 'Read',
     notRead: 'Not read',
     commands: 'Commands',
-    attention: { stuck: 'Stuck', overdue: 'Overdue', unread: 'Signal unread' },
+    all: 'All',
+    noRuns: 'No such run was found.',
+    partial: 'Further runs may match. Narrow the filters, or search all runs with `fenbu workflow list`.',
+    schedule: 'Schedule',
+    noSchedules: 'No tick is stored. A schedule appears here after its first tick.',
+    lastTick: 'Last tick',
+    lastSuccess: 'Last success',
+    tickFailed: 'The latest tick that has run to its end has failed.',
+    action: 'Action',
+    restart: 'Restart',
+    restartMeans:
+      'The run continues at its failed operation, with fresh attempts. Completed operations are not repeated. A job without steps runs again from its beginning.',
+    restarted: 'The run was restarted. A worker continues it at its next poll.',
+    trigger: 'Run now',
+    triggerMeans:
+      'This starts an additional tick with the version of the last one. A running process must still define that version.',
+    triggered: 'The tick was started:',
+    attention: { stuck: 'Stuck', failed: 'Failed', overdue: 'Overdue', unread: 'Signal unread' },
     causes: {
       stuck: () => 'The run cannot continue until the cause is removed.',
       overdue: (version: number) =>
         `The run has been due for over a minute. Check that a running process defines version ${version}, and has a free slot.`,
+      failed: () =>
+        'The run has failed in the last hour, with an error that the application has not declared.',
       unread: () => 'The run has ended without reading a signal that it had accepted.',
     },
     states: {
@@ -434,6 +464,7 @@ export const ENGLISH = {
     compensations: { declared: 'Declared', done: 'Done', resolved: 'Done by hand' },
     conditions: {
       retry: 'After you have removed the cause, end the backoff:',
+      restart: 'After you have removed the cause, continue the run at its failed operation:',
       resolve: 'To do the remaining work by hand, first see what would be recorded:',
       cancel: 'If the run should not continue, cancel it:',
       signal: 'To send the signal yourself, replace JSON by its value:',

@@ -1,0 +1,85 @@
+// Reads the latest ticks of a schedule. The id of a tick is its UTC instant, so the primary key orders the ticks.
+import { isFenbuError } from '../../platform/base/index.ts'
+import { hasFailedUnexpectedly, type Run } from '../core/index.ts'
+import type { WorkflowDatabase } from './database.ts'
+import { rowsWithKeys } from './listing.ts'
+import { runOf } from './table.ts'
+
+/** Time by which a triggered tick may be ahead of the database's clock, in ms. */
+export const CLOCK_SKEW_MS = 60_000
+/** Numbers of ticks that are searched for the last success. The first is enough for a healthy schedule. */
+const SEARCHED = [4, 1_000]
+const TICK_ID = /^\d{4}-\d\d-\d\dT.*Z$/
+
+interface TickRow {
+  readonly id: string
+  readonly state: string
+  readonly outcome: string | null
+}
+
+export interface ScheduleHealth {
+  /** The latest tick that has run to its end, if it has failed unexpectedly. A skipped or unfinished one does not hide it. */
+  readonly failed: Run | undefined
+  readonly lastSuccessMs: number | undefined
+}
+
+/** Undefined if the name has no runs, or is that of an ordinary workflow. */
+export async function latestTickOf(
+  database: WorkflowDatabase,
+  name: string,
+  signal: AbortSignal,
+): Promise<Run | undefined> {
+  const [latest] = await latestRows(database, name, 1, signal)
+  return latest && readTick(database, name, latest.id, signal)
+}
+
+export async function healthOf(
+  database: WorkflowDatabase,
+  name: string,
+  signal: AbortSignal,
+): Promise<ScheduleHealth> {
+  const isSuccess = ({ outcome }: TickRow): boolean => outcome === 'completed'
+  let rows: readonly TickRow[] = []
+  for (const limit of SEARCHED)
+    if (!rows.some(isSuccess)) rows = await latestRows(database, name, limit, signal)
+
+  const success = rows.find(isSuccess)
+  const ended = rows.find(
+    ({ state, outcome }) => (state === 'done' || state === 'unread') && outcome !== 'skipped',
+  )
+  const run = ended?.outcome === 'failed' ? await readTick(database, name, ended.id, signal) : undefined
+  return {
+    failed: run && hasFailedUnexpectedly(run.record) ? run : undefined,
+    lastSuccessMs: success && Date.parse(success.id),
+  }
+}
+
+async function latestRows(
+  database: WorkflowDatabase,
+  name: string,
+  limit: number,
+  signal: AbortSignal,
+): Promise<readonly TickRow[]> {
+  const lastId = new Date(database.clock.nowMs() + CLOCK_SKEW_MS).toISOString()
+  const text = `select id, state, outcome from ${database.table} where name = $1 and id <= $2 order by id desc limit ${limit}`
+  return (await database.queryRange<TickRow>(text, [name, lastId], signal)).filter(({ id }) =>
+    TICK_ID.test(id),
+  )
+}
+
+async function readTick(
+  database: WorkflowDatabase,
+  name: string,
+  id: string,
+  signal: AbortSignal,
+): Promise<Run | undefined> {
+  const [row] = await rowsWithKeys(database, [{ name, id }], signal)
+  try {
+    const run = row && runOf(row)
+    return run?.record.overlap === undefined ? undefined : run
+  } catch (error) {
+    // One damaged row must not end the report of all schedules. The list of runs shows it as unreadable.
+    if (isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) return undefined
+    throw error
+  }
+}

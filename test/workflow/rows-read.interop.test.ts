@@ -1,0 +1,114 @@
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { expect, it } from 'vitest'
+import { cancelled, started } from '../../src/workflow/core/index.ts'
+import { WorkflowOperator } from '../../src/workflow/internal.ts'
+import { Monitor } from '../../src/workflow/monitor.ts'
+import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
+import { RunStore } from '../../src/workflow/store/run-store.ts'
+import { changingColumnsOf, Parameters, queueOf } from '../../src/workflow/store/table.ts'
+import { encode } from '../../src/workflow/values.ts'
+import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
+import { closing } from '../platform/orm/databases.ts'
+import { openDatabase } from './faults/databases.ts'
+import { DAY_MS, HOUR_MS, recordLog } from './setup.ts'
+
+/** Each returns the number of rows and index entries that the only connection has read so far. */
+const ROWS_READ = {
+  async postgres(query) {
+    await query('select pg_stat_force_next_flush()')
+    const [{ rows }] = await query(`select (select sum(seq_tup_read) from pg_stat_user_tables)
+      + (select sum(idx_tup_read) from pg_stat_user_indexes) as rows`)
+    return Number(rows)
+  },
+  mysql: async (query) =>
+    (await query(`show session status like 'Handler_read%'`)).reduce(
+      (sum, { Value }) => sum + Number(Value),
+      0,
+    ),
+}
+
+const STATISTICS = {
+  postgres: { freeze: 'alter table fenbu_workflow set (autovacuum_enabled = off)', update: 'vacuum analyze fenbu_workflow' },
+  mysql: { freeze: 'alter table fenbu_workflow stats_auto_recalc = 0', update: 'analyze table fenbu_workflow' },
+}
+
+/** The statements that store a backlog of due runs, sleeping runs, expired runs, old failures and ticks, and three problems. */
+function backlogOf(nowMs) {
+  const digits = `(${Array.from({ length: 10 }, (_, digit) => `select ${digit} as digit`).join(' union all ')})`
+  const number = `concat(e.digit, '.', a.digit, b.digit, c.digit, d.digit)`
+  const insert = (name, count, dueMs, record = {}) => {
+    const run = started({ name, id: '', version: 1, uid: 'uid', retentionMs: 1, input: encode('', 1) }, nowMs)
+    const columns = changingColumnsOf({ ...run, dueMs, record: { ...run.record, ...record } })
+    const values = Object.values(columns).map((value) => (typeof value === 'string' ? `'${value}'` : (value ?? 'null')))
+    return `insert into fenbu_workflow (name, id, version, format, ${Object.keys(columns)})
+      select '${name}', concat('2020-01-01T00:00:0', ${number}, 'Z'), 1, 1, ${values}
+      from ${[...'abcde'].map((alias) => `${digits} as ${alias}`)} limit ${count}`
+  }
+  const completed = { endedMs: nowMs, outcome: { type: 'completed', value: encode('', 1) } }
+  const failed = (endedMs) => ({ endedMs, outcome: { type: 'failed', error: { name: 'Error', message: 'typo', isDeclared: false } } })
+  return [
+    insert('mail', 3_000, nowMs + HOUR_MS),
+    insert('asleep', 3_000, nowMs + DAY_MS),
+    insert('expired', 15_000, nowMs - DAY_MS, completed),
+    insert('old', 1_000, nowMs + DAY_MS, failed(nowMs - DAY_MS)),
+    insert('report', 3_000, nowMs + DAY_MS, { ...completed, overlap: 'skip' }),
+    insert('failed', 1, nowMs + HOUR_MS, failed(nowMs)),
+    insert('overdue', 1, nowMs - HOUR_MS),
+    insert('stuck', 1, nowMs + DAY_MS, { problem: { code: 'WORKFLOW_TOO_LARGE', message: '', count: 1 } }),
+  ]
+}
+
+it.each([
+  ['postgres', 'no'],
+  ['postgres', 'stale'],
+  ['postgres', 'fresh'],
+  ['mysql', 'stale'],
+  ['mysql', 'fresh'],
+])('on %s with %s statistics, no poll, sweep or report reads the backlog', async (dialect, statistics) => {
+  recordLog()
+  const { url } = await (dialect === 'postgres' ? sharedPostgres() : sharedMariaDb())
+  const { client, query } = await closing(openDatabase(url, 1))
+  const database = await WorkflowDatabase.open('test', client, {})
+  const nowMs = database.clock.nowMs()
+  const { freeze, update } = STATISTICS[dialect]
+  await query(freeze)
+
+  // MySQL keeps the statistics of the empty table. PostgreSQL's vacuum finds many pages without a visible row.
+  const writer = await closing(openDatabase(url, 1))
+  for (const text of ['begin', ...backlogOf(nowMs)]) await writer.query(text)
+  if (statistics === 'stale' && dialect === 'postgres') await query(update)
+  await writer.query('commit')
+  if (statistics === 'fresh') await query(update)
+  const keys = (await query(`select id from fenbu_workflow where name = 'asleep' limit 10`)).map(({ id }) => ({ name: 'asleep', id: String(id) }))
+
+  async function within(rowsMax, work) {
+    const before = await ROWS_READ[dialect](query)
+    const result = await work()
+    expect.soft((await ROWS_READ[dialect](query)) - before, String(work)).toBeLessThan(rowsMax)
+    return result
+  }
+  const { signal } = new AbortController()
+  const store = new RunStore(database)
+  const operator = await WorkflowOperator.open(client, undefined)
+  const monitor = await closing(new Monitor(database, () => ['report']))
+  const queues = ['mail', 'asleep', 'unused'].map((name) => queueOf({ name, version: 1 }))
+
+  await within(200, () => monitor.check(signal))
+  expect(monitor.problems).toHaveLength(3)
+  expect(await within(200, () => operator.schedules(signal))).toHaveLength(1)
+  expect(await within(100, () => operator.list({}, 10, signal))).toHaveLength(10)
+  expect(await within(3 * 6_000, () => operator.counts(signal))).toHaveLength(4)
+  expect(await within(8_000, () => operator.search({ state: 'cancelled' }, 10, signal))).toEqual({ runs: [], isPartial: true })
+  expect((await within(3_000, () => operator.search({ state: 'failed' }, 10, signal))).runs[0].name).toBe('failed')
+  expect(await within(200, () => operator.search({ workflow: 'failed' }, 10, signal))).toMatchObject({ runs: [{ state: 'failed' }], isPartial: false })
+
+  for (const expiredByMs of [undefined, nowMs]) {
+    const claimable = { dueByMs: nowMs + HOUR_MS, expiredByMs, except: expiredByMs ? keys : [] }
+    expect(await within(100, () => store.findDue(queues, claimable, signal))).toHaveLength(1)
+    expect(await within(300, () => store.claim(queues[0], claimable, 16, DAY_MS, signal))).toHaveLength(16)
+    expect(await within(300, () => store.claim(queues[1], claimable, 16, DAY_MS, signal))).toEqual([])
+  }
+  expect(await within(100, () => store.findFinished(keys, signal))).toHaveLength(10)
+  await within(20, () => store.change(keys[0], cancelled, signal))
+  expect(await within(10 * 1_000, () => store.removeExpired(signal))).toBe(true)
+})
