@@ -35,6 +35,8 @@ export class Monitor {
   readonly #database: WorkflowDatabase
   readonly #schedules: () => readonly string[]
   readonly #task: BackgroundTask
+  #checks = 0
+  #reportedCheck = 0
   #failedSchedules: ReadonlySet<string> = new Set()
 
   constructor(database: WorkflowDatabase, schedules: () => readonly string[]) {
@@ -54,6 +56,7 @@ export class Monitor {
   }
 
   async check(signal: AbortSignal): Promise<void> {
+    const number = ++this.#checks
     const groups = await countProblems(this.#database, signal)
     const problems: string[] = []
     for (const [index, group] of groups.entries()) {
@@ -82,6 +85,9 @@ export class Monitor {
       )
     }
 
+    // In a test, `advance` checks beside the background task, whose older result must not replace its own.
+    if (number < this.#reportedCheck) return
+    this.#reportedCheck = number
     this.groups = groups
     this.problems = problems
     this.#failedSchedules = failedSchedules

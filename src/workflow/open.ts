@@ -1,15 +1,10 @@
-import {
-  checkFunction,
-  checkKnownOptions,
-  
-  invalidOption,
-  shown,
-} from '../platform/base/index.ts'
+import { checkFunction, checkKnownOptions, invalidOption, shown } from '../platform/base/index.ts'
 import { warningOfObservables } from '../platform/telemetry/index.ts'
 import { parseCron } from './cron.ts'
 import { runsOf, triggerOf, workflowOf } from './handles.ts'
 import {
-  checkName, drainTimeOf,
+  checkName,
+  drainTimeOf,
   resolveRetry,
   resolveScheduleOptions,
   versionOf,
@@ -103,8 +98,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
     },
     metrics: () => runtime.metrics.families(monitor, worker.executing.length, runtime.problems.length),
     // Other arguments are ignored, because `close` may be a listener, as in `process.on('SIGTERM', workflows.close)`.
-    close: async (options) =>
-      runtime.close(drainTimeOf('workflows.close', options, settings.drainTimeoutMs)),
+    close: async (options) => runtime.close(drainTimeOf('workflows.close', options, settings.drainTimeoutMs)),
     [Symbol.asyncDispose]: () => runtime.close(),
   }
 }

@@ -78,10 +78,12 @@ export class Results {
   }
 
   async #checkBatch(keys: readonly RunKey[], signal: AbortSignal): Promise<void> {
+    // A call that is made during the read may follow a restart, and must not get the earlier failure.
+    const earlier = new Map(keys.map((key) => [keyOf(key), this.#listenersOf(key)]))
     const rows = await this.#store.findFinished(keys, signal)
     for (const row of rows)
       if (row.record !== null)
-        for (const listener of this.#listenersOf(row)) listener(() => resultOf(runOf(row)))
+        for (const listener of earlier.get(keyOf(row)) ?? []) listener(() => resultOf(runOf(row)))
 
     const found = new Set(rows.map(keyOf))
     for (const key of keys.filter((each) => !found.has(keyOf(each)))) {

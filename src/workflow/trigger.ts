@@ -66,7 +66,12 @@ export async function triggerTick(
 
   // A run for a later time would take the id of that tick, which would then not start.
   if (at !== undefined && !(isDate(at) && at.getTime() >= 0 && at.getTime() <= nowMs + CLOCK_SKEW_MS))
-    throw invalidOption(`${settings.name}.trigger`, 'at', at, 'a Date between 1970 and now')
+    throw invalidOption(
+      `${settings.name}.trigger`,
+      'at',
+      isDate(at) ? (at.toJSON() ?? 'Invalid Date') : at,
+      'a Date between 1970 and now',
+    )
 
   for (let tickMs = at?.getTime() ?? nowMs; ; tickMs++) {
     const run = newTick(settings, tickMs, nowMs)

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { FENBU_APP, FENBU_WORKFLOWS, FenbuModule, Schedule } from '../../src/nestjs/index.ts'
 import { testWorkflows } from '../../src/testing/index.ts'
 import { modulesOf } from '../loaded-modules.ts'
-import { codeOf, DAY_MS, memoryDatabase } from '../workflow/setup.ts'
+import { codeOf, DAY_MS, latch, memoryDatabase, recordWarnings } from '../workflow/setup.ts'
 
 const APPLICATION = 'test/nestjs/workflows-process.js'
 
@@ -90,6 +90,24 @@ it('testWorkflows in place of the provider skips time for @Schedule, and is clos
   expect(hours).toEqual([19, 19])
   await nest.close()
   expect(() => workflows.define('late', () => {})).toThrow('after close()')
+})
+
+it('a handle triggers a scheduled method, which gets the drain time of the option workflows', async () => {
+  const warnings = recordWarnings()
+  const begun = latch()
+  class Reports {
+    send() {
+      return begun.resolve() ?? latch()
+    }
+  }
+  Schedule('report', '0 0 29 2 *', { catchUpMs: 0 })(Reports.prototype, 'send')
+  const root = FenbuModule.forRoot({ workflows: { client: memoryDatabase(), drainTimeoutMs: 7 } })
+  const nest = await create({ imports: [root], providers: [Reports] })
+
+  await nest.get(FENBU_WORKFLOWS).handle('report').trigger()
+  await begun
+  await nest.close()
+  expect(warnings.mock.calls.join()).toContain('still running 7 ms after close()')
 })
 
 it('an application without the option loads no module of fenbu/workflow', async () => {

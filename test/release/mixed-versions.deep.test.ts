@@ -226,12 +226,20 @@ it('workflow workers of two releases share a backlog, and the earlier one contin
   await pool.query('create table effect (id text, version text)')
   let isFixed = false
   async function worker(version) {
-    const workflows = await (await importFrom(PACKAGES[version], 'fenbu/workflow')).openWorkflows(pool, { concurrency: 2, pollMs: 20 })
+    const workflows = await (await importFrom(PACKAGES[version], 'fenbu/workflow')).openWorkflows(pool, {
+      concurrency: 2,
+      pollMs: 20,
+    })
     onTestFinished(() => workflows.close())
     const order = workflows.define('order', async (flow) => {
-      await flow.transaction('place', (tx) => tx.query('insert into effect values ($1, $2)', [flow.id, version]))
+      await flow.transaction('place', (tx) =>
+        tx.query('insert into effect values ($1, $2)', [flow.id, version]),
+      )
       await flow.sleep('pause', 10)
-      const retry = { attempts: 1, ...(flow.id === 'stuck' && version === 'current' && { exhausted: 'stuck' }) }
+      const retry = {
+        attempts: 1,
+        ...(flow.id === 'stuck' && version === 'current' && { exhausted: 'stuck' }),
+      }
       return flow.step('mail', () => (isFixed ? version : Promise.reject(new Error('typo'))), { retry })
     })
     return { workflows, order, report: workflows.schedule('report', '0 0 29 2 *', () => {}) }
@@ -252,7 +260,9 @@ it('workflow workers of two releases share a backlog, and the earlier one contin
   for (const id of ids) await current.order.restart(id)
   for (const id of [...ids, 'stuck']) expect(await order.result(id)).toBe(LATEST_RELEASE)
   await report.result(await current.report.trigger())
-  const { rows } = await pool.query('select count(*) as effects, count(distinct version) as versions from effect')
+  const { rows } = await pool.query(
+    'select count(*) as effects, count(distinct version) as versions from effect',
+  )
   expect(rows).toEqual([{ effects: '41', versions: '2' }])
 })
 

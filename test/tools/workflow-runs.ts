@@ -70,7 +70,8 @@ export async function openFailures(dialect: string) {
     await flow.step('mail', mail, { retry: { attempts: 1 } })
   })
   const report = workflows.schedule('report', '0 0 29 2 *', mail, { version: 2, catchUpMs: 0 })
-  for (const id of ['A-1', 'A-2', 'refunded', 'declined']) await notify.start(id).then(() => codeOf(notify.result(id)))
+  for (const id of ['A-1', 'A-2', 'refunded', 'declined'])
+    await notify.start(id).then(() => codeOf(notify.result(id)))
   await codeOf(report.result(await report.trigger()))
   isFixed = true
   return { url, notify, report }

@@ -85,21 +85,33 @@ it.each([
   ['driver', 'postgres'],
   ['kysely', 'postgres'],
   ['driver', 'mysql'],
-])('with the %s on %s, close returns the lease of a transaction that it has rolled back', async (name, dialect) => {
-  recordWarnings()
-  const { client, insert, ids } = await openShop(name, dialect)
-  const begun = latch()
-  const archive = (work) => (flow) => flow.transaction('archive', work, { timeoutMs: HOUR_MS, retry: { attempts: 1 } })
-  const before = await open(client)
-  await before.define('archive', archive((tx) => insert(tx, 1).then(() => begun.resolve() ?? latch()))).start(1)
-  await begun
-  await before.close({ drainTimeoutMs: 0 })
+])(
+  'with the %s on %s, close returns the lease of a transaction that it has rolled back',
+  async (name, dialect) => {
+    recordWarnings()
+    const { client, insert, ids } = await openShop(name, dialect)
+    const begun = latch()
+    const archive = (work) => (flow) =>
+      flow.transaction('archive', work, { timeoutMs: HOUR_MS, retry: { attempts: 1 } })
+    const before = await open(client)
+    await before
+      .define(
+        'archive',
+        archive((tx) => insert(tx, 1).then(() => begun.resolve() ?? latch())),
+      )
+      .start(1)
+    await begun
+    await before.close({ drainTimeoutMs: 0 })
 
-  const after = await open(client)
-  const job = after.define('archive', archive(async (tx) => void (await insert(tx, 2))))
-  await after.advance(1_000)
-  expect([(await job.status(1)).state, await ids()]).toEqual(['completed', [2]])
-})
+    const after = await open(client)
+    const job = after.define(
+      'archive',
+      archive(async (tx) => void (await insert(tx, 2))),
+    )
+    await after.advance(1_000)
+    expect([(await job.status(1)).state, await ids()]).toEqual(['completed', [2]])
+  },
+)
 
 it('transactions that wait for a full pool leave its last connection to the renewals', async () => {
   const { client, close } = await openDatabase((await sharedPostgres()).url, 2)

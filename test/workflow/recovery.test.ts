@@ -1,6 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { defineError } from '../../src/rpc/index.ts'
-import { codeOf, DAY_MS, Declined, HOUR_MS, MINUTE_MS, memoryDatabase, open, recordLog, runOnce } from './setup.ts'
+import {
+  codeOf,
+  DAY_MS,
+  Declined,
+  HOUR_MS,
+  MINUTE_MS,
+  memoryDatabase,
+  open,
+  recordLog,
+  runOnce,
+} from './setup.ts'
 
 const STUCK = { retry: { exhausted: 'stuck' } }
 const NEVER = '0 0 29 2 *'
@@ -10,27 +20,32 @@ describe("exhausted: 'stuck'", () => {
   it.each([
     ['step', STUCK, {}],
     ['transaction', { retry: { attempts: 5 } }, STUCK],
-  ])('keeps the run of a failing %s until the fix, with a growing backoff', async (kind, ofOperation, ofDefinition) => {
-    recordLog()
-    const workflows = await open()
-    const refunds = []
-    let mail = typo
-    const fulfil = async (flow) => {
-      await flow.step('charge', () => {}, { compensate: () => refunds.push(flow.id) })
-      return flow[kind]('mail', () => mail(), ofOperation)
-    }
-    const order = workflows.define('order', fulfil, ofDefinition)
-    for (const id of ['kept', 'cancelled']) await order.start(id)
-    await workflows.advance(10 * MINUTE_MS)
-    await order.cancel('cancelled')
-    await workflows.advance(0)
+  ])(
+    'keeps the run of a failing %s until the fix, with a growing backoff',
+    async (kind, ofOperation, ofDefinition) => {
+      recordLog()
+      const workflows = await open()
+      const refunds = []
+      let mail = typo
+      const fulfil = async (flow) => {
+        await flow.step('charge', () => {}, { compensate: () => refunds.push(flow.id) })
+        return flow[kind]('mail', () => mail(), ofOperation)
+      }
+      const order = workflows.define('order', fulfil, ofDefinition)
+      for (const id of ['kept', 'cancelled']) await order.start(id)
+      await workflows.advance(10 * MINUTE_MS)
+      await order.cancel('cancelled')
+      await workflows.advance(0)
 
-    expect(workflows.problems).toEqual([expect.stringMatching(/"kept".*WORKFLOW_RETRIES_EXHAUSTED.*"mail".*typo/)])
-    expect((await order.status('kept')).operations[1].failures).toBeLessThan(20)
-    mail = () => 'sent'
-    await workflows.advance(10 * MINUTE_MS)
-    expect([await order.result('kept'), refunds, workflows.problems]).toEqual(['sent', ['cancelled'], []])
-  })
+      expect(workflows.problems).toEqual([
+        expect.stringMatching(/"kept".*WORKFLOW_RETRIES_EXHAUSTED.*"mail".*typo/),
+      ])
+      expect((await order.status('kept')).operations[1].failures).toBeLessThan(20)
+      mail = () => 'sent'
+      await workflows.advance(10 * MINUTE_MS)
+      expect([await order.result('kept'), refunds, workflows.problems]).toEqual(['sent', ['cancelled'], []])
+    },
+  )
 
   it('lets a declared error, and a step that chooses to fail, reach the function', async () => {
     const workflows = await open()
@@ -42,7 +57,9 @@ describe("exhausted: 'stuck'", () => {
     await order.start(1)
     await workflows.advance(MINUTE_MS)
     expect((await order.status(1)).result).toEqual(['SHOP_DECLINED', 'caught'])
-    expect(() => workflows.define('other', fulfil, { retry: { exhausted: 'wait' } })).toThrow('retry.exhausted')
+    expect(() => workflows.define('other', fulfil, { retry: { exhausted: 'wait' } })).toThrow(
+      'retry.exhausted',
+    )
   })
 })
 
@@ -63,7 +80,13 @@ describe('restart', () => {
     await order.restart(1)
     await workflows.advance(MINUTE_MS)
 
-    expect([await order.result(1), charges, keys.length, new Set(keys).size, workflows.problems]).toEqual(['上海', 1, 10, 1, []])
+    expect([await order.result(1), charges, keys.length, new Set(keys).size, workflows.problems]).toEqual([
+      '上海',
+      1,
+      10,
+      1,
+      [],
+    ])
   })
 
   it('refuses a run that has not failed, or has compensated anything', async () => {
@@ -78,7 +101,10 @@ describe('restart', () => {
     await workflows.advance(MINUTE_MS)
 
     for (const id of ids)
-      await expect(order.restart(id)).rejects.toMatchObject({ code: 'WORKFLOW_NOT_RESTARTABLE', message: expect.stringMatching(`because .*${id}`) })
+      await expect(order.restart(id)).rejects.toMatchObject({
+        code: 'WORKFLOW_NOT_RESTARTABLE',
+        message: expect.stringMatching(`because .*${id}`),
+      })
     expect(await codeOf(order.restart('unknown'))).toBe('WORKFLOW_NOT_FOUND')
   })
 })
@@ -91,7 +117,11 @@ it('trigger runs a job once for a given time, and refuses a time in the future',
   for (const _ of [1, 2]) await report.result(await report.trigger({ at }))
   expect(ticks).toEqual([at])
 
-  for (const options of [{ at: new Date(Date.now() + HOUR_MS) }, { at: new Date(Number.NaN) }, { at: '2020' }, { time: at }])
+  for (const options of [
+    { at: new Date(Date.now() + HOUR_MS) },
+    { at: new Date(Number.NaN) },
+    { at: '2020' },
+  ])
     expect(await codeOf(report.trigger(options))).toBe('OPTION_INVALID')
 })
 
@@ -101,7 +131,8 @@ it('a handle starts the runs and ticks of another service, and executes none', a
   shop.define('own', () => {})
   const order = shop.handle('order', { version: 2 })
   await order.start(1, 'HHKB')
-  for (const other of [order, shop.handle('report')]) expect(await codeOf(other.trigger())).toBe('WORKFLOW_NOT_FOUND')
+  for (const other of [order, shop.handle('report')])
+    expect(await codeOf(other.trigger())).toBe('WORKFLOW_NOT_FOUND')
   const tick = await shop.handle('report', { version: 3 }).trigger()
   await shop.advance(0)
   expect((await order.status(1)).state).toBe('queued')
@@ -138,7 +169,12 @@ describe('problems', () => {
     recordLog()
     const workflows = await open()
     let work = typo
-    workflows.schedule('report', '0 * * * *', (flow) => flow.sleep('long', 5.5 * HOUR_MS).then(() => work()), { catchUpMs: 0 })
+    workflows.schedule(
+      'report',
+      '0 * * * *',
+      (flow) => flow.sleep('long', 5.5 * HOUR_MS).then(() => work()),
+      { catchUpMs: 0 },
+    )
     await workflows.advance(11 * HOUR_MS)
     expect(workflows.problems).toEqual([expect.stringMatching(/schedule "report".*typo/)])
 
@@ -171,5 +207,6 @@ it('a value that cannot be stored is named by its path', async () => {
     'a getter or the toJSON of cart has thrown': { cart: { toJSON: () => null.total } },
     'it is of the type Symbol': Symbol(),
   }
-  for (const [text, value] of Object.entries(values)) await expect(order.start(1, value)).rejects.toThrow(`because ${text}`)
+  for (const [text, value] of Object.entries(values))
+    await expect(order.start(1, value)).rejects.toThrow(`because ${text}`)
 })

@@ -1,16 +1,16 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { cancelled, started } from '../../src/workflow/core/index.ts'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
 import { Monitor } from '../../src/workflow/monitor.ts'
 import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
-import { changingColumnsOf, Parameters, queueOf } from '../../src/workflow/store/table.ts'
+import { changingColumnsOf, queueOf } from '../../src/workflow/store/table.ts'
 import { encode } from '../../src/workflow/values.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { closing } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
-import { DAY_MS, HOUR_MS, recordLog } from './setup.ts'
+import { DAY_MS, HOUR_MS, memoryDatabase, open, recordLog } from './setup.ts'
 
 /** Each returns the number of rows and index entries that the only connection has read so far. */
 const ROWS_READ = {
@@ -28,8 +28,14 @@ const ROWS_READ = {
 }
 
 const STATISTICS = {
-  postgres: { freeze: 'alter table fenbu_workflow set (autovacuum_enabled = off)', update: 'vacuum analyze fenbu_workflow' },
-  mysql: { freeze: 'alter table fenbu_workflow stats_auto_recalc = 0', update: 'analyze table fenbu_workflow' },
+  postgres: {
+    freeze: 'alter table fenbu_workflow set (autovacuum_enabled = off)',
+    update: 'vacuum analyze fenbu_workflow',
+  },
+  mysql: {
+    freeze: 'alter table fenbu_workflow stats_auto_recalc = 0',
+    update: 'analyze table fenbu_workflow',
+  },
 }
 
 /** The statements that store a backlog of due runs, sleeping runs, expired runs, old failures and ticks, and three problems. */
@@ -39,13 +45,18 @@ function backlogOf(nowMs) {
   const insert = (name, count, dueMs, record = {}) => {
     const run = started({ name, id: '', version: 1, uid: 'uid', retentionMs: 1, input: encode('', 1) }, nowMs)
     const columns = changingColumnsOf({ ...run, dueMs, record: { ...run.record, ...record } })
-    const values = Object.values(columns).map((value) => (typeof value === 'string' ? `'${value}'` : (value ?? 'null')))
+    const values = Object.values(columns).map((value) =>
+      typeof value === 'string' ? `'${value}'` : (value ?? 'null'),
+    )
     return `insert into fenbu_workflow (name, id, version, format, ${Object.keys(columns)})
       select '${name}', concat('2020-01-01T00:00:0', ${number}, 'Z'), 1, 1, ${values}
       from ${[...'abcde'].map((alias) => `${digits} as ${alias}`)} limit ${count}`
   }
   const completed = { endedMs: nowMs, outcome: { type: 'completed', value: encode('', 1) } }
-  const failed = (endedMs) => ({ endedMs, outcome: { type: 'failed', error: { name: 'Error', message: 'typo', isDeclared: false } } })
+  const failed = (endedMs) => ({
+    endedMs,
+    outcome: { type: 'failed', error: { name: 'Error', message: 'typo', isDeclared: false } },
+  })
   return [
     insert('mail', 3_000, nowMs + HOUR_MS),
     insert('asleep', 3_000, nowMs + DAY_MS),
@@ -79,7 +90,9 @@ it.each([
   if (statistics === 'stale' && dialect === 'postgres') await query(update)
   await writer.query('commit')
   if (statistics === 'fresh') await query(update)
-  const keys = (await query(`select id from fenbu_workflow where name = 'asleep' limit 10`)).map(({ id }) => ({ name: 'asleep', id: String(id) }))
+  const keys = (await query(`select id from fenbu_workflow where name = 'asleep' limit 10`)).map(
+    ({ id }) => ({ name: 'asleep', id: String(id) }),
+  )
 
   async function within(rowsMax, work) {
     const before = await ROWS_READ[dialect](query)
@@ -97,10 +110,19 @@ it.each([
   expect(monitor.problems).toHaveLength(3)
   expect(await within(200, () => operator.schedules(signal))).toHaveLength(1)
   expect(await within(100, () => operator.list({}, 10, signal))).toHaveLength(10)
+  expect(await within(200, () => operator.list({ workflow: 'failed' }, 10, signal))).toHaveLength(1)
   expect(await within(3 * 6_000, () => operator.counts(signal))).toHaveLength(4)
-  expect(await within(8_000, () => operator.search({ state: 'cancelled' }, 10, signal))).toEqual({ runs: [], isPartial: true })
-  expect((await within(3_000, () => operator.search({ state: 'failed' }, 10, signal))).runs[0].name).toBe('failed')
-  expect(await within(200, () => operator.search({ workflow: 'failed' }, 10, signal))).toMatchObject({ runs: [{ state: 'failed' }], isPartial: false })
+  expect(await within(8_000, () => operator.search({ state: 'cancelled' }, 10, signal))).toEqual({
+    runs: [],
+    isPartial: true,
+  })
+  expect((await within(3_000, () => operator.search({ state: 'failed' }, 10, signal))).runs[0].name).toBe(
+    'failed',
+  )
+  expect(await within(200, () => operator.search({ workflow: 'failed' }, 10, signal))).toMatchObject({
+    runs: [{ state: 'failed' }],
+    isPartial: false,
+  })
 
   for (const expiredByMs of [undefined, nowMs]) {
     const claimable = { dueByMs: nowMs + HOUR_MS, expiredByMs, except: expiredByMs ? keys : [] }
@@ -111,4 +133,25 @@ it.each([
   expect(await within(100, () => store.findFinished(keys, signal))).toHaveLength(10)
   await within(20, () => store.change(keys[0], cancelled, signal))
   expect(await within(10 * 1_000, () => store.removeExpired(signal))).toBe(true)
+})
+
+// The driver does not expose SQLite's counters, so this reads the plans.
+it('on sqlite, no statement scans the table, even with the statistics of a single row', async () => {
+  const db = memoryDatabase()
+  const prepare = vi.spyOn(db, 'prepare')
+  const workflows = await open(db)
+  await workflows.schedule('report', '0 0 29 2 *', () => {}).trigger()
+  await workflows.advance(1)
+  await (await WorkflowOperator.open(db, undefined)).counts(new AbortController().signal)
+
+  const statements = prepare.mock.calls.flat().filter((text) => /^(?:select|update|delete)/.test(text))
+  const scans = (text) =>
+    db
+      .prepare(`explain query plan ${text}`)
+      .all()
+      .some(({ detail }) => detail.startsWith('SCAN fenbu_workflow'))
+  expect(statements.join()).toContain('takeovers + case')
+  expect(statements.filter(scans)).toEqual([])
+  db.exec('analyze')
+  expect(statements.filter(scans)).toEqual([])
 })

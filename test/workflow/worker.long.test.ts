@@ -53,40 +53,46 @@ function linkTo(db) {
   return link
 }
 
-it.each([1_000, 20_000])('with pollMs %i, a live owner keeps its run after an outage, and a lost one is told', async (pollMs) => {
-  useVirtualTime()
-  recordWarnings()
-  const db = memoryDatabase()
-  const signals = []
-  async function instance() {
-    const link = linkTo(db)
-    const workflows = await openWorkflows(link, { pollMs })
-    onTestFinished(() => workflows.close())
-    const job = workflows.define('export', ({ signal }) => signals.push(signal) === 1 && sleep(HOUR_MS, 0, { signal }))
-    return Object.assign(link, { job })
-  }
-  const owner = await instance()
-  const other = await instance()
-  await owner.job.start(1)
-  await vi.advanceTimersByTimeAsync(15_000)
+it.each([1_000, 20_000])(
+  'with pollMs %i, a live owner keeps its run after an outage, and a lost one is told',
+  async (pollMs) => {
+    useVirtualTime()
+    recordWarnings()
+    const db = memoryDatabase()
+    const signals = []
+    async function instance() {
+      const link = linkTo(db)
+      const workflows = await openWorkflows(link, { pollMs })
+      onTestFinished(() => workflows.close())
+      const job = workflows.define(
+        'export',
+        ({ signal }) => signals.push(signal) === 1 && sleep(HOUR_MS, 0, { signal }),
+      )
+      return Object.assign(link, { job })
+    }
+    const owner = await instance()
+    const other = await instance()
+    await owner.job.start(1)
+    await vi.advanceTimersByTimeAsync(15_000)
 
-  // The other instance, and one that has been restarted, reach the database before the owner does.
-  owner.isDown = true
-  other.isDown = true
-  await vi.advanceTimersByTimeAsync(MINUTE_MS)
-  other.isDown = false
-  await instance()
-  await vi.advanceTimersByTimeAsync(7_000)
-  owner.isDown = false
-  await vi.advanceTimersByTimeAsync(MINUTE_MS)
-  expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+    // The other instance, and one that has been restarted, reach the database before the owner does.
+    owner.isDown = true
+    other.isDown = true
+    await vi.advanceTimersByTimeAsync(MINUTE_MS)
+    other.isDown = false
+    await instance()
+    await vi.advanceTimersByTimeAsync(7_000)
+    owner.isDown = false
+    await vi.advanceTimersByTimeAsync(MINUTE_MS)
+    expect(signals.map(({ aborted }) => aborted)).toEqual([false])
 
-  owner.isDown = true
-  await vi.advanceTimersByTimeAsync(31_000 + 2 * pollMs)
-  owner.isDown = false
-  await vi.advanceTimersByTimeAsync(5_000)
-  expect(signals.map(({ reason }) => reason?.code)).toEqual(['WORKFLOW_INTERRUPTED', undefined])
-})
+    owner.isDown = true
+    await vi.advanceTimersByTimeAsync(31_000 + 2 * pollMs)
+    owner.isDown = false
+    await vi.advanceTimersByTimeAsync(5_000)
+    expect(signals.map(({ reason }) => reason?.code)).toEqual(['WORKFLOW_INTERRUPTED', undefined])
+  },
+)
 
 it.each([
   ['another workflow', 'order', 2_000],
@@ -98,7 +104,8 @@ it.each([
   let executions = 0
   const pages = async (flow, count) => {
     executions++
-    for (let page = 0; page < count; page++) await flow.step('page', () => virtualSleep(500).then(() => ++steps))
+    for (let page = 0; page < count; page++)
+      await flow.step('page', () => virtualSleep(500).then(() => ++steps))
   }
   workflows.define('order', pages)
   await workflows.define('import', pages).start('long', 60)
@@ -146,11 +153,49 @@ it.each([
   await expect.poll(async () => (await job.status(2)).state).toBe('queued')
 })
 
+it('a short-lived process takes over a lease that expired long ago', async () => {
+  useVirtualTime()
+  const db = memoryDatabase()
+  await using workflows = await openWorkflows(db)
+  await workflows.handle('order').start(1)
+  db.exec(`update fenbu_workflow set owner = 'dead', due_ms = due_ms - ${11 * MINUTE_MS}`)
+
+  const order = workflows.define('order', () => {})
+  await vi.advanceTimersByTimeAsync(500)
+  expect((await order.status(1)).state).toBe('completed')
+})
+
+it('result after a restart does not get the failure that an earlier poll has read', async () => {
+  const workflows = await open()
+  let work = (_flow) => Promise.reject(new Error('typo'))
+  const order = workflows.define('order', (flow) => work(flow))
+  await order.start(1)
+  await workflows.advance(0)
+  work = (flow) => flow.waitFor('paid')
+
+  const { findFinished } = RunStore.prototype
+  let later = Promise.resolve('not called')
+  const slow = vi.spyOn(RunStore.prototype, 'findFinished')
+  onTestFinished(() => slow.mockRestore())
+  slow.mockImplementationOnce(async function (...given) {
+    const rows = await findFinished.apply(this, given)
+    await order.restart(1)
+    later = codeOf(order.result(1))
+    return rows
+  })
+  await codeOf(order.result(1))
+  await order.cancel(1)
+  expect(await later).toBe('WORKFLOW_CANCELLED')
+})
+
 it('a job that ignores flow.signal still fails with an error during the drain', async () => {
   const workflows = await open()
   const begun = latch()
   const ended = latch()
-  const job = workflows.define('export', () => begun.resolve() ?? ended.then(() => Promise.reject(new Error('full'))))
+  const job = workflows.define(
+    'export',
+    () => begun.resolve() ?? ended.then(() => Promise.reject(new Error('full'))),
+  )
   await job.start(1)
   await begun
   await Promise.all([workflows.close(), ended.resolve()])

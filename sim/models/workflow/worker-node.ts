@@ -8,11 +8,12 @@ import { LEASE_MS, type WorkflowTypes } from './workflow-types.ts'
 /** A process that starts, claims and executes runs. After a graceful stop, a new worker takes its place while it drains. */
 export class WorkerNode implements ModelNode<WorkflowTypes> {
   readonly #process: Process
-  readonly #grace = new TakeoverGrace(LEASE_MS)
+  readonly #grace: TakeoverGrace
   #world: WorkerWorld & { isStopping: boolean }
 
   constructor(worker: Process) {
     this.#process = worker
+    this.#grace = new TakeoverGrace(LEASE_MS, worker.connections.nowMs())
     this.#world = this.#newWorld()
   }
 

@@ -1,6 +1,8 @@
 export const RENEWALS_PER_LEASE = 3
 const RETRIES_PER_GRACE = 4
 const RETRY_DELAY_MS_MAX = 2_000
+/** The gap that a new worker assumes, in ms. Without a bound, short-lived processes would never take a run over. */
+const GAP_AT_START_MS = 600_000
 
 /**
  * Delays a worker's takeovers after an outage of the database, during which no owner could renew its lease.
@@ -11,12 +13,13 @@ const RETRY_DELAY_MS_MAX = 2_000
  */
 export class TakeoverGrace {
   readonly #graceMs: number
-  #answeredMs = Number.MIN_SAFE_INTEGER
+  #answeredMs: number
   #gapStartMs = Number.MIN_SAFE_INTEGER
   #graceEndMs = Number.MIN_SAFE_INTEGER
 
-  constructor(leaseMs: number) {
+  constructor(leaseMs: number, nowMs: number) {
     this.#graceMs = leaseMs / RENEWALS_PER_LEASE
+    this.#answeredMs = nowMs - Math.max(GAP_AT_START_MS, leaseMs)
   }
 
   /** Records that the database has answered a poll. */

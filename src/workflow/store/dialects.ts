@@ -133,12 +133,12 @@ const SQLITE: RunSql = {
   lockOrSkip: '',
   removeExpired,
 
+  /** It updates a range of the index. With the statistics of a nearly empty table, `rowid in (…)` would scan the table. */
   claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
-    const earliest = `select rowid from ${table} where ${isInQueue} and due_ms <= ${dueByMs} order by due_ms limit ${limit}`
-    return query(
-      `update ${table} set ${assignments} where rowid in (${earliest}) returning ${RUN_COLUMNS}`,
-      parameters.values,
-    )
+    const earliest = `select due_ms, id from ${table} where ${isInQueue} and due_ms <= ${dueByMs} order by due_ms, id limit ${limit}`
+    const last = `select due_ms, id from (${earliest}) order by due_ms desc, id desc limit 1`
+    const text = `update ${table} set ${assignments} where ${isInQueue} and (due_ms, id) <= (${last}) returning ${RUN_COLUMNS}`
+    return query(text, parameters.values)
   },
 }
 

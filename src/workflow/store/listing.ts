@@ -30,6 +30,7 @@ type Range = (typeof RANGES)[number] | 'unexpected'
 /** Most runs of one range that `searchRows` examines. */
 const SEARCHED_MAX = 2_000
 const PAGE_SIZE = 100
+const OF_WORKFLOW = 'where name = $1 order by id'
 
 /** Reads each unfinished run once, because the index does not have the version. */
 export async function countUnfinished(
@@ -41,9 +42,13 @@ export async function countUnfinished(
     `count(case when ${hasProblemSql(kind, nowMs)} then 1 end) as ${kind}`
 
   // Without the hint, MariaDB scans the whole table when a tenth of the runs are unfinished. It names an index after its first column.
-  const hint = database.dialect === 'mysql' ? 'force index (state)' : ''
+  // SQLite does so with the statistics of a nearly empty table.
+  const hint = { postgres: '', mysql: 'force index (state)', sqlite: `indexed by ${database.table}_index` }[
+    database.dialect
+  ]
   const text = `select name, version, count(*) as unfinished, ${countOf('stuck')}, ${countOf('overdue')}
-from ${database.table} ${hint} where state in ('live', 'stuck') group by name, version order by name, version`
+from (select name, version, state, due_ms from ${database.table} ${hint} where state in ('live', 'stuck') order by state, due_ms) as unfinished_runs
+group by name, version order by name, version`
 
   const rows = await database.queryRange<VersionCount>(text, [], signal)
   return rows.map((row) => ({
@@ -65,6 +70,9 @@ export async function listRows(
   limit: number,
   signal: AbortSignal,
 ): Promise<readonly RunRow[]> {
+  if (await hasFewRuns(database, filter, signal))
+    return (await searchRows(database, filter, limit, signal)).rows
+
   const nowMs = await database.readTime(signal)
   const { ranges, matches, values } = filterSql(filter, nowMs)
 
@@ -87,25 +95,21 @@ export async function searchRows(
 ): Promise<{ readonly rows: readonly RunRow[]; readonly isPartial: boolean }> {
   const nowMs = await database.readTime(signal)
   const { ranges, matches, values } = filterSql(filter, nowMs)
-  const exceedsSearch = async (source: string, given: readonly string[]): Promise<boolean> =>
-    (await database.queryRange(`select id from ${source} limit 1 offset ${SEARCHED_MAX}`, given, signal))
-      .length > 0
-
-  // The few runs of a nightly job would not be among the latest of all workflows, so they are read through the primary key.
-  const ofWorkflow = `${database.table} where name = $1 order by id`
-  const isSmall = filter.workflow !== undefined && !(await exceedsSearch(ofWorkflow, values))
+  const isSmall = await hasFewRuns(database, filter, signal)
   const searched: readonly Range[] = filter.state === 'failed' ? ['unexpected', ...ranges] : ranges
 
   const keys = new Map<string, RunKey>()
   let isPartial = false
   for (const range of searched) {
     const isInRange = isInRangeSql(range, nowMs)
-    const source = isSmall ? ofWorkflow : `${database.table} where ${isInRange} order by ${orderOf(range)}`
+    const source = isSmall
+      ? `${database.table} ${OF_WORKFLOW}`
+      : `${database.table} where ${isInRange} order by ${orderOf(range)}`
     const text = `select name, id from (select name, id, state, outcome, queue, due_ms, owner from ${source} limit ${SEARCHED_MAX}) as searched
 where ${isInRange} and ${matches} order by ${orderOf(range)} limit ${limit + 1}`
     for (const key of await database.queryRange<RunKey>(text, values, signal)) keys.set(keyOf(key), key)
 
-    isPartial ||= keys.size > limit || (!isSmall && (await exceedsSearch(source, [])))
+    isPartial ||= keys.size > limit || (!isSmall && (await exceedsSearch(database, source, [], signal)))
     if (keys.size > limit) break
   }
   return { rows: await rowsWithKeys(database, [...keys.values()].slice(0, limit), signal), isPartial }
@@ -167,6 +171,30 @@ export async function workflowNames(
     if (next === undefined) return names
     names.push(next.name)
   }
+}
+
+/** The few runs of a nightly job would not be among the latest of all workflows, so they are read through the primary key. */
+async function hasFewRuns(
+  database: WorkflowDatabase,
+  { workflow }: RunFilter,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (
+    workflow !== undefined &&
+    !(await exceedsSearch(database, `${database.table} ${OF_WORKFLOW}`, [workflow], signal))
+  )
+}
+
+async function exceedsSearch(
+  database: WorkflowDatabase,
+  source: string,
+  values: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (
+    (await database.queryRange(`select id from ${source} limit 1 offset ${SEARCHED_MAX}`, values, signal))
+      .length > 0
+  )
 }
 
 function filterSql(

@@ -218,7 +218,6 @@ export function notFound(key: RunKey): Error {
 
 /** The caller compares the due time. */
 function isClaimableSql(parameters: Parameters, { expiredByMs, except }: Claimable): string {
-  const isOfOthers = `not ${parameters.isAnyOf(except)}`
-  if (expiredByMs === undefined) return isOfOthers
-  return `${isOfOthers} and (owner is null or ${unindexed(`due_ms <= ${expiredByMs}`)})`
+  const isFree = expiredByMs === undefined ? '' : ` and (owner is null or due_ms <= ${expiredByMs})`
+  return unindexed(`not ${parameters.isAnyOf(except)}${isFree}`)
 }

@@ -97,9 +97,12 @@ function failurePrefix(timeMs: number): string {
   return `failed ${String(timeMs).padStart(16, '0')}`
 }
 
-/** Hides a condition from the planner, so that the other conditions of the query decide on the index. */
+/**
+ * Hides a condition from the planner, so that the other conditions of the query decide on the index. PostgreSQL assumes that `<>`
+ * holds for nearly every row. If it expected few, it would read and sort a whole range instead of stopping at the limit.
+ */
 export function unindexed(condition: string): string {
-  return `case when ${condition} then 1 else 0 end = 1`
+  return `case when ${condition} then 1 else 0 end <> 0`
 }
 
 /** A text that identifies a run within this process. */

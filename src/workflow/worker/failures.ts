@@ -10,7 +10,8 @@ const RETRIED_STATUSES: readonly unknown[] = [408, 429]
 
 /** True for an error that is the application's answer, such as "out of stock", which a retry would not change. */
 export function isAnswer(error: unknown): boolean {
-  if (nestAnswerOf(error) || isFenbuError(error, 'RPC_HTTP_EXCEPTION')) {
+  // A stored exception of NestJS has this code too, but keeps its own name.
+  if (nestAnswerOf(error) || Object(error).code === 'RPC_HTTP_EXCEPTION') {
     // An `RpcException` may name a status from 500 on.
     const { status } = Object(dataOf(error))
     return !(status >= 500 || RETRIED_STATUSES.includes(status))

@@ -80,7 +80,7 @@ export class Worker {
       token: randomUUID,
       jitter: Math.random,
     }
-    this.#grace = new TakeoverGrace(leaseMs)
+    this.#grace = new TakeoverGrace(leaseMs, store.clock.nowMs())
     this.#delay = new PollDelay(options.pollMs)
     this.#poll = workflowTask('workflow poll', { run: (signal) => this.poll(signal) })
   }

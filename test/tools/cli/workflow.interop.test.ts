@@ -28,22 +28,32 @@ describe.each(['postgres', 'mysql', 'sqlite'])('fenbu workflow on %s', (dialect)
     const all = ['--workflow', 'notify', '--state', 'failed']
 
     expect((await run('restart', ...all)).stdout).toContain('2 would be restarted, 1 refused')
-    expect(await run('restart', ...all, '--since', '2999-01-01T00:00Z', '--yes')).toMatchObject(success('0 restarted'))
+    expect(await run('restart', ...all, '--since', '2999-01-01T00:00Z', '--yes')).toMatchObject(
+      success('0 restarted'),
+    )
     expect(await run('restart', 'A-1')).toMatchObject(success('Restarted'))
     expect(await run('restart', ...all, '--yes')).toMatchObject(failure('1 of 2 runs were not restarted'))
     await Promise.all([notify.result('A-1'), notify.result('A-2')])
     expect((await ids(...all)).sort()).toEqual(['declined', 'refunded'])
 
-    expect(await run('trigger', 'report', '--at', '2020-01-01T08:00+08:00')).toMatchObject(success('version 2'))
+    expect(await run('trigger', 'report', '--at', '2020-01-01T08:00+08:00')).toMatchObject(
+      success('version 2'),
+    )
     await report.result('2020-01-01T00:00:00.000Z')
     expect(await run('trigger', 'notify')).toMatchObject(failure('not those of a schedule'))
-    for (const args of [['restart'], ['restart', 'A-1', ...all], ['trigger', 'report', '--at', '2020-02-30T00:00Z']])
+    for (const args of [
+      ['restart'],
+      ['restart', 'A-1', ...all],
+      ['trigger', 'report', '--at', '2020-02-30T00:00Z'],
+    ])
       expect((await run(...args)).exitCode).toBe(EXIT.USAGE)
   })
 
   it('retries all stuck runs of a workflow', async () => {
     const { run, ids } = commandsOn((await openRuns(dialect)).url)
-    expect(await run('retry', '--workflow', 'fulfil', '--state', 'stuck', '--yes')).toMatchObject(success('1 retried'))
+    expect(await run('retry', '--workflow', 'fulfil', '--state', 'stuck', '--yes')).toMatchObject(
+      success('1 retried'),
+    )
     expect(await ids('--state', 'stuck')).toEqual([])
   })
 

@@ -39,7 +39,9 @@ it.each(['postgres', 'mysql', 'sqlite'])(
     })
     expect(await view('schedules')).toEqual({ items: [] })
     for (const id of kinds) {
-      expect((await view('runs', { workflow: 'fulfil', state: id })).items).toMatchObject([{ runs: [{ id }] }])
+      expect((await view('runs', { workflow: 'fulfil', state: id })).items).toMatchObject([
+        { runs: [{ id }] },
+      ])
       const { items } = await view('run', { id })
       expect(items).toMatchObject([{ attention: id, input: { isCut: true, hasHidden: true } }])
       expect(JSON.stringify(items)).not.toMatch(/hunter2|:pw/)
@@ -129,5 +131,7 @@ it('in Chromium, an operator finds the failures, restarts a run and triggers a j
   await button(page, 'Run now').click()
   await page.getByText('The tick was started').waitFor()
   await expect.poll(async () => (await served.problems()).map(({ id }) => id)).toEqual(['A-2', 'refunded'])
-  expect(await served.act('restart', { database: 'shop', workflow: 'notify', id: 'refunded' })).toMatchObject({ code: 'WORKFLOW_NOT_RESTARTABLE' })
+  expect(await served.act('restart', { database: 'shop', workflow: 'notify', id: 'refunded' })).toMatchObject(
+    { code: 'WORKFLOW_NOT_RESTARTABLE' },
+  )
 })

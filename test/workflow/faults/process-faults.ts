@@ -65,7 +65,10 @@ export async function expectRecovery(
   { poolSize = 3, beforeRecovery = async () => {} } = {},
 ) {
   const checker = await openChecker(url)
-  const survivor = await closing(openWorker(await closing(openDatabase(url, poolSize))))
+  // The time limit includes the wait for the pool. On a slow machine, a short one would put compensations into a growing backoff.
+  const survivor = await closing(
+    openWorker(await closing(openDatabase(url, poolSize)), { timeoutMs: 10_000 }),
+  )
   const startProcess = await workerProcesses(url, poolSize)
   const idleProcesses = []
   const outcomes = {}

@@ -391,7 +391,7 @@ export const ENGLISH = {
       'No run has this id. Its start may not have committed, or it may have finished and passed its retention time.',
     notInOthers: 'The databases that answer have no run with this id.',
     allClear:
-      'No run is stuck or overdue, has left a signal unread, or has failed unexpectedly in the last hour.',
+      'No run is stuck or overdue, has left a signal unread, or has failed unexpectedly in the last hour. Failed ticks are under Schedules.',
     unlisted: (count: string) =>
       `Runs beyond the limit of this list: ${count}. \`fenbu workflow list\` shows more.`,
     several: (count: string, cause: string) => `${cause} This affects ${some(count, 'run')}.`,

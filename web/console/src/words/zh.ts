@@ -327,7 +327,8 @@ export const CHINESE: Words = {
     matches: '具有此 ID 的实例',
     notFound: '没有此 ID 的工作流实例。启动它的事务可能尚未提交，或者它已结束并超过了保留期。',
     notInOthers: '有响应的数据库中没有此 ID 的工作流实例。',
-    allClear: '没有卡住、逾期、留有未读信号或最近一小时内异常失败的工作流实例。',
+    allClear:
+      '没有卡住、逾期、留有未读信号或最近一小时内异常失败的工作流实例。定时任务的失败见“定时任务”标签页。',
     unlisted: (count) => `另有 ${count} 个实例超出列表上限，可用 \`fenbu workflow list\` 查看更多。`,
     several: (count, cause) => `${cause}共 ${count} 个实例受影响。`,
     counts: '各版本未结束的实例',
