@@ -7,8 +7,11 @@ import { RETENTION_MS } from './options.ts'
 import type { WorkflowDatabase } from './store/database.ts'
 import { workflowNames } from './store/listing.ts'
 import type { RunStore } from './store/run-store.ts'
-import { CLOCK_SKEW_MS, latestTickOf } from './store/schedules.ts'
+import { latestTickOf } from './store/schedules.ts'
 import { encode } from './values.ts'
+
+/** Time by which a triggered tick may be ahead of the database's clock, in ms. */
+const CLOCK_SKEW_MS = 60_000
 
 /** The settings of a schedule that each of its runs stores. */
 export interface TickSettings {

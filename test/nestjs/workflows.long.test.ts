@@ -6,8 +6,9 @@ import { NestFactory } from '@nestjs/core'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { FENBU_APP, FENBU_WORKFLOWS, FenbuModule, Schedule } from '../../src/nestjs/index.ts'
 import { testWorkflows } from '../../src/testing/index.ts'
+import { Worker } from '../../src/workflow/worker/worker.ts'
 import { modulesOf } from '../loaded-modules.ts'
-import { codeOf, DAY_MS, latch, memoryDatabase, recordWarnings } from '../workflow/setup.ts'
+import { codeOf, DAY_MS, latch, memoryDatabase } from '../workflow/setup.ts'
 
 const APPLICATION = 'test/nestjs/workflows-process.js'
 
@@ -93,7 +94,8 @@ it('testWorkflows in place of the provider skips time for @Schedule, and is clos
 })
 
 it('a handle triggers a scheduled method, which gets the drain time of the option workflows', async () => {
-  const warnings = recordWarnings()
+  const close = vi.spyOn(Worker.prototype, 'close')
+  onTestFinished(() => close.mockRestore())
   const begun = latch()
   class Reports {
     send() {
@@ -107,7 +109,7 @@ it('a handle triggers a scheduled method, which gets the drain time of the optio
   await nest.get(FENBU_WORKFLOWS).handle('report').trigger()
   await begun
   await nest.close()
-  expect(warnings.mock.calls.join()).toContain('still running 7 ms after close()')
+  expect(close.mock.calls).toEqual([[7]])
 })
 
 it('an application without the option loads no module of fenbu/workflow', async () => {

@@ -70,7 +70,10 @@ it('a signal is reported if the transaction after its wait fails, because no com
   })
   await order.signal(1, 'paid', 5)
   await workflows.advance(HOUR_MS)
-  expect(workflows.problems).toEqual([expect.stringContaining('the signal "paid"')])
+  expect(workflows.problems).toEqual([
+    expect.stringContaining('has failed'),
+    expect.stringContaining('the signal "paid"'),
+  ])
 })
 
 it('a loop cannot receive one signal twice', async () => {

@@ -208,7 +208,10 @@ describe('a compensation', () => {
     isDown = false
     await workflows.advance(HOUR_MS)
     await expect(order.result(1)).rejects.toThrow('unpaid')
-    expect([undone, workflows.problems]).toEqual([['c', 'b', 'a'], []])
+    expect([undone, workflows.problems]).toEqual([
+      ['c', 'b', 'a'],
+      [expect.stringContaining('has failed: Error: unpaid')],
+    ])
   })
 
   it('covers the step that was running when the run was cancelled, and no later step begins', async () => {

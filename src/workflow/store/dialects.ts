@@ -38,8 +38,9 @@ export interface RunSql {
 
 export interface ClaimSql {
   readonly parameters: Parameters
-  /** The condition for the claimable rows of one queue, whether they are due or not. */
   readonly isInQueue: string
+  /** The further condition, apart from the due time. */
+  readonly isClaimable: string
   readonly dueByMs: number
   readonly assignments: string
   readonly limit: number
@@ -80,8 +81,8 @@ const MYSQL: RunSql = {
   },
 
   /** InnoDB locks every row and gap that a locking read scans. So a plain read finds the rows, which are then locked by key. */
-  async claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
-    const isDue = `${isInQueue} and due_ms <= ${dueByMs}`
+  async claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
+    const isDue = `${isInQueue} and ${isClaimable} and due_ms <= ${dueByMs}`
     const { values } = parameters
     const byKey = `${table} force index (primary)`
     const earliest = `select name, id from ${table} where ${isDue} order by due_ms limit ${limit + SPARE_CANDIDATES}`
@@ -110,10 +111,10 @@ const POSTGRES: RunSql = {
   lockOrSkip: 'for update skip locked',
 
   /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
-  claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
+  claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
     const text = `update ${table} set ${assignments} where ctid = any (array(
   select locked.ctid
-  from (select ctid, stamp, due_ms from ${table} where ${isInQueue} order by due_ms limit (select ${limit + SPARE_CANDIDATES})) as earliest,
+  from (select ctid, stamp, due_ms from ${table} where ${isInQueue} and ${isClaimable} order by due_ms limit (select ${limit + SPARE_CANDIDATES})) as earliest,
     lateral (select ctid from ${table} where ctid = earliest.ctid and stamp = earliest.stamp for update skip locked) as locked
   where earliest.due_ms <= ${dueByMs} limit ${limit}
 )) returning ${RUN_COLUMNS}`
@@ -133,11 +134,11 @@ const SQLITE: RunSql = {
   lockOrSkip: '',
   removeExpired,
 
-  /** It updates a range of the index. With the statistics of a nearly empty table, `rowid in (…)` would scan the table. */
-  claim(query, table, { parameters, isInQueue, dueByMs, assignments, limit }) {
-    const earliest = `select due_ms, id from ${table} where ${isInQueue} and due_ms <= ${dueByMs} order by due_ms, id limit ${limit}`
+  /** With the statistics of a nearly empty table, `rowid in (…)` would scan the table, and so would this range without `unlikely`. */
+  claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
+    const earliest = `select due_ms, id from ${table} where ${isInQueue} and ${isClaimable} and due_ms <= ${dueByMs} order by due_ms, id limit ${limit}`
     const last = `select due_ms, id from (${earliest}) order by due_ms desc, id desc limit 1`
-    const text = `update ${table} set ${assignments} where ${isInQueue} and (due_ms, id) <= (${last}) returning ${RUN_COLUMNS}`
+    const text = `update ${table} set ${assignments} where unlikely(${isInQueue}) and ${isClaimable} and (due_ms, id) <= (${last}) returning ${RUN_COLUMNS}`
     return query(text, parameters.values)
   },
 }

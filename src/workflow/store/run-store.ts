@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { classifySqlError } from '../../platform/engines/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
 import {
   notRestartable,
   RECORD_FORMAT,
@@ -121,7 +121,12 @@ export class RunStore {
     try {
       return await this.change(key, restarted, signal)
     } catch (error) {
-      if (classifySqlError(this.database.dialect, error) !== 'duplicate-key') throw error
+      if (isFenbuError(error)) throw error
+
+      // Not every ORM passes on a duplicate key in a form that can be recognised.
+      const text = `select id from ${this.#table} where mutex = $1`
+      const [holder] = await this.database.query<{ id: string }>(text, [key.name], signal)
+      if (holder === undefined || holder.id === key.id) throw error
       throw notRestartable(key, 'another tick of its schedule is unfinished: wait for that one, or cancel it')
     }
   }
@@ -156,14 +161,15 @@ export class RunStore {
     signal: AbortSignal,
   ): Promise<readonly RunRow[]> {
     const parameters = new Parameters()
-    const isInQueue = `queue = ${parameters.of(queue)} and ${isClaimableSql(parameters, claimable)}`
+    const isInQueue = `queue = ${parameters.of(queue)}`
+    const isClaimable = isClaimableSql(parameters, claimable)
 
     // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
     const token = parameters.of(randomUUID())
     const assignments = `takeovers = takeovers + case when owner is null then 0 else 1 end,
   owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}`
 
-    const claim = { parameters, isInQueue, dueByMs: claimable.dueByMs, assignments, limit }
+    const claim = { parameters, isInQueue, isClaimable, dueByMs: claimable.dueByMs, assignments, limit }
     return this.#sql.alone(this.database, (query) => this.#sql.claim(query, this.#table, claim), signal)
   }
 

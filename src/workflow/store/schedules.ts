@@ -5,8 +5,8 @@ import type { WorkflowDatabase } from './database.ts'
 import { rowsWithKeys } from './listing.ts'
 import { runOf } from './table.ts'
 
-/** Time by which a triggered tick may be ahead of the database's clock, in ms. */
-export const CLOCK_SKEW_MS = 60_000
+/** Sorts after every tick, and before an id such as `manual` that `start` has stored under the same name. */
+const LAST_ID = '2999'
 /** Numbers of ticks that are searched for the last success. The first is enough for a healthy schedule. */
 const SEARCHED = [4, 1_000]
 const TICK_ID = /^\d{4}-\d\d-\d\dT.*Z$/
@@ -60,9 +60,8 @@ async function latestRows(
   limit: number,
   signal: AbortSignal,
 ): Promise<readonly TickRow[]> {
-  const lastId = new Date(database.clock.nowMs() + CLOCK_SKEW_MS).toISOString()
   const text = `select id, state, outcome from ${database.table} where name = $1 and id <= $2 order by id desc limit ${limit}`
-  return (await database.queryRange<TickRow>(text, [name, lastId], signal)).filter(({ id }) =>
+  return (await database.queryRange<TickRow>(text, [name, LAST_ID], signal)).filter(({ id }) =>
     TICK_ID.test(id),
   )
 }
