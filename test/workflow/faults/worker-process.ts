@@ -40,7 +40,7 @@ export async function workerProcesses(url: string, poolSize = 3) {
       /** The next event that the process reports. `what` names it if it does not come. */
       async next(what: string) {
         const { value, done } = await namedWait(what, lines.next())
-        if (done) throw new Error(`The worker has exited before ${what}`)
+        if (done) throw new Error(`The worker has exited (${await exited}) before ${what}`)
         return JSON.parse(value)
       },
     }
