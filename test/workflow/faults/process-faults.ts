@@ -65,7 +65,10 @@ export async function expectRecovery(
   { poolSize = 3, beforeRecovery = async () => {} } = {},
 ) {
   const checker = await openChecker(url)
-  const survivor = await closing(openWorker(await closing(openDatabase(url, poolSize))))
+  // The time limit includes the wait for the pool. On a slow machine, a short one would put compensations into a growing backoff.
+  const survivor = await closing(
+    openWorker(await closing(openDatabase(url, poolSize)), { timeoutMs: 10_000 }),
+  )
   const startProcess = await workerProcesses(url, poolSize)
   const idleProcesses = []
   const outcomes = {}
@@ -92,7 +95,7 @@ export async function expectRecovery(
       // The survivor gets as far as the locks of the frozen process allow. PostgreSQL releases the lock of a run by itself.
       if (hit.locksRun && checker.dialect !== 'postgres')
         await sleep(Math.max(0, row?.owner ? row.due_ms - Date.now() : 0) + LEASE_MS)
-      else if (hit.phase === 'during') await untilTakenOver(checker, id, row)
+      else if (hit.phase === 'during' || hit.locksBarrier) await untilTakenOver(checker, id, row)
       else await finished
       worker.child.kill('SIGCONT')
     }

@@ -72,6 +72,8 @@ export class PoolAdmission implements PoolState {
   #hasGivenUpReserve = false
   /** Whether a chain has needed a connection of this pool and a second one, here or elsewhere. */
   #hasLongChains = false
+  /** Number of callers of `keepLastConnection` that still need it. */
+  #lastConnectionUsers = 0
   #ownGroup: Group = { contended: new Set(), requests: 0 }
   /** All waiting requests, oldest first. */
   readonly #queue = new Set<Request>()
@@ -141,6 +143,13 @@ export class PoolAdmission implements PoolState {
   /** Reports work that a holder may be waiting for although no chain shows it, such as a query without a permit. */
   noteOtherWork(): void {
     if (this.granted.size > 0) this.#noteNestedWork()
+  }
+
+  /** Keeps the last connection from new holders, for the renewals of a lease. Returns the function that ends this. */
+  keepLastConnection(): () => void {
+    this.#noteNestedWork()
+    this.#lastConnectionUsers++
+    return () => void this.#lastConnectionUsers--
   }
 
   /** Declares that a chain may use both pools, before the first one does. */
@@ -368,6 +377,9 @@ export class PoolAdmission implements PoolState {
   }
 
   #mayBorrow(request: Request, stalledMs: number): boolean {
+    const isLastKept = this.#lastConnectionUsers > 0 && this.#size > 1
+    if (isLastKept && freeIn(this) <= 1 && request.holder.held() === 0) return false
+
     // If the loan causes a deadlock, the time limit of the borrower ends it.
     const limit = request.holder.timeLimit && request.holder.firstTimeLimit
     if (!limit || !this.#isAboutToEnd(limit)) return false
