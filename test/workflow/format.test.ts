@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { orderWith } from './fixtures/order.mjs'
-import { codeOf, memoryDatabase, open, recordWarnings } from './setup.ts'
+import { codeOf, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
 
 it('runs of format 1 continue with their results, their step keys and their closed signals', async () => {
   recordWarnings()
@@ -37,4 +37,19 @@ it('runs of format 1 continue with their results, their step keys and their clos
     running: `action ${stepOf('running')}`,
     stuck: `cancel ${stepOf('stuck')}`,
   })
+})
+
+it('failures of version 2 are reported unless they were declared, and their runs can continue', async () => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  db.exec(readFileSync(new URL('fixtures/failures-2.sql', import.meta.url), 'utf8'))
+
+  const mail = workflows.define('mail', (flow) => flow.step('send', () => 'sent'))
+  await workflows.advance(5 * MINUTE_MS)
+  expect(workflows.problems).toEqual(['the run "bug" of "mail" has failed: Error: typo'])
+
+  await mail.restart('bug')
+  expect([await mail.result('bug'), await mail.result('stuck')]).toEqual(['sent', 'sent'])
 })
