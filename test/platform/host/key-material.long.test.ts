@@ -283,6 +283,8 @@ describe('unusable files are refused as', () => {
       tx: ['--database', `shop=${databaseUrl}`],
       'id next': ['--scheme', 'snowflake'],
       'outbox drop': ['--topic', 'orders'],
+      'workflow retry': ['order-1'],
+      'workflow restart': ['order-1'],
     }
     for (const [command, path] of commands) {
       // Without its optional data, a command would wait for standard input.
