@@ -507,7 +507,7 @@ export class Transactions implements AsyncClosable {
     await (this.#outboxes.size > 0 ? this.flush() : Promise.allSettled(this.#running.values()))
     for (const stop of this.#stopWarnings) stop()
     await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
-    await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.finish()))
+    await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
     await this.#steps.close()
     await Promise.all(this.#expiringTables.map((table) => table.close()))
     await Promise.all([this.#overdue.close(), this.#logging.stop()])

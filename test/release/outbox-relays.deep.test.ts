@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import * as current from '../../src/transaction/index.ts'
 import { openClient } from '../platform/orm/clients.mjs'
 import { closing, openDatabase } from '../platform/orm/databases.ts'
+import { expectSharedBacklog } from '../transaction/shared-backlog.ts'
 import { inRequest, startSdk } from '../transaction/tracing.ts'
 import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 
@@ -85,6 +86,16 @@ describe.each([
     await query('update fenbu_event set due_ms = 0')
     await start(second, url, { ...down, publish })
     await expect.poll(() => sent).toEqual([1, 2].map((event) => ['k', event, true]))
+  })
+})
+
+describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
+  it.each([
+    [LATEST_RELEASE, 'current'],
+    ['current', LATEST_RELEASE],
+  ])('a %s relay shares its tables and its backlog with a %s relay', async (first, second) => {
+    const { url } = await openDatabase(dialect)
+    await expectSharedBacklog(url, VERSIONS[first].openOutbox, VERSIONS[second].openOutbox)
   })
 })
 

@@ -145,7 +145,10 @@ describe('the task of a relay', () => {
       relay.expectEvent()
     })
     await world.advance(2_500)
-    expect([leases, [...contexts]]).toEqual([[0, 20, 40, 80, 160, 320, 640, 1_280, 2_280], [undefined]])
+    expect([leases, [...contexts]]).toEqual([
+      [0, 5, 10, 20, 40, 80, 160, 320, 640, 1_280, 2_280],
+      [undefined],
+    ])
   })
 })
 

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type DatabaseHandle, type Transactions } from '../../src/transaction/index.ts'
+import { mysqlEventSql } from '../../src/transaction/outbox/sql/mysql.ts'
+import { postgresEventSql } from '../../src/transaction/outbox/sql/postgres.ts'
+import { sqliteEventSql } from '../../src/transaction/outbox/sql/sqlite.ts'
 import { traceSuffix } from '../../src/transaction/outbox/stored-trace.ts'
-import { mysqlTables } from '../../src/transaction/resource/mysql/tables.ts'
-import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
-import { sqliteTables } from '../../src/transaction/resource/sqlite/dialect.ts'
 import { rowsIn } from './committed-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
@@ -87,9 +87,9 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
   it('an event is flagged if another relay marks it after this one has read it', async () => {
     const [database, sent] = [await open(), [] as Published[]]
     const { transactions, steps } = await start(database, sent)
-    for (const { keyedEvents } of [sqliteTables, postgresTables, mysqlTables]) {
-      const { markLeased } = keyedEvents
-      const spy = vi.spyOn(keyedEvents, 'markLeased').mockImplementationOnce(async (session, table, ids) => {
+    for (const sql of [sqliteEventSql, postgresEventSql, mysqlEventSql]) {
+      const { markLeased } = sql
+      const spy = vi.spyOn(sql, 'markLeased').mockImplementationOnce(async (session, table, ids) => {
         await markLeased(session, table, ids.slice(1))
         return markLeased(session, table, ids)
       })

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
 import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
+import { EventStore } from '../../src/transaction/outbox/event-store.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
@@ -117,11 +118,11 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     })
     const database = databaseOf('database', handle)
     const takeAtOnce = async (name: string) => {
-      const { leaseDue } = database.dialect.tables!.events
+      const { leaseDue } = new EventStore(database).events
+      const table = { name: 'fenbu_outbox', by: () => 'fenbu_outbox' }
+      const selection = { topics: [name], skippedIds: [] }
       const other = () =>
-        withSession(database, (session) =>
-          leaseDue(session, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS)),
-        )
+        withSession(database, (session) => leaseDue(session, table, selection, 10, workLeaseMsOf(DAY_MS)))
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
         // The other relay runs right after this one has read the events.
@@ -132,7 +133,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
               await overtaking
             }
           })
-        return leaseDue({ ...session, query }, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS))
+        return leaseDue({ ...session, query }, table, selection, 10, workLeaseMsOf(DAY_MS))
       })
       return [...own, ...(await overtaking!)]
     }

@@ -6,14 +6,19 @@ import { LocalOutbox } from '../../src/transaction/local/outbox.ts'
 
 /** The outbox of `openOutbox` with virtual timers. The database keeps its own clock. */
 export async function openVirtualOutbox(client, topics, options = {}) {
-  const time = new VirtualTime()
-  const world = { clock: time.clock, timers: time.timers, random: seededRandom(1), keepAlive: () => () => {} }
+  const { world, advance } = virtualWorld()
   const database = await LocalDatabase.open('test', client, options)
   const byName = new Map(topics.map((topic) => [topic.name, topic]))
   const settings = { pollMs: 1_000, leaseMs: 120_000, maxEventBytes: 1_000 }
   const outbox = await new LocalOutbox(database, byName, settings, world).open('test')
+  return { outbox, advance }
+}
+
+export function virtualWorld() {
+  const time = new VirtualTime()
+  const world = { clock: time.clock, timers: time.timers, random: seededRandom(1), keepAlive: () => () => {} }
   return {
-    outbox,
+    world,
     async advance(ms: number) {
       let isDone = false
       time.after(ms, () => (isDone = true))

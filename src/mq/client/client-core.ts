@@ -34,6 +34,7 @@ import type { QueueLayout } from './queue-layout.ts'
 import { RecentSet } from './recent-set.ts'
 import { type ConnectionSetup, closedError, RecoveringConnection } from './recovering-connection.ts'
 import type { SubscriptionClaim } from './subscription-claim.ts'
+import { IS_VALIDATED } from './topic-check.ts'
 import type { Declaration, TopologyLink } from './topology.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
@@ -166,7 +167,7 @@ export class ClientCore {
         body,
         timeoutMs,
         signal: options.signal,
-        ready: both(format.check(value), request?.ready),
+        ready: both(IS_VALIDATED in options ? undefined : format.check(value), request?.ready),
       }
       // The publisher may refuse the message before it waits.
       envelope.ready?.catch(() => undefined)

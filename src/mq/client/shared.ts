@@ -1,4 +1,4 @@
 // The checks of a message, for the outbox of `fenbu/transaction`. Loads no part of the connection.
 export { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from './key-and-delay.ts'
 export { resolveHeaders } from './message-headers.ts'
-export { TOPIC_CHECK, type TopicCheck } from './topic-check.ts'
+export { IS_VALIDATED, TOPIC_CHECK, type TopicCheck } from './topic-check.ts'

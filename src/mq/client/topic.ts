@@ -152,6 +152,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     const check: TopicCheck = {
       route: this.#route.identity,
       hasCustomRoute: this.#route.isCustom,
+      connectionProblem: () => core.publishing.problem,
       bodyBytes: (json, keyAndDelay, headers) => {
         if (this.#route.hasWildcard) throw this.#wildcardError()
         // Refuses headers that contradict the routing headers.

@@ -41,9 +41,9 @@ export interface Orm {
     | undefined
   /**
    * Sends a statement together with its BEGIN and COMMIT. On PostgreSQL that is one round trip at READ COMMITTED, and `signal`
-   * destroys the connection.
+   * destroys the connection. The text may there have several statements, of which the last returns the rows.
    */
-  readonly queryInOneMessage?: (...given: [...Parameters<Query>, signal: AbortSignal]) => ReturnType<Query>
+  readonly queryInOneMessage?: (...given: [...Parameters<Query>, signal?: AbortSignal]) => ReturnType<Query>
   /** Takes a driver connection from the ORM's pool. Absent if the ORM does not expose one. */
   readonly take?: (() => Promise<PooledConnection>) | undefined
   /** Like `take`, for an XA branch. */

@@ -50,7 +50,7 @@ export function pgOrm(pool: PgPool): Orm {
       withClient(pool, signal, async (_, send) => {
         const text = `begin isolation level read committed; ${postgresStatement(statement, values)}; commit`
         const results = await send({ text, types: AS_TEXT })
-        return (results as readonly [unknown, { readonly rows: readonly object[] }])[1].rows
+        return (results as readonly { readonly rows: readonly object[] }[]).at(-2)!.rows
       }),
   }
 }

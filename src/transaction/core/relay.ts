@@ -69,6 +69,8 @@ export class Relay<Event> {
   #state: 'idle' | 'requested' | 'running' = 'idle'
   #batches = 0
   #isDue = false
+  /** True if the batch in flight has probably left due events. */
+  #isFull = false
   #isClosing = false
   #isStopped = false
 
@@ -79,6 +81,16 @@ export class Relay<Event> {
   /** Start time of the oldest pending publish. */
   get oldestPublishMs(): number | undefined {
     return this.#oldest?.startedMs
+  }
+
+  /** True while a flush waits for a batch. */
+  get isFlushing(): boolean {
+    return this.#flushes.some(({ batch }) => batch === undefined)
+  }
+
+  /** Treats the batch in flight as full, so that the next one follows without a pause. */
+  expectMore(): void {
+    this.#isFull = true
   }
 
   /** Requests a batch, after the one in flight if there is any. */
@@ -93,18 +105,18 @@ export class Relay<Event> {
     this.#state = 'running'
     this.#isDue = false
     this.#batches++
-    let isFull = false
+    this.#isFull = false
     let publishError: unknown
 
     const ended = (problem: unknown): void => {
       this.problem = problem
       this.#state = 'idle'
-      this.#advance(isFull ? 'soon' : 'after-pause')
+      this.#advance(this.#isFull ? 'soon' : 'after-pause')
     }
     const batch: Waiter = {
       resolve: () => {
         // A full batch suggests more events. Failed ones wait for a later poll.
-        if (isFull) this.#isDue = true
+        if (this.#isFull) this.#isDue = true
         ended(publishError)
         waiter.resolve()
       },
@@ -114,7 +126,7 @@ export class Relay<Event> {
       },
     }
     const leased = andThen<readonly Event[]>(batch, (events) => {
-      isFull = events.length === this.#host.batchSize
+      this.#isFull ||= events.length === this.#host.batchSize
       this.#publish(this.#withoutKnown(events), (error) => {
         publishError = error
         this.#storeResults(batch)
@@ -129,6 +141,12 @@ export class Relay<Event> {
   flush(waiter: Waiter): void {
     this.#flushes.push({ waiter })
     this.#hurry()
+  }
+
+  /** Requests a batch, and flushes. Unlike after `wake`, that batch already sees `isFlushing`. */
+  flushDue(waiter: Waiter): void {
+    this.#isDue = true
+    this.flush(waiter)
   }
 
   /** Leases no more events. Resolves when all publishes have ended, and a batch has tried to store their results. */

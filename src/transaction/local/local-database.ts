@@ -130,6 +130,8 @@ export class LocalDatabase implements TableDatabase {
       handle: orm,
       commitsEachStatement: true,
       query: queryOf(orm.dialect, (text, values) => this.#queryAlone(text, values, signal)),
+      queryWithSettings: (settings, text, values) =>
+        queryOf(orm.dialect, () => this.#queryWithSettings(settings, text, values, signal))(text, values),
       lend: () => orm,
       release() {},
     }
@@ -231,10 +233,32 @@ export class LocalDatabase implements TableDatabase {
     values: readonly unknown[],
     signal: AbortSignal | undefined,
   ): Promise<readonly object[]> {
-    if (this.#isClosed) throw txError('TX_UNAVAILABLE', 'the outbox or inbox was used after its close()')
+    this.#checkOpen()
     const orm = this.#own
     if (orm.queryAlone) return orm.queryAlone(text, values, signal)
     return this.#ownTransaction((query) => query(text, values), signal)
+  }
+
+  async #queryWithSettings(
+    settings: string,
+    text: string,
+    values: readonly unknown[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly object[]> {
+    this.#checkOpen()
+    signal?.throwIfAborted()
+    const { queryInOneMessage } = this.#own
+    if (queryInOneMessage) return queryInOneMessage(`${settings}; ${text}`, values, signal)
+
+    return this.#ownTransaction(async (query) => {
+      await query(settings, [])
+      signal?.throwIfAborted()
+      return query(text, values)
+    }, signal)
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw txError('TX_UNAVAILABLE', 'the outbox or inbox was used after its close()')
   }
 
   #ownTransaction<Result>(

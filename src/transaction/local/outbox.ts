@@ -65,8 +65,9 @@ export interface Outbox<Client> extends AsyncClosable {
   /** Resolves when the relay has tried to publish the events that are committed and due now. */
   flush(): Promise<void>
   /**
-   * Flushes for up to 2 s and stops the relay. Call it before closing the broker client and the ORM. A later `publish`,
-   * as from a request that is still running, stores its event for the relay of another process.
+   * Flushes for up to 2 s, and takes up to 3 s more to end the batch in flight and return its leases. Call it before closing the
+   * broker client and the ORM. A later `publish`, as from a request that is still running, stores its event for the relay of
+   * another process.
    */
   close(): Promise<void>
 }
@@ -232,8 +233,7 @@ export class LocalOutbox implements Outbox<unknown> {
   ]
 
   flush(): Promise<void> {
-    this.#relay.wake()
-    return this.#relay.flush()
+    return this.#relay.flushDue()
   }
 
   close(): Promise<void> {
@@ -248,8 +248,7 @@ export class LocalOutbox implements Outbox<unknown> {
   async #close(): Promise<void> {
     this.#relay.stopPolling()
     await withTimeout(nodeTimers, CLOSE_MS, this.flush(), () => {})
-    // A batch that is still in flight is sent again after its lease.
-    await Promise.all([this.#relay.stop(), this.#logging.stop()])
+    await Promise.all([this.#relay.close(), this.#logging.stop()])
     this.#database.close()
     this.onClosed()
   }

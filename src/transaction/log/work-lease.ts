@@ -19,5 +19,10 @@ export function isDue(dueMs: number, nowMs: number): boolean {
 
 /** SQL condition under which a row with the column `due_ms` may be leased. */
 export function dueSql(nowMs: string): string {
-  return `(due_ms <= ${nowMs} or due_ms > ${nowMs} + ${AHEAD_MS_MAX})`
+  return `(${dueRangesSql(nowMs).join(' or ')})`
+}
+
+/** The two ranges of `dueSql`. An ordered index scan for both at once would also read the rows between them. */
+export function dueRangesSql(nowMs: string): readonly string[] {
+  return [`due_ms <= ${nowMs}`, `due_ms > ${nowMs} + ${AHEAD_MS_MAX}`]
 }

@@ -78,9 +78,8 @@ export class BacklogMonitor {
     const [store, failures, tables] = [this.#store, this.#failures, this.#tables()]
     await failures.forgetResolved(tables, signal)
     // An unusable table is tried again only while events wait, because each try is an error in the database's log.
-    const isMoreLeft =
-      (failures.hasTable || this.#measured.some(({ events }) => events > 0)) &&
-      (await failures.withTable(() => store.removeResolvedFailures(tables, signal), signal))
+    if (failures.hasTable || this.#measured.some(({ events }) => events > 0))
+      await failures.withTable(() => store.removeResolvedFailures(tables, signal), signal)
     const stored: TopicBacklog[] = []
     for (const table of tables) stored.push(...(await store.backlog(table, failures.hasTable, signal)))
 
@@ -100,6 +99,6 @@ export class BacklogMonitor {
     const relayed = this.#topics.flatMap(relayedTopicsOf)
     const overdue = stored.filter(({ topic, ageMs }) => ageMs > OVERDUE_MS && !relayed.includes(topic))
     this.#overdue = new Set(overdue.map(({ topic }) => topicNameOf(topic)))
-    return isMoreLeft ? 0 : MEASURE_MS
+    return MEASURE_MS
   }
 }

@@ -5,8 +5,12 @@ export interface EventSource<Event> {
   readonly batchSize: number
   /** Asked before the poll of an idle relay, which is skipped if the answer is false. */
   mayHaveDue(signal: AbortSignal): Promise<boolean> | boolean
-  /** Leases no events of `skippedTopics`. */
-  leaseDue(signal: AbortSignal, skippedTopics: readonly string[]): Promise<readonly Event[]>
+  /** Leases no events of `skippedTopics`. For a flush, it also leases those that it would leave to other relays. */
+  leaseDue(
+    signal: AbortSignal,
+    skippedTopics: readonly string[],
+    isFlushing: boolean,
+  ): Promise<readonly Event[]>
   publish(event: Event, signal: AbortSignal): Promise<void>
   remove(events: readonly Event[], signal: AbortSignal): Promise<void>
   postpone(events: readonly Event[], signal: AbortSignal): Promise<void>

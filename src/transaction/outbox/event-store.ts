@@ -1,8 +1,20 @@
-import { dueSql } from '../log/work-lease.ts'
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import { dueRangesSql } from '../log/work-lease.ts'
 import { withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
+import type { Session } from '../resource/session.ts'
 import { tableIn } from '../resource/table-names.ts'
 import type { TableSql } from '../resource/tables.ts'
+import type { EventSql, IdRow, IndexedTable } from './sql/event-sql.ts'
+import { mysqlEventSql } from './sql/mysql.ts'
+import { postgresEventSql } from './sql/postgres.ts'
+import { sqliteEventSql } from './sql/sqlite.ts'
+
+const EVENT_SQL: Readonly<Record<SqlDialect, EventSql>> = {
+  postgres: postgresEventSql,
+  mysql: mysqlEventSql,
+  sqlite: sqliteEventSql,
+}
 
 /** The tables in which events wait: those without options, and those with a key, a delay or headers. */
 export type EventTableName = 'fenbu_outbox' | 'fenbu_event'
@@ -26,24 +38,27 @@ export interface TopicBacklog {
 
 /** Most ids in one statement. */
 export const IDS_MAX = 500
-
-/** The columns of `fenbu_outbox_failure`. */
-export function failureColumns({ types }: TableSql): string {
-  return `message_id ${types.key} primary key, attempts bigint not null, error ${types.text} not null, since_ms bigint not null`
-}
+/** Most pages of `IDS_MAX` rows that one call of `removeResolvedFailures` reads. */
+const FAILURE_PAGES_MAX = 20
 
 /**
- * Statements on the outbox of one database, outside of any transaction. Lists of ids have 1 to `IDS_MAX` entries.
+ * Statements on the outbox of one database, outside of any transaction. Lists of ids are not empty, and have at most the events of one batch.
  *
  * Attempts and errors are in a table of their own, because adding a column would wait for prepared branches and block all
  * writers meanwhile. A row there outlives its event until `removeResolvedFailures` deletes it.
  */
 export class EventStore {
   readonly sql: TableSql
+  readonly events: EventSql
   readonly #database: TableDatabase
+  /** By qualified name. */
+  readonly #indexed = new Map<string, IndexedTable>()
+  /** The id after which `removeResolvedFailures` continues. */
+  #lastFailureId = ''
 
   constructor(database: TableDatabase) {
     this.sql = database.dialect.tables!
+    this.events = EVENT_SQL[this.sql.dialect]
     this.#database = database
   }
 
@@ -64,23 +79,40 @@ export class EventStore {
     return withSession(this.#database, (session) => this.sql.queryAlone<Row>(session, text, values), signal)
   }
 
-  postpone(
+  /** Runs statements of `events` on the table with this qualified name. */
+  async withTable<Result>(
+    name: string,
+    action: (session: Session, table: IndexedTable) => Promise<Result>,
+    signal?: AbortSignal,
+  ): Promise<Result> {
+    const run = async (session: Session): Promise<Result> =>
+      action(session, this.#indexed.get(name) ?? (await this.#readIndexes(session, name)))
+    try {
+      return await withSession(this.#database, run, signal)
+    } catch (error) {
+      // A migration may have renamed an index.
+      this.#indexed.delete(name)
+      throw error
+    }
+  }
+
+  async postpone(
     table: EventTableName,
     ids: readonly string[],
     delayMs: number,
     signal?: AbortSignal,
   ): Promise<void> {
     const name = this.nameOf(table)
-    return withSession(
-      this.#database,
-      (session) => this.sql.events.postpone(session, name, ids, delayMs),
+    await this.withTable(
+      name,
+      (session, indexed) => this.events.postpone(session, indexed, ids, delayMs),
       signal,
     )
   }
 
   /** Deletes from the table with this qualified name. */
-  remove(name: string, ids: readonly string[], signal?: AbortSignal): Promise<void> {
-    return withSession(this.#database, (session) => this.sql.events.remove(session, name, ids), signal)
+  async remove(name: string, ids: readonly string[], signal?: AbortSignal): Promise<void> {
+    await this.withTable(name, (session, indexed) => this.events.remove(session, indexed, ids), signal)
   }
 
   /** Those of the tables that have due events, of any topic. */
@@ -88,29 +120,38 @@ export class EventStore {
     tables: readonly EventTableName[],
     signal: AbortSignal,
   ): Promise<readonly EventTableName[]> {
-    const columns = tables.map(
-      (table) =>
-        `case when exists (select 1 from ${this.nameOf(table)} where ${dueSql(this.sql.nowMs)}) then 'yes' end as ${table}`,
-    )
-    const [row] = await this.query<Record<EventTableName, unknown>>(`select ${columns}`, [], signal)
+    // Without `order by`, the planner may scan the table for a first match.
+    const columns = tables.map((table) => {
+      const firsts = dueRangesSql(this.sql.nowMs).map(
+        (isInRange) =>
+          `(select due_ms from ${this.nameOf(table)} where ${isInRange} order by due_ms limit 1)`,
+      )
+      return `case when coalesce(${firsts}) is not null then 'yes' end as ${table}`
+    })
+    const [row] = await this.#queryByIndex<Record<EventTableName, unknown>>(`select ${columns}`, [], signal)
     return tables.filter((table) => row![table] !== null)
   }
 
-  /** Those of the ids whose events are in the table. */
-  async waiting(
-    table: EventTableName,
+  /** Those of the ids whose events are in none of the tables. The list may be empty. */
+  async gone(
+    tables: readonly EventTableName[],
     ids: readonly string[],
     signal: AbortSignal,
   ): Promise<readonly string[]> {
-    const text = `select message_id as id from ${this.nameOf(table)} where message_id in ${listOf(ids)}`
-    return (await this.query<{ id: string }>(text, ids, signal)).map(({ id }) => id)
+    const gone = new Set(ids)
+    for (const table of tables) {
+      if (gone.size === 0) break
+      const rows = await this.#find<IdRow>(this.nameOf(table), 'message_id', [...gone], signal)
+      for (const row of rows) gone.delete(row.message_id)
+    }
+    return [...gone]
   }
 
   /** The recorded number of attempts, by id. */
   async attempts(ids: readonly string[], signal: AbortSignal): Promise<ReadonlyMap<string, number>> {
-    const text = `select message_id as id, attempts from ${this.failureTable} where message_id in ${listOf(ids)}`
-    const rows = await this.query<{ id: string; attempts: unknown }>(text, ids, signal)
-    return new Map(rows.map(({ id, attempts }) => [id, Number(attempts)]))
+    const columns = `message_id, ${this.events.asText('attempts')} as attempts`
+    const rows = await this.#find<IdRow & { attempts: string }>(this.failureTable, columns, ids, signal)
+    return new Map(rows.map((row) => [row.message_id, Number(row.attempts)]))
   }
 
   /** An existing row keeps its `since_ms`. */
@@ -130,15 +171,18 @@ export class EventStore {
     )
   }
 
-  /** Deletes a bounded number of the failures whose events are gone. True if more may be left. */
-  async removeResolvedFailures(tables: readonly EventTableName[], signal: AbortSignal): Promise<boolean> {
-    const isGone = tables.map(
-      (table) => `not exists (select 1 from ${this.nameOf(table)} e where e.message_id = f.message_id)`,
-    )
-    const text = `select f.message_id as id from ${this.failureTable} f where ${isGone.join(' and ')} limit ${IDS_MAX}`
-    const ids = (await this.query<{ id: string }>(text, [], signal)).map(({ id }) => id)
-    if (ids.length > 0) await this.remove(this.failureTable, ids, signal)
-    return ids.length === IDS_MAX
+  /** Checks a bounded number of failures, and deletes those whose events are gone. The next call checks the following ones. */
+  async removeResolvedFailures(tables: readonly EventTableName[], signal: AbortSignal): Promise<void> {
+    const text = `select message_id from ${this.failureTable} where message_id > $1 order by message_id limit ${IDS_MAX}`
+    for (let page = 0; page < FAILURE_PAGES_MAX; page++) {
+      const rows = await this.#queryByIndex<IdRow>(text, [this.#lastFailureId], signal)
+      const ids = rows.map((row) => row.message_id)
+      const gone = await this.gone(tables, ids, signal)
+      if (gone.length > 0) await this.remove(this.failureTable, gone, signal)
+
+      this.#lastFailureId = ids[IDS_MAX - 1] ?? ''
+      if (ids.length < IDS_MAX) return
+    }
   }
 
   /** One entry for each value of the column `topic`, including its prefix. */
@@ -168,6 +212,35 @@ export class EventStore {
     const join = hasFailures ? ` left join ${this.failureTable} f on f.message_id = e.message_id` : ''
     const sinceMs = hasFailures ? 'coalesce(f.since_ms, e.due_ms)' : 'e.due_ms'
     return { source: `${this.nameOf(table)} e${join}`, ageMs: `${this.sql.nowMs} - ${sinceMs}` }
+  }
+
+  async #readIndexes(session: Session, name: string): Promise<IndexedTable> {
+    const hints = await this.events.indexHints(session, name)
+    const hintOf = (column: string): string =>
+      hints.find((index) => index.first_column === column)?.hint ?? ''
+    const table: IndexedTable = {
+      name,
+      by: (column, alias = '') => `${name} ${alias} ${hintOf(column)}`.trimEnd(),
+    }
+    this.#indexed.set(name, table)
+    return table
+  }
+
+  #queryByIndex<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
+    return withSession(this.#database, (session) => this.events.query<Row>(session, text, values), signal)
+  }
+
+  #find<Row>(
+    name: string,
+    columns: string,
+    ids: readonly string[],
+    signal: AbortSignal,
+  ): Promise<readonly Row[]> {
+    return this.withTable(
+      name,
+      (session, indexed) => this.events.find<Row>(session, indexed, columns, ids),
+      signal,
+    )
   }
 }
 

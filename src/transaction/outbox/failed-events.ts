@@ -16,6 +16,10 @@ const OUTAGE_CODES: readonly string[] = [
   'MQ_TOO_MUCH_WAITING',
   'MQ_CLOSED',
 ]
+/** Errors that are the broker's answer, which any other relay would get too. */
+const REFUSAL_CODES: readonly string[] = ['MQ_NO_ROUTE', 'MQ_NOT_TAKEN']
+/** Time after an event's backoff in which the relay that failed leaves it to others, in ms. It is above the default `pollMs`. */
+const HANDOVER_MS = 1_200
 /** Time for which a failure is reported after its retry was due, in ms, in addition to two poll intervals. */
 const REPORT_MS = 10_000
 /** Most failed events in memory. */
@@ -44,6 +48,8 @@ export class FailedEvents {
   readonly #reportMs: number
   /** By message id, in the order of their last failures. */
   readonly #events = new Map<string, FailedEvent>()
+  /** Ids of the events whose publishes a closing relay has given up. */
+  readonly #abandoned = new Set<string>()
   #tableFailure: { readonly error: unknown; readonly atMs: number } | undefined
   #hasLoggedFallback = false
 
@@ -75,11 +81,33 @@ export class FailedEvents {
     this.#events.delete(id)
   }
 
-  /** Records the failures of these events, and delays each by its backoff. */
+  abandoned({ message_id: id }: EventRow): void {
+    this.#abandoned.add(id)
+  }
+
+  /**
+   * The events that other relays should try first, because the cause of their failure may be this process's connection or options.
+   * A busy relay polls more often than an idle one, and would otherwise take its own failures again and again.
+   */
+  leftToOthers(): readonly string[] {
+    const nowMs = this.#nowMs()
+    const ids: string[] = []
+    for (const [id, { error, retryAtMs }] of this.#events) {
+      // The period begins before the retry, because a lease may reach the database some time after this call.
+      if (Math.abs(nowMs - retryAtMs) >= HANDOVER_MS) continue
+      if (!(isFenbuError(error) && REFUSAL_CODES.includes(error.code))) ids.push(id)
+    }
+    return ids.slice(0, IDS_MAX)
+  }
+
+  /** Records the failures of these events, and delays each by its backoff. Abandoned ones become due at once. */
   async postpone(table: EventTableName, rows: readonly EventRow[], signal: AbortSignal): Promise<void> {
+    const all = rows.map(({ message_id }) => message_id)
+    for (const ids of chunksOf(all.filter((id) => this.#abandoned.has(id))))
+      await this.#store.postpone(table, ids, 0, signal)
+
     const jitter = this.#world.random.uint32() / 2 ** 32
-    for (const chunk of chunksOf(rows)) {
-      const ids = chunk.map(({ message_id }) => message_id)
+    for (const ids of chunksOf(all.filter((id) => !this.#abandoned.has(id)))) {
       await this.withTable(() => this.#record(ids, signal), signal)
       this.#logFallback()
       const byDelay = new Map<number, string[]>()
@@ -96,10 +124,8 @@ export class FailedEvents {
   /** Forgets some of the events that another process has published or dropped. Reported ones go first. */
   async forgetResolved(tables: readonly EventTableName[], signal: AbortSignal): Promise<void> {
     const reported = [...this.#reported()].map(([id]) => id)
-    const ids = new Set([...reported, ...this.#events.keys()].slice(0, IDS_MAX))
-    for (const table of tables)
-      if (ids.size > 0) for (const id of await this.#store.waiting(table, [...ids], signal)) ids.delete(id)
-    for (const id of ids) this.#events.delete(id)
+    const ids = [...reported, ...this.#events.keys()].slice(0, IDS_MAX)
+    for (const id of await this.#store.gone(tables, ids, signal)) this.#events.delete(id)
   }
 
   /** The age of the oldest reported event of each topic, in ms. */

@@ -3,18 +3,23 @@ import { ensureTable, withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
 import { createSweep } from '../resource/sweep.ts'
-import type { EventRow, KeyedEventRow, KeyedTableNames, TableSql } from '../resource/tables.ts'
+import type { EventRow, KeyedEventRow } from '../resource/tables.ts'
 import { closeTask, IN_PROBLEM_LIST } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { EventSource } from './event-source.ts'
+import { chunksOf, type EventStore } from './event-store.ts'
 import type { FailedEvents } from './failed-events.ts'
+import { KeySearch } from './key-search.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
+import type { Selection } from './sql/event-sql.ts'
+import { KeyQueries } from './sql/key-queries.ts'
 import { keyedTablesIn, type StoredOptions } from './stored-event.ts'
 import { withTopicName } from './stored-topic.ts'
 
 export interface KeyedEventsSetup extends PollOptions {
-  /** The values of the column `topic` to lease, without those of the `skipped` topics. */
-  storedTopics(skipped: readonly string[]): readonly string[]
+  /** The events to lease; undefined if there are none. */
+  select(skippedTopics: readonly string[], isFlushing: boolean): Selection | undefined
+  readonly store: EventStore
   readonly workLeaseMs: number
   /** Most keys in one batch. */
   readonly batchSize: number
@@ -35,8 +40,6 @@ interface KeyBatch {
   confirmed: number
 }
 
-/** Most events in one batch that are not the first of their key. */
-const FOLLOWING_MAX = 100
 /** A key's counter is deleted after this time without an event, in ms. */
 const COUNTER_RETENTION_MS = 24 * 3_600_000
 /** Interval of the sweep of idle counters, in ms. */
@@ -58,15 +61,18 @@ export class KeyedEvents {
   readonly #database: TableDatabase
   readonly #setup: KeyedEventsSetup
   readonly #world: TransactionWorld
+  readonly #search: KeySearch
+  #isClosing = false
 
   constructor(database: TableDatabase, setup: KeyedEventsSetup, world: TransactionWorld) {
     this.#database = database
     this.#setup = setup
     this.#world = world
+    this.#search = new KeySearch(setup.batchSize)
     const source: EventSource<KeyBatch> = {
       batchSize: setup.batchSize,
       mayHaveDue: setup.mayHaveDue,
-      leaseDue: (signal, skipped) => this.#lease(signal, skipped),
+      leaseDue: (signal, skipped, isFlushing) => this.#lease(setup.select(skipped, isFlushing), signal),
       publish: (batch, signal) => this.#publish(batch, signal),
       remove: (batches, signal) => this.#remove(batches, signal),
       postpone: (batches, signal) => setup.failures.postpone('fenbu_event', batches.map(firstRowOf), signal),
@@ -84,20 +90,26 @@ export class KeyedEvents {
 
   /** Creates the tables if they are absent. */
   open(): Promise<void> {
-    return this.#withTables(
-      async ({ keyedEvents: { columns, counterColumns } }, session, { events, keys }) => {
-        const ensure = (name: string, columns: string, index: string): Promise<void> =>
-          ensureTable(this.#database, session, { name, columns, index, module: 'outbox' })
-        await ensure(events, columns, '(due_ms)')
-        if (counterColumns) await ensure(keys, counterColumns, '(seq)')
-      },
-    )
+    const { columns, counterColumns } = this.#setup.store.sql.keyedEvents
+    const { events, keys } = keyedTablesIn(this.#database)
+    return withSession(this.#database, async (session) => {
+      const ensure = (name: string, columns: string, index: string): Promise<void> =>
+        ensureTable(this.#database, session, { name, columns, index, module: 'outbox' })
+      await ensure(events, columns, '(due_ms)')
+      if (counterColumns) await ensure(keys, counterColumns, '(seq)')
+    })
   }
 
   /** Starts the polls and the sweep after `delayMs`. The tables must exist. */
   start(delayMs: number): void {
     this.relay.startPolling(delayMs)
     if (this.#database.dialect.tables!.keyedEvents.counterColumns) this.sweep.schedule(delayMs)
+  }
+
+  /** Like `RelayTask.finish`. Each key ends with the event that is in flight. */
+  finish(): Promise<void> {
+    this.#isClosing = true
+    return this.relay.finish()
   }
 
   closeSweep(): Promise<void> {
@@ -111,32 +123,32 @@ export class KeyedEvents {
     return removeExpired(session, keyedTablesIn(this.#database).keys, expiry)
   }
 
-  async #lease(signal: AbortSignal, skipped: readonly string[]): Promise<readonly KeyBatch[]> {
-    const { batchSize, workLeaseMs } = this.#setup
-    const topics = this.#setup.storedTopics(skipped)
-    if (topics.length === 0) return []
-    return this.#withTables(async ({ keyedEvents }, session, { events }) => {
-      const leaseEndMs = this.#world.clock.monotonicMs() + workLeaseMs
-      const heads = await keyedEvents.leaseFirst(session, events, topics, batchSize, workLeaseMs)
-      const hashes = heads.flatMap(({ key_hash }) => key_hash ?? [])
-      const oldest =
-        hashes.length === 0
-          ? []
-          : await keyedEvents.oldest(session, events, hashes, hashes.length + FOLLOWING_MAX)
-      const rowsOfKeys = heads.map((head) => {
-        const rows = oldest.filter(({ key_hash }) => key_hash === head.key_hash)
-        return rows[0]?.message_id === head.message_id ? rows : [head]
-      })
-      const ids = rowsOfKeys.flat().map((row) => row.message_id)
-      const marked = ids.length === 0 ? [] : await keyedEvents.markLeased(session, events, ids)
-      const originals = new Set(marked.map((row) => row.message_id))
-      return rowsOfKeys.map((rows) => ({
-        rows: rows.map(withTopicName),
-        originals,
-        leaseEndMs,
-        confirmed: 0,
-      }))
-    }, signal)
+  async #lease(selection: Selection | undefined, signal: AbortSignal): Promise<readonly KeyBatch[]> {
+    if (selection === undefined) return []
+
+    const { workLeaseMs, store } = this.#setup
+    return store.withTable(
+      store.nameOf('fenbu_event'),
+      async (session, table) => {
+        const leaseEndMs = this.#world.clock.monotonicMs() + workLeaseMs
+        const { rowsOfKeys, hasMore } = await this.#search.lease(
+          new KeyQueries(store.events, session, table, selection),
+          async (ids) => (ids.length === 0 ? [] : store.events.leaseByIds(session, table, ids, workLeaseMs)),
+        )
+        if (hasMore) this.relay.expectMore()
+
+        const originals = new Set<string>()
+        for (const ids of chunksOf(rowsOfKeys.flat().map((row) => row.message_id)))
+          for (const row of await store.events.markLeased(session, table, ids)) originals.add(row.message_id)
+        return rowsOfKeys.map((rows) => ({
+          rows: rows.map(withTopicName),
+          originals,
+          leaseEndMs,
+          confirmed: 0,
+        }))
+      },
+      signal,
+    )
   }
 
   /** Fails only if no event was confirmed. A later event that failed is the first of its key in the next batch. */
@@ -147,8 +159,8 @@ export class KeyedEvents {
       for (const row of batch.rows) {
         const isOriginal = batch.originals.has(row.message_id) && clock.monotonicMs() < batch.leaseEndMs
         await this.#setup.publish(row, JSON.parse(row.options) as StoredOptions, !isOriginal)
-        if (++batch.confirmed === batch.rows.length || signal.aborted || clock.monotonicMs() >= untilMs)
-          return
+        batch.confirmed++
+        if (this.#isClosing || signal.aborted || clock.monotonicMs() >= untilMs) return
       }
     } catch (error) {
       if (batch.confirmed === 0) throw error
@@ -159,24 +171,12 @@ export class KeyedEvents {
     const ids = batches.flatMap(({ rows, confirmed }) =>
       rows.slice(0, confirmed).map((row) => row.message_id),
     )
-    await this.#withTables(
-      ({ events }, session, tables) => events.remove(session, tables.events, ids),
-      signal,
-    )
+    // One statement, because the deletion of a key's first event ends the lease of the others.
+    const { store } = this.#setup
+    await store.remove(store.nameOf('fenbu_event'), ids, signal)
+
     // The next events of these keys can now be leased.
     if (batches.some(({ rows }) => rows.some(({ key_hash }) => key_hash !== null))) this.relay.wake()
-  }
-
-  #withTables<Result>(
-    action: (sql: TableSql, session: Session, tables: KeyedTableNames) => Promise<Result>,
-    signal?: AbortSignal,
-  ): Promise<Result> {
-    const database = this.#database
-    return withSession(
-      database,
-      (session) => action(database.dialect.tables!, session, keyedTablesIn(database)),
-      signal,
-    )
   }
 }
 

@@ -1,5 +1,7 @@
-/** Delay of the first poll after an event was stored, in ms. */
-const FIRST_POLL_MS = 20
+/** Delay of the first poll after an event was stored, in ms. It is about the time that a commit takes. */
+const FIRST_POLL_MS = 5
+/** Poll interval after a poll that followed several events, in ms. */
+const SHARED_POLL_MS = 20
 /** Poll interval while events keep coming, in ms. Each poll costs two transactions, however few events it finds. */
 const BUSY_POLL_MS = 100
 const BUSY_EVENTS = 5
@@ -27,18 +29,27 @@ export class PollDelay {
     return this.ms === this.#pollMs && this.#recentEvents === 0 && !this.#isBusy
   }
 
-  /** Counts a stored event. True if that has shortened the delay. */
+  get hasRecentEvents(): boolean {
+    return this.#recentEvents > 0
+  }
+
+  /** Counts a stored event. True if a poll should follow within `ms`. */
   stored(): boolean {
     this.#recentEvents++
-    if (this.#isBusy || this.ms <= FIRST_POLL_MS) return false
-    this.ms = FIRST_POLL_MS
+    if (this.#isBusy) return false
+    this.ms = Math.min(FIRST_POLL_MS, this.#pollMs)
     return true
   }
 
   polled(): void {
-    this.#isBusy = this.#recentEvents >= BUSY_EVENTS
-    const wantedMs = this.#isBusy ? BUSY_POLL_MS : this.#recentEvents > 0 ? FIRST_POLL_MS : 2 * this.ms
-    this.ms = Math.min(wantedMs, this.#pollMs)
+    this.#isBusy = this.#recentEvents > 1
+    this.ms = Math.min(this.#nextMs(), this.#pollMs)
     this.#recentEvents = 0
+  }
+
+  #nextMs(): number {
+    if (this.#recentEvents >= BUSY_EVENTS) return BUSY_POLL_MS
+    if (this.#recentEvents > 1) return SHARED_POLL_MS
+    return this.#recentEvents === 1 ? FIRST_POLL_MS : 2 * this.ms
   }
 }

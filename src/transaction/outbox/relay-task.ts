@@ -105,6 +105,11 @@ export class RelayTask<Event> {
     this.#relay.wake()
   }
 
+  /** See `Relay.expectMore`. */
+  expectMore(): void {
+    this.#relay.expectMore()
+  }
+
   /** Polls early for an event whose commit will not be reported. */
   expectEvent(): void {
     if (this.#delay.stored()) this.#task.schedule(this.#delay.ms)
@@ -113,6 +118,11 @@ export class RelayTask<Event> {
   /** Resolves when every batch requested by `wake` has been attempted. It ends a pause or a backoff. */
   flush(): Promise<void> {
     return toPromise((waiter) => this.#relay.flush(waiter))
+  }
+
+  /** Requests a batch, and flushes. */
+  flushDue(): Promise<void> {
+    return toPromise((waiter) => this.#relay.flushDue(waiter))
   }
 
   /** Leases no more events. Resolves when the batch in flight and all publishes have ended, at the latest at their deadlines. */
@@ -144,7 +154,7 @@ export class RelayTask<Event> {
     if (isPoll && !this.#isPolling) return undefined
 
     this.#batch = { startedMs, signal, isIdlePoll: isPoll && this.#delay.isIdle }
-    if (isPoll) this.#delay.polled()
+    if (isPoll || this.#delay.hasRecentEvents) this.#delay.polled()
     try {
       await toPromise((waiter) => this.#relay.runBatch(waiter))
     } finally {
@@ -174,7 +184,7 @@ export class RelayTask<Event> {
 
   async #lease(skippedTopics: readonly string[], signal: AbortSignal): Promise<readonly Event[]> {
     if (this.#running.isIdlePoll && !(await this.#source.mayHaveDue(signal))) return []
-    return this.#source.leaseDue(signal, skippedTopics)
+    return this.#source.leaseDue(signal, skippedTopics, this.#relay.isFlushing)
   }
 
   /** With the results of late publishes, there can be more events than one statement takes. */

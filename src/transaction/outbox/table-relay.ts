@@ -1,28 +1,28 @@
-import { isFenbuError } from '../../platform/base/index.ts'
+import { isFenbuError, shown, withTimeout } from '../../platform/base/index.ts'
+import { txError } from '../errors.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
-import { callerOf } from '../remote/protocol.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
-import type { Session } from '../resource/session.ts'
-import { tableIn } from '../resource/table-names.ts'
-import type { EventRow, EventTable } from '../resource/tables.ts'
+import { type EventRow, failureColumns } from '../resource/tables.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BacklogMonitor } from './backlog-monitor.ts'
+import { EventPublisher } from './event-publisher.ts'
 import type { EventSource } from './event-source.ts'
-import { EventStore, type EventTableName, failureColumns, type TopicBacklog } from './event-store.ts'
-import type { EventTopic } from './event-topic.ts'
+import { EventStore, type EventTableName, type TopicBacklog } from './event-store.ts'
+import { type EventTopic, topicCheckOf } from './event-topic.ts'
 import { EventTraces } from './event-traces.ts'
 import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
-import { configureStore, type StoredOptions } from './stored-event.ts'
+import type { Selection } from './sql/event-sql.ts'
+import { configureStore } from './stored-event.ts'
 import { relayedTopicsOf, withTopicName } from './stored-topic.ts'
-import { storedTraceOf } from './stored-trace.ts'
 
 const TABLE = 'fenbu_outbox'
 
-/** Timeout of one publish, in ms. It leaves time for the statements of a batch before the batch's deadline. */
-const SEND_MS = 20_000
+/** Times for which `close` waits for the broker's confirms, and then for the database, in ms. */
+const CLOSE_CONFIRM_MS = 1_000
+const CLOSE_STORE_MS = 2_000
 /** Default of `batchSize`. */
 const SENDING_MAX = 100
 /** Poll intervals for which an idle poll of both tables replaces that of `fenbu_event`. The timers of the two relays are not exactly in step. */
@@ -42,9 +42,10 @@ export interface TableRelayOptions extends PollOptions {
 export class TableRelay {
   readonly #database: TableDatabase
   readonly #topics: ReadonlyMap<string, EventTopic>
-  readonly #clock: TransactionWorld['clock']
+  readonly #world: TransactionWorld
   readonly #store: EventStore
   readonly #failures: FailedEvents
+  readonly #publisher: EventPublisher
   readonly #monitor: BacklogMonitor
   readonly #relay: RelayTask<EventRow>
   readonly #keyed: KeyedEvents
@@ -65,30 +66,30 @@ export class TableRelay {
     const { batchSize = SENDING_MAX } = options
     const workLeaseMs = workLeaseMsOf(options.leaseMs)
     const handles = [...topics.values()]
-    const storedTopics = (skipped: readonly string[]): readonly string[] =>
-      handles.filter(({ name }) => !skipped.includes(name)).flatMap(relayedTopicsOf)
     this.#database = database
     this.#topics = topics
-    this.#clock = world.clock
+    this.#world = world
     this.#store = new EventStore(database)
     this.#failures = new FailedEvents(this.#store, options.pollMs, world)
+    this.#publisher = new EventPublisher(topics, this.#failures, this.#traces, world.clock)
     const tables = (): readonly EventTableName[] => (this.#hasKeyedTables ? [TABLE, 'fenbu_event'] : [TABLE])
     this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, handles, world)
     const source: EventSource<EventRow> = {
       batchSize,
       mayHaveDue: (signal) => this.#pollBoth(tables(), signal),
-      leaseDue: async (signal, skipped) => {
-        const wanted = storedTopics(skipped)
-        if (wanted.length === 0) return []
-        const rows = await this.#withTable(
-          (events, session, table) => events.leaseDue(session, table, wanted, batchSize, workLeaseMs),
+      leaseDue: async (signal, skipped, isFlushing) => {
+        const selection = this.#select(skipped, isFlushing)
+        if (selection === undefined) return []
+
+        const rows = await this.#store.withTable(
+          this.#store.nameOf(TABLE),
+          (session, table) => this.#store.events.leaseDue(session, table, selection, batchSize, workLeaseMs),
           signal,
         )
         return rows.map(withTopicName)
       },
-      publish: (row) => this.#publish(row),
-      remove: (rows, signal) =>
-        this.#withTable((events, session, table) => events.remove(session, table, idsOf(rows)), signal),
+      publish: (row) => this.#publisher.publish(row),
+      remove: (rows, signal) => this.#store.remove(this.#store.nameOf(TABLE), idsOf(rows), signal),
       postpone: (rows, signal) => this.#failures.postpone(TABLE, rows, signal),
       firstRowOf: (row) => row,
       timedOut: (row, error, startedMs) => this.#failures.failed(row, error, startedMs),
@@ -96,13 +97,14 @@ export class TableRelay {
     this.#relay = new RelayTask(source, options, world)
     const setup: KeyedEventsSetup = {
       ...options,
-      storedTopics,
+      select: (skipped, isFlushing) => this.#select(skipped, isFlushing),
+      store: this.#store,
       workLeaseMs,
       batchSize,
       failures: this.#failures,
       // Its own poll is needed only while the other relay is busy or failing, and so misses its idle polls.
       mayHaveDue: () => world.clock.monotonicMs() - this.#keyedPolledMs > KEYED_POLL_SLACK * options.pollMs,
-      publish: (row, stored, mayBeDuplicate) => this.#publish(row, stored, mayBeDuplicate),
+      publish: (row, stored, mayBeDuplicate) => this.#publisher.publish(row, stored, mayBeDuplicate),
     }
     this.#keyed = new KeyedEvents(database, setup, world)
   }
@@ -110,7 +112,9 @@ export class TableRelay {
   /** Creates the tables if they are absent, and reads the database's limit for an event. */
   async open(): Promise<void> {
     await configureStore(this.#database, this.#traces)
-    await this.#withTable(({ columns }, session, name) =>
+    const name = this.#store.nameOf(TABLE)
+    const { columns } = this.#store.sql.events
+    await withSession(this.#database, (session) =>
       ensureTable(this.#database, session, { name, columns, index: '(due_ms)', module: 'outbox' }),
     )
     try {
@@ -132,9 +136,15 @@ export class TableRelay {
     )
   }
 
-  /** Error of the last batch, or of an event that is still waiting after a failure. */
+  /** Error of the last batch, of an event that is still waiting after a failure, or of the connection to the broker. */
   get problem(): unknown {
-    return this.#relay.problem ?? this.#keyed.relay.problem ?? this.#failures.problem ?? this.#monitor.problem
+    return (
+      this.#relay.problem ??
+      this.#keyed.relay.problem ??
+      this.#failures.problem ??
+      this.#connectionProblem ??
+      this.#monitor.problem
+    )
   }
 
   /** See `BacklogMonitor.read`. */
@@ -181,24 +191,45 @@ export class TableRelay {
     await Promise.all([this.#relay.flush(), this.#keyed.relay.flush()])
   }
 
-  /** Prevents further batches, and waits for those in flight. */
-  async finish(): Promise<void> {
-    await Promise.all([
-      this.#relay.finish(),
-      this.#keyed.relay.finish(),
-      this.#keyed.closeSweep(),
-      this.#monitor.close(),
-    ])
+  /** Resolves when all events that are due now have been attempted. */
+  async flushDue(): Promise<void> {
+    await Promise.all([this.#relay.flushDue(), this.#hasKeyedTables && this.#keyed.relay.flushDue()])
   }
 
-  /** Like `finish`, but aborts the batches in flight. */
-  async stop(): Promise<void> {
-    await Promise.all([
-      this.#relay.stop(),
-      this.#keyed.relay.stop(),
-      this.#keyed.closeSweep(),
-      this.#monitor.close(),
-    ])
+  /** Ends the batches in flight within a bounded time. Leases remain only if the database fails or does not answer. */
+  async close(): Promise<void> {
+    const letExit = this.#world.keepAlive()
+    await Promise.all([this.#closeRelays(), this.#keyed.closeSweep(), this.#monitor.close()]).finally(letExit)
+  }
+
+  async #closeRelays(): Promise<void> {
+    const { timers } = this.#world
+    const finished = Promise.all([this.#relay.finish(), this.#keyed.finish()])
+    await withTimeout<unknown>(timers, CLOSE_CONFIRM_MS, finished, () => {})
+
+    this.#publisher.abandon()
+    await withTimeout<unknown>(timers, CLOSE_STORE_MS, finished, () => {})
+    await Promise.all([this.#relay.stop(), this.#keyed.relay.stop()])
+  }
+
+  get #connectionProblem(): Error | undefined {
+    for (const topic of this.#topics.values()) {
+      const why = connectionProblemOf(topic)
+      if (why !== undefined)
+        return txError('TX_UNAVAILABLE', `this process cannot publish to ${shown(topic.name)}: ${why}`)
+    }
+    return undefined
+  }
+
+  /** Leaves out the events that another relay is more likely to publish, unless a flush has promised to try them. */
+  #select(skippedTopics: readonly string[], isFlushing: boolean): Selection | undefined {
+    const topics = [...this.#topics.values()]
+      .filter(({ name }) => !skippedTopics.includes(name))
+      .filter((topic) => isFlushing || connectionProblemOf(topic) === undefined)
+      .flatMap(relayedTopicsOf)
+    if (topics.length === 0) return undefined
+
+    return { topics, skippedIds: isFlushing ? [] : this.#failures.leftToOthers() }
   }
 
   /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
@@ -209,51 +240,17 @@ export class TableRelay {
       return true
     }
     this.#hasPollFailed = true
-    const startedMs = this.#clock.monotonicMs()
+    const startedMs = this.#world.clock.monotonicMs()
     const due = await this.#store.tablesWithDue(tables, signal)
     this.#hasPollFailed = false
     if (tables.includes('fenbu_event')) this.#keyedPolledMs = startedMs
     if (due.includes('fenbu_event')) this.#keyed.relay.wake()
     return due.includes(TABLE)
   }
+}
 
-  async #publish(row: EventRow, stored: StoredOptions = {}, mayBeDuplicate = false): Promise<void> {
-    const { message_id: messageId, topic, event } = row
-    const name = messageId.slice(0, messageId.lastIndexOf('/'))
-    const { key, atMs, headers } = stored
-    const trace = storedTraceOf(event)
-    const options = {
-      messageId,
-      // As headers, the trace reaches the handler also through a relay without OpenTelemetry.
-      headers: { ...trace, ...headers, 'fenbu-gid': callerOf(name) ?? name },
-      timeoutMs: SEND_MS,
-      ...(key !== undefined && { key }),
-      ...(atMs !== undefined && atMs > Date.now() && { at: new Date(atMs) }),
-      ...(mayBeDuplicate && { mayBeDuplicate }),
-    }
-    const publish = (): Promise<void> => this.#topics.get(topic)!.publish(JSON.parse(event) as never, options)
-
-    const startedMs = this.#clock.monotonicMs()
-    try {
-      await (trace && this.#traces ? this.#traces.within(trace, publish) : publish())
-    } catch (error) {
-      this.#failures.failed(row, error, startedMs)
-      throw error
-    }
-    this.#failures.published(row)
-  }
-
-  #withTable<Result>(
-    action: (events: EventTable, session: Session, table: string) => Promise<Result>,
-    signal?: AbortSignal,
-  ): Promise<Result> {
-    const database = this.#database
-    return withSession(
-      database,
-      (session) => action(database.dialect.tables!.events, session, tableIn(database, TABLE)),
-      signal,
-    )
-  }
+function connectionProblemOf(topic: EventTopic): string | undefined {
+  return topicCheckOf(topic)?.connectionProblem?.()
 }
 
 function idsOf(rows: readonly EventRow[]): readonly string[] {

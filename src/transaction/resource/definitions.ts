@@ -3,7 +3,6 @@ import type { ModuleTables, SqlDialect, TableDefinition } from '../../platform/e
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'
-import { failureColumns } from '../outbox/event-store.ts'
 import { BRANCH_TABLE } from '../remote/remote-branches.ts'
 import { KEY_TABLE } from '../run/idempotency-keys.ts'
 import { BARRIER_TABLE } from '../saga/barrier.ts'
@@ -16,7 +15,7 @@ import { postgresTables } from './postgres/tables.ts'
 import { MARKER_TABLE as SQLITE_MARKERS } from './sqlite/commit-markers.ts'
 import { IDENTITY_TABLE as SQLITE_IDENTITY, sqliteTables } from './sqlite/dialect.ts'
 import { PREPARED } from './sqlite/schema.ts'
-import type { TableSql } from './tables.ts'
+import { failureColumns, type TableSql } from './tables.ts'
 
 export const TABLE_SQL: Readonly<Record<SqlDialect, TableSql>> = {
   postgres: postgresTables,

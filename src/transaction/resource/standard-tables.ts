@@ -1,28 +1,21 @@
-import { dueSql } from '../log/work-lease.ts'
 import type { Session } from './session.ts'
 import {
-  EVENT_COLUMNS,
   type EventTable,
   isExpiredSql,
-  isFirstSql,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
-  LEASED_PREFIX,
   type TableSql,
-  UNMARKED_SQL,
 } from './tables.ts'
 
 /** Most expired rows that one statement deletes. */
 const REMOVED_MAX = 1_000
 
 interface SqlFragments
-  extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable' | 'schemaOf' | 'refusesNul'> {
+  extends Pick<TableSql, 'dialect' | 'nowMs' | 'exists' | 'createTable' | 'schemaOf' | 'refusesNul'> {
   /** Suffix of a query that selects rows for update, and skips locked ones. */
   readonly free: string
   /** True if several transactions can write at the same time. */
   readonly hasRowLocks: boolean
-  /** Subquery for the strings of a parameter that is a JSON array. */
-  texts(parameter: string): string
   /** Condition for the rows that `select … from ${source}` finds. It must not scan the table again. */
   isAmong(source: string): string
   /** Wraps a session for statements that run outside of the application's transactions. */
@@ -38,6 +31,7 @@ export function standardTables(fragments: SqlFragments): TableSql {
   const inserts = new Map<string, string>()
   return {
     ...(fragments.schemaOf && { schemaOf: fragments.schemaOf }),
+    dialect: fragments.dialect,
     nowMs: fragments.nowMs,
     types: { key: 'text', text: 'text' },
     exists: fragments.exists,
@@ -77,25 +71,15 @@ function insertIfAbsentSql(table: string, columns: readonly string[], count: num
   return `insert into ${table} (${columns}) values ${rows} on conflict do nothing returning ${columns.at(-1)}`
 }
 
-function eventTable(fragments: SqlFragments): EventTable {
-  const { nowMs, texts, alone = (session) => session } = fragments
+function eventTable({ nowMs }: SqlFragments): EventTable {
   return {
     columns: `message_id text primary key, topic text not null, event text not null,
   due_ms bigint not null default (${nowMs})`,
-    leaseDue: lease(fragments, EVENT_COLUMNS, () => 'true'),
-    async postpone(session, table, messageIds, delayMs) {
-      const text = `update ${table} set due_ms = ${nowMs} + ${delayMs} where message_id in ${texts('$1')}`
-      await alone(session).query(text, [JSON.stringify(messageIds)])
-    },
-    async remove(session, table, messageIds) {
-      const text = `delete from ${table} where message_id in ${texts('$1')}`
-      await alone(session).query(text, [JSON.stringify(messageIds)])
-    },
   }
 }
 
 function keyedEventTable(fragments: SqlFragments): KeyedEventTable {
-  const { nowMs, texts, hasRowLocks, alone = (session) => session } = fragments
+  const { nowMs, hasRowLocks } = fragments
   return {
     columns: `${eventTable(fragments).columns}, options text not null, key_hash text, seq bigint not null default 0,
   unique (key_hash, seq, message_id)`,
@@ -109,32 +93,5 @@ function keyedEventTable(fragments: SqlFragments): KeyedEventTable {
         : `${insert}, (select coalesce(max(seq), 0) + 1 from ${events} where key_hash = $5))`
       return [[text, [...values, keyHash]]]
     },
-    leaseFirst: lease(fragments, KEYED_EVENT_COLUMNS, isFirstSql),
-    oldest(session, table, keyHashes, limit) {
-      const text = `select ${KEYED_EVENT_COLUMNS} from ${table} where key_hash in ${texts('$1')} order by seq limit ${limit}`
-      return alone(session).query(text, [JSON.stringify(keyHashes)])
-    },
-    markLeased(session, table, messageIds) {
-      const text = `update ${table} set options = ${LEASED_PREFIX} || substr(options, 2)
-  where message_id in ${texts('$1')} and ${UNMARKED_SQL} returning message_id`
-      return alone(session).query(text, [JSON.stringify(messageIds)])
-    },
-  }
-}
-
-/** Builds `leaseDue` for the rows that also meet `condition`. */
-function lease<Row>(
-  { nowMs, free, texts, alone = (session) => session }: SqlFragments,
-  columns: string,
-  condition: (table: string) => string,
-): (...given: Parameters<EventTable['leaseDue']>) => Promise<readonly Row[]> {
-  return (session, table, topics, limit, workLeaseMs) => {
-    const text = `with due as (
-  select message_id from ${table} candidate where ${dueSql(nowMs)} and topic in ${texts('$1')} and ${condition(table)}
-  order by due_ms limit ${limit} ${free}
-)
-update ${table} set due_ms = ${nowMs} + ${workLeaseMs}
-where message_id in (select message_id from due) returning ${columns}`
-    return alone(session).query(text, [JSON.stringify(topics)])
   }
 }

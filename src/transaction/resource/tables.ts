@@ -1,3 +1,4 @@
+import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { Session } from './session.ts'
 
 /** Longest value of a `key` column, in bytes. Three of them fit into an index in every dialect. */
@@ -9,6 +10,7 @@ export const KEY_BYTES_MAX = 800
  * that may stay in doubt for a long time.
  */
 export interface TableSql {
+  readonly dialect: SqlDialect
   /** Expression for the current time, in ms since 1970. */
   readonly nowMs: string
   /** True if `insertIfAbsent` takes one statement for all rows, and does not lock those that exist. */
@@ -67,19 +69,9 @@ export interface EventRow {
   readonly event: string
 }
 
-/** The table `fenbu_outbox`. An event may be published from its `due_ms` on. Array arguments are never empty. */
+/** The table `fenbu_outbox`. An event may be published from its `due_ms` on. The relay's statements are in `EventSql`. */
 export interface EventTable {
   readonly columns: string
-  /** Takes a work lease on the oldest due events. No row lock is kept. */
-  leaseDue(
-    session: Session,
-    table: string,
-    topics: readonly string[],
-    limit: number,
-    workLeaseMs: number,
-  ): Promise<readonly EventRow[]>
-  postpone(session: Session, table: string, messageIds: readonly string[], delayMs: number): Promise<void>
-  remove(session: Session, table: string, messageIds: readonly string[]): Promise<void>
 }
 
 export type Statement = readonly [text: string, values: readonly string[]]
@@ -97,7 +89,7 @@ export interface KeyedTableNames {
   readonly keys: string
 }
 
-/** The table `fenbu_event`, for events with options. `postpone` and `remove` of `EventTable` work on it too. */
+/** The table `fenbu_event`, for events with options. */
 export interface KeyedEventTable {
   readonly columns: string
   /**
@@ -108,39 +100,12 @@ export interface KeyedEventTable {
   readonly counterColumns?: string
   /** The statements that insert the next event of a key. Values: message id, topic, event, options. */
   append(tables: KeyedTableNames, values: readonly string[], keyHash: string): readonly Statement[]
-  /** As `EventTable.leaseDue`, for events that have no earlier one with the same key. */
-  leaseFirst(
-    session: Session,
-    table: string,
-    topics: readonly string[],
-    limit: number,
-    workLeaseMs: number,
-  ): Promise<readonly KeyedEventRow[]>
-  /** The oldest events of these keys, in the order of their numbers. */
-  oldest(
-    session: Session,
-    table: string,
-    keyHashes: readonly string[],
-    limit: number,
-  ): Promise<readonly KeyedEventRow[]>
-  /** Adds `"leased":true` to the options of those events that lack it. No two calls return the same event. */
-  markLeased(
-    session: Session,
-    table: string,
-    messageIds: readonly string[],
-  ): Promise<readonly Pick<EventRow, 'message_id'>[]>
 }
 
-/** Replaces the opening brace of the options of an event. They are never empty. */
-export const LEASED_PREFIX = `'{"leased":true,'`
-/** Condition for an event whose options lack that prefix. */
-export const UNMARKED_SQL = `options not like '{"leased"%'`
-
-/** The columns of an `EventRow` and of a `KeyedEventRow`. */
-export const EVENT_COLUMNS = 'message_id, topic, event'
+/** The columns of a `KeyedEventRow`. */
 export const KEYED_EVENT_COLUMNS = 'message_id, topic, event, options, key_hash'
 
-/** SQL condition under which the row `candidate` is the oldest event of its key. */
-export function isFirstSql(table: string): string {
-  return `not exists (select 1 from ${table} earlier where earlier.key_hash = candidate.key_hash and earlier.seq < candidate.seq)`
+/** The columns of `fenbu_outbox_failure`. */
+export function failureColumns({ types }: TableSql): string {
+  return `message_id ${types.key} primary key, attempts bigint not null, error ${types.text} not null, since_ms bigint not null`
 }

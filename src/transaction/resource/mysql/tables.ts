@@ -1,19 +1,12 @@
-import { randomUUID } from 'node:crypto'
 import { classifySqlError } from '../../../platform/engines/index.ts'
-import { dueSql } from '../../log/work-lease.ts'
 import type { Session } from '../session.ts'
 import {
-  EVENT_COLUMNS,
-  type EventRow,
   type EventTable,
   isExpiredSql,
-  isFirstSql,
   KEY_BYTES_MAX,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
-  LEASED_PREFIX,
   type TableSql,
-  UNMARKED_SQL,
 } from '../tables.ts'
 
 /** Independent of `completion_type`. */
@@ -32,7 +25,7 @@ const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
  * InnoDB locks every row and gap that a write scans, and tends to scan small tables in full. Rows are therefore found
  * by a non-locking read, and changed by primary key.
  */
-const BY_KEY = 'force index (primary)'
+export const BY_KEY = 'force index (primary)'
 
 /** With `sql_safe_updates`, MariaDB refuses a delete that joins a derived table. MySQL skips the comment. */
 const WITHOUT_SAFE_UPDATES = '/*M! set statement sql_safe_updates = 0 for */'
@@ -42,18 +35,6 @@ export const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip lock
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
   due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
-
-  leaseDue: lease(EVENT_COLUMNS, () => 'true'),
-
-  async postpone(session, table, messageIds, delayMs) {
-    const text = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${delayMs} where message_id in $1`
-    await inOwnTransaction(session, text, [messageIds])
-  },
-
-  async remove(session, table, messageIds) {
-    const rows = messageIds.map((id) => [id])
-    await remove(session, table, ['message_id'], listOf(['message_id'], rows), rows)
-  },
 }
 
 const keyedEvents: KeyedEventTable = {
@@ -73,52 +54,11 @@ const keyedEvents: KeyedEventTable = {
       [...values, keyHash],
     ],
   ],
-
-  leaseFirst: lease(KEYED_EVENT_COLUMNS, isFirstSql),
-
-  oldest(session, table, keyHashes, limit) {
-    const text = `select ${KEYED_EVENT_COLUMNS} from ${table} where key_hash in $1 order by seq limit ${limit}`
-    return inOwnTransaction(session, text, [keyHashes])
-  },
-
-  async markLeased(session, table, messageIds) {
-    const values = [messageIds, randomUUID()]
-    const mark = `update ${table} ${BY_KEY} set options = concat(${LEASED_PREFIX}, substr(options, 2)), taker = $2
-      where message_id in $1 and ${UNMARKED_SQL}`
-    await inOwnTransaction(session, mark, values)
-    const marked = `select message_id from ${table} where message_id in $1 and taker = $2 limit ${messageIds.length}`
-    return inOwnTransaction(session, marked, values)
-  },
-}
-
-/**
- * Builds `leaseDue` for the rows that also meet `condition`. There is no `update … returning`, so the column `taker` shows which
- * update has leased a row.
- */
-function lease<Row>(
-  columns: string,
-  condition: (table: string) => string,
-): (...given: Parameters<EventTable['leaseDue']>) => Promise<readonly Row[]> {
-  return async (session, table, topics, limit, workLeaseMs) => {
-    const due = await inOwnTransaction<Pick<EventRow, 'message_id'>>(
-      session,
-      `select message_id from ${table} candidate where ${dueSql(NOW_MS)} and topic in $1 and ${condition(table)}
-      order by due_ms limit ${limit}`,
-      [topics],
-    )
-    if (due.length === 0) return []
-    const values = [due.map((row) => row.message_id), randomUUID()]
-    const claim = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${workLeaseMs}, taker = $2
-      where message_id in $1 and ${dueSql(NOW_MS)}`
-    await inOwnTransaction(session, claim, values)
-    // The limit overrides `sql_select_limit`.
-    const taken = `select ${columns} from ${table} where message_id in $1 and taker = $2 limit ${limit}`
-    return inOwnTransaction(session, taken, values)
-  }
 }
 
 /** SQL for fenbu's own tables in MariaDB and MySQL. */
 export const mysqlTables: TableSql = {
+  dialect: 'mysql',
   nowMs: NOW_MS,
   types: TYPES,
   events,
@@ -204,6 +144,17 @@ export async function removeBatch(
   const rows = await findBatch(session, table, key, condition)
   if (rows.length > 0) await remove(session, table, key, listOf(key, rows), rows)
   return rows.length === REMOVED_MAX
+}
+
+/** Deletes rows by a primary key of one column. */
+export function removeByKeys(
+  session: Session,
+  table: string,
+  column: string,
+  keys: readonly string[],
+): Promise<void> {
+  const rows = keys.map((key) => [key])
+  return remove(session, table, [column], listOf([column], rows), rows)
 }
 
 /** Primary keys, each as the values of its columns. */

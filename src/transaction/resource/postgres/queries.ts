@@ -25,18 +25,37 @@ export function readCommitted(
   session: Pick<Session, 'query' | 'defer' | 'commitsEachStatement'>,
 ): Pick<Session, 'query'> {
   if (session.commitsEachStatement) return session
-  return {
-    async query<Row>(text: string, values?: readonly unknown[]) {
-      if (session.defer) {
-        session.defer(BEGIN)
-        return session.query<Row>(`${text}; commit`, values)
-      }
-      await session.query(BEGIN)
-      const rows = await session.query<Row>(text, values)
-      await session.query('commit')
-      return rows
-    },
+  return { query: (text, values) => inTransaction(session, [BEGIN], text, values) }
+}
+
+/** Like a query of `readCommitted`, after the statement `settings` in the same transaction. */
+export function queryWithSettings<Row>(
+  session: Session,
+  settings: string,
+  text: string,
+  values: readonly unknown[],
+): Promise<readonly Row[]> {
+  return (
+    session.queryWithSettings?.(settings, text, values) ??
+    inTransaction(session, [BEGIN, settings], text, values)
+  )
+}
+
+async function inTransaction<Row>(
+  session: Pick<Session, 'query' | 'defer'>,
+  opening: readonly string[],
+  text: string,
+  values?: readonly unknown[],
+): Promise<readonly Row[]> {
+  if (session.defer) {
+    for (const statement of opening) session.defer(statement)
+    return session.query<Row>(`${text}; commit`, values)
   }
+
+  for (const statement of opening) await session.query(statement)
+  const rows = await session.query<Row>(text, values)
+  await session.query('commit')
+  return rows
 }
 
 /** Sends statements with a constant text, and then one that ends the branch, in one message. */

@@ -9,11 +9,11 @@ const LOCATE = `select coalesce((select relnamespace::regnamespace::text from pg
   quote_ident(current_schema())) as schema`
 
 export const postgresTables: TableSql = standardTables({
+  dialect: 'postgres',
   nowMs: '(extract(epoch from now()) * 1000)::bigint',
   free: 'for update skip locked',
   hasRowLocks: true,
   refusesNul: true,
-  texts: (parameter) => `(select jsonb_array_elements_text(${parameter}::jsonb))`,
   isAmong: (source) => `ctid = any (array(select ctid from ${source}))`,
   alone: readCommitted,
 

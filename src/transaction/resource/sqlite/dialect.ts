@@ -113,11 +113,11 @@ export const IDENTITY_TABLE: TableDefinition = {
 }
 
 export const sqliteTables: TableSql = standardTables({
+  dialect: 'sqlite',
   nowMs: NOW_MS,
   // With a single writer there are no locked rows to skip.
   free: '',
   hasRowLocks: false,
-  texts: (parameter) => `(select value from json_each(${parameter}))`,
   isAmong: (source) => `rowid in (select rowid from ${source})`,
   exists: async (session, name) =>
     (await session.query('select name from sqlite_schema where name = $1', [name])).length > 0,

@@ -1,0 +1,82 @@
+// The rate at which a relay drains a large backlog on PostgreSQL, against its rate for a small one.
+import { openOutbox } from 'fenbu/transaction'
+import pg from 'pg'
+import { table } from './harness/page.js'
+import { rounded } from './harness/statistics.js'
+import { startPostgres } from './transaction/postgres.js'
+
+const FULL = { small: 20_000, large: 200_000 }
+const QUICK = { small: 200, large: 2_000 }
+/** `key`: the SQL expression for the key of event `n`. */
+const SHAPES = {
+  none: { title: 'no key' },
+  few: { title: '50 keys', key: 'n % 50' },
+  each: { title: 'a key for each event', key: 'n' },
+}
+
+export const title = 'Outbox backlog'
+export const help = `--only LIST    the kinds of keys, of ${Object.keys(SHAPES).join(', ')}`
+
+export async function run({ log, quick, only = Object.keys(SHAPES) }) {
+  const unknown = only.find((name) => !(name in SHAPES))
+  if (unknown !== undefined)
+    throw new Error(`no kind ${unknown}; there are ${Object.keys(SHAPES).join(', ')}`)
+
+  const sizes = quick ? QUICK : FULL
+  const postgres = await startPostgres()
+  const pool = new pg.Pool({ connectionString: postgres.urlOf('postgres') })
+  try {
+    const cases = []
+    for (const name of only) {
+      const { title, key } = SHAPES[name]
+      log(title)
+      // This drain warms up the code.
+      await drainRate(pool, key, sizes.small)
+      const small = await drainRate(pool, key, sizes.small)
+      const large = await drainRate(pool, key, sizes.large)
+      cases.push({ title, small: rounded(small), large: rounded(large), ratio: rounded(large / small) })
+    }
+    return { bench: 'outbox-backlog', sizes, cases }
+  } finally {
+    // A connection may still be closing when the server stops.
+    await pool.on('error', () => {}).end()
+    await postgres.stop()
+  }
+}
+
+async function drainRate(pool, key, count) {
+  let sent = 0
+  const topic = { name: 'placed', ordered: key !== undefined, publish: async () => void sent++ }
+  await pool.query('drop table if exists fenbu_outbox, fenbu_event')
+  await (await openOutbox(pool, { topics: [topic] })).close()
+  await pool.query(backlogSql(key, count))
+
+  const outbox = await openOutbox(pool, { topics: [topic] })
+  const startedMs = performance.now()
+  await outbox.flush()
+  const ms = performance.now() - startedMs
+  await outbox.close()
+  if (sent !== count) throw new Error(`${count} events were stored, but ${sent} were published`)
+  return (count * 1000) / ms
+}
+
+/** Inserts the events as if one had been stored in each ms. */
+function backlogSql(key, count) {
+  const columns = 'message_id, topic, event, due_ms'
+  const values = `n || '/1', 'placed', json_build_object('order', n), ${Date.now() - count} + n`
+  const series = `from generate_series(1, ${count}) as n`
+  if (key === undefined) return `insert into fenbu_outbox (${columns}) select ${values} ${series}`
+
+  return `insert into fenbu_event (${columns}, options, key_hash, seq)
+    select ${values}, '{"key":"' || ${key} || '"}', encode(sha256((${key})::text::bytea), 'hex'), n ${series}`
+}
+
+export function report({ sizes, cases }) {
+  const waiting = (count) => `${count.toLocaleString('en')} waiting`
+  const head = ['events per second', waiting(sizes.small), waiting(sizes.large), 'large ÷ small']
+  const rows = cases.map(({ title, small, large, ratio }) => [title, small, large, ratio])
+  return `${table(head, rows)}
+
+One relay drains the whole backlog from a local PostgreSQL with default settings, once for each figure. Its topic confirms at once, so the
+figures show the cost of the relay and the database alone.`
+}

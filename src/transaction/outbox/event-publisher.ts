@@ -1,0 +1,94 @@
+import { IS_VALIDATED } from '../../mq/client/shared.ts'
+import { isFenbuError, optionError, shown } from '../../platform/base/index.ts'
+import { callerOf } from '../remote/protocol.ts'
+import type { EventRow } from '../resource/tables.ts'
+import type { TransactionWorld } from '../world.ts'
+import { type EventTopic, topicCheckOf } from './event-topic.ts'
+import type { EventTraces } from './event-traces.ts'
+import type { FailedEvents } from './failed-events.ts'
+import type { StoredOptions } from './stored-event.ts'
+import { storedTraceOf } from './stored-trace.ts'
+
+/** Timeout of one publish, in ms. It leaves time for the statements of a batch before the batch's deadline. */
+const SEND_MS = 20_000
+
+const ABANDONED = new Error('the relay was closed before the broker had confirmed the event')
+
+/** Hands stored events to their topics, and reports the results to `FailedEvents`. */
+export class EventPublisher {
+  readonly #topics: ReadonlyMap<string, EventTopic>
+  readonly #failures: FailedEvents
+  readonly #traces: EventTraces | undefined
+  readonly #clock: TransactionWorld['clock']
+  /** By message id: the function that rejects the latest publish, while that is pending. */
+  readonly #pending = new Map<string, (error: Error) => void>()
+  #isAbandoned = false
+
+  constructor(
+    topics: ReadonlyMap<string, EventTopic>,
+    failures: FailedEvents,
+    traces: EventTraces | undefined,
+    clock: TransactionWorld['clock'],
+  ) {
+    this.#topics = topics
+    this.#failures = failures
+    this.#traces = traces
+    this.#clock = clock
+  }
+
+  /** Resolves when the broker has confirmed the event. */
+  async publish(row: EventRow, stored: StoredOptions = {}, mayBeDuplicate = false): Promise<void> {
+    const id = row.message_id
+    const startedMs = this.#clock.monotonicMs()
+    try {
+      if (this.#isAbandoned) throw ABANDONED
+      await new Promise<void>((resolve, reject) => {
+        this.#pending.set(id, reject)
+        Promise.resolve(this.#send(row, stored, mayBeDuplicate)).then(resolve, reject)
+      })
+      this.#failures.published(row)
+    } catch (cause) {
+      const error = withRemedy(cause, row)
+      if (cause === ABANDONED) this.#failures.abandoned(row)
+      else this.#failures.failed(row, error, startedMs)
+      throw error
+    } finally {
+      this.#pending.delete(id)
+    }
+  }
+
+  /** Rejects all pending and later publishes, so that the relay returns their leases. The broker may still get the pending ones. */
+  abandon(): void {
+    this.#isAbandoned = true
+    for (const reject of this.#pending.values()) reject(ABANDONED)
+  }
+
+  #send(row: EventRow, { key, atMs, headers }: StoredOptions, mayBeDuplicate: boolean): Promise<void> {
+    const { message_id: messageId, event } = row
+    const topic = this.#topics.get(row.topic)!
+    const name = messageId.slice(0, messageId.lastIndexOf('/'))
+    const trace = storedTraceOf(event)
+    const options = {
+      messageId,
+      // As headers, the trace reaches the handler also through a relay without OpenTelemetry.
+      headers: { ...trace, ...headers, 'fenbu-gid': callerOf(name) ?? name },
+      timeoutMs: SEND_MS,
+      ...(key !== undefined && { key }),
+      ...(atMs !== undefined && atMs > Date.now() && { at: new Date(atMs) }),
+      ...(mayBeDuplicate && { mayBeDuplicate }),
+      // The schema accepted the event before its commit, and may have changed since.
+      ...(topicCheckOf(topic) && { [IS_VALIDATED]: true }),
+    }
+
+    const publish = (): Promise<void> => topic.publish(JSON.parse(event) as never, options)
+    return trace && this.#traces ? this.#traces.within(trace, publish) : publish()
+  }
+}
+
+/** These errors are ruled out before the commit, so the topic's options have changed, and no retry of this relay can succeed. */
+function withRemedy(cause: unknown, { topic }: EventRow): unknown {
+  if (!isFenbuError(cause) || !['OPTION_INVALID', 'MQ_BODY_INVALID'].includes(cause.code)) return cause
+
+  const text = `the present options of the topic ${shown(topic)} forbid a committed event (${cause.message}): run one process with the earlier options until such events are published, or remove them with fenbu outbox drop`
+  return optionError('OPTION_INVALID', text)
+}

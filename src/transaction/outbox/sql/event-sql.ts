@@ -1,0 +1,124 @@
+import { dueRangesSql } from '../../log/work-lease.ts'
+import type { Session } from '../../resource/session.ts'
+import type { EventRow, KeyedEventRow } from '../../resource/tables.ts'
+
+/** The events that a relay may lease. */
+export interface Selection {
+  /** Values of the column `topic`; at least one. */
+  readonly topics: readonly string[]
+  /** The events that it leaves to other relays. */
+  readonly skippedIds: readonly string[]
+}
+
+/** A table with the hints that make a statement use its indexes. */
+export interface IndexedTable {
+  /** The qualified name. */
+  readonly name: string
+  /** The table for a `from` or an `update`, with the hint for the index that begins with this column, if there is one. */
+  by(column: 'message_id' | 'due_ms' | 'key_hash', alias?: string): string
+}
+
+/** An index, by its first column. */
+export interface IndexHint {
+  readonly first_column: string
+  readonly hint: string
+}
+
+/** The parts of a query that differ between the databases. */
+export interface QueryFragments {
+  readonly nowMs: string
+  /** A list of strings as the value of one parameter. */
+  list(values: readonly string[]): unknown
+  /** Condition for a column whose value is in such a parameter. */
+  isIn(column: string, parameter: string): string
+  /** Wraps a query with `order by` and `limit`, so that it can be an operand of `union all`. */
+  operand(query: string): string
+}
+
+/**
+ * A dialect's statements for the relay. Each runs in a transaction of its own, and reads through an index whatever the table's
+ * statistics are: an outbox is nearly empty when they are collected, and large after an outage. Lists of ids are never empty.
+ */
+export interface EventSql extends QueryFragments {
+  query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]>
+  /** Reads the catalog, because an ORM's migration may have given the indexes other names. */
+  indexHints(session: Session, name: string): Promise<readonly IndexHint[]>
+  /** An integer as text, which passes no type parser of the application. */
+  asText(expression: string): string
+  /**
+   * A query for the keys after `$3` in `fenbu_event`, without gaps except for those in the list `$4`. It returns `key_hash` and
+   * `events`, the number of index entries that it has read for the key. If their sum is below `limit`, no key follows.
+   */
+  keysAfter(table: IndexedTable, limit: number): string
+  /** Takes a work lease on the oldest due events of `fenbu_outbox`. No row lock is kept. */
+  leaseDue(
+    session: Session,
+    table: IndexedTable,
+    selection: Selection,
+    limit: number,
+    workLeaseMs: number,
+  ): Promise<readonly EventRow[]>
+  /** Takes a work lease on those of these events of `fenbu_event` that are still due. */
+  leaseByIds(
+    session: Session,
+    table: IndexedTable,
+    ids: readonly string[],
+    workLeaseMs: number,
+  ): Promise<readonly KeyedEventRow[]>
+  /** Adds `"leased":true` to the options of those events that lack it. No two calls return the same event. */
+  markLeased(session: Session, table: IndexedTable, ids: readonly string[]): Promise<readonly IdRow[]>
+  /** Reads rows by `message_id`. */
+  find<Row>(
+    session: Session,
+    table: IndexedTable,
+    columns: string,
+    ids: readonly string[],
+  ): Promise<readonly Row[]>
+  postpone(session: Session, table: IndexedTable, ids: readonly string[], delayMs: number): Promise<unknown>
+  remove(session: Session, table: IndexedTable, ids: readonly string[]): Promise<unknown>
+}
+
+export type IdRow = Pick<EventRow, 'message_id'>
+
+/** The columns of an `EventRow`. */
+export const EVENT_COLUMNS = 'message_id, topic, event'
+/** Replaces the opening brace of the options of an event. They are never empty. */
+export const LEASED_PREFIX = `'{"leased":true,'`
+/** Condition for an event whose options lack that prefix. */
+export const UNMARKED_SQL = `options not like '{"leased"%'`
+
+/** Condition for the events of a `Selection`. With `not in`, MySQL could choose to read the ranges between the ids. */
+export function isSelectedSql({ isIn }: QueryFragments): string {
+  return `${isIn('topic', '$1')} and (${isIn('message_id', '$2')}) is not true`
+}
+
+/** The parameters of `isSelectedSql`. */
+export function selectionValues({ list }: QueryFragments, selection: Selection): readonly unknown[] {
+  return [list(selection.topics), list(selection.skippedIds)]
+}
+
+/** A query for the oldest due events of a `Selection`. It reads no event that is not due. */
+export function oldestDueSql(
+  sql: QueryFragments,
+  table: IndexedTable,
+  columns: string,
+  limit: number,
+  locking = '',
+): string {
+  const ranges = dueRangesSql(sql.nowMs).map((isInRange) =>
+    sql.operand(
+      `select ${columns} from ${table.by('due_ms')} where ${isInRange} and ${isSelectedSql(sql)} order by due_ms limit ${limit} ${locking}`,
+    ),
+  )
+  return `select ${columns} from (${ranges.join(' union all ')}) as due limit ${limit}`
+}
+
+/** `EventSql.keysAfter` as a loose index scan, which reads one entry for each key. */
+export function looseKeyScanSql({ isIn }: QueryFragments, table: IndexedTable, limit: number): string {
+  const next = (after: string): string =>
+    `(select later.key_hash from ${table.by('key_hash', 'later')} where later.key_hash > ${after} order by later.key_hash limit 1)`
+  return `with recursive scan (key_hash) as (
+  select ${next('$3')} union all select ${next('scan.key_hash')} from scan where scan.key_hash is not null
+)
+select key_hash, 1 as events from scan where key_hash is not null and not (${isIn('key_hash', '$4')}) limit ${limit}`
+}

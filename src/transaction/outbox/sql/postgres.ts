@@ -1,0 +1,100 @@
+import { dueSql } from '../../log/work-lease.ts'
+import { queryWithSettings } from '../../resource/postgres/queries.ts'
+import { postgresTables } from '../../resource/postgres/tables.ts'
+import type { Session } from '../../resource/session.ts'
+import { KEYED_EVENT_COLUMNS } from '../../resource/tables.ts'
+import {
+  EVENT_COLUMNS,
+  type EventSql,
+  type IdRow,
+  type IndexedTable,
+  LEASED_PREFIX,
+  looseKeyScanSql,
+  oldestDueSql,
+  type QueryFragments,
+  selectionValues,
+  UNMARKED_SQL,
+} from './event-sql.ts'
+
+const { nowMs } = postgresTables
+const UNLOCKED = 'for update skip locked'
+
+/**
+ * Leaves the planner only the index that has the order of a query's `order by`. The settings end with the transaction, so they
+ * are safe behind a pooler. A disabled step that a plan still needs inflates its cost, which would start the JIT compiler.
+ */
+const BY_INDEX = `select ${['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit'].map(
+  (name) => `set_config('${name}', 'off', true) as ${name}`,
+)}`
+
+const fragments: QueryFragments = {
+  nowMs,
+  list: (values) => JSON.stringify(values),
+  isIn: (column, parameter) =>
+    `${column} = any (array(select jsonb_array_elements_text(${parameter}::jsonb)))`,
+  operand: (query) => `select * from (${query}) as operand`,
+}
+
+export const postgresEventSql: EventSql = {
+  ...fragments,
+  query,
+  indexHints: async () => [],
+  asText: (expression) => `${expression}::text`,
+  keysAfter: (table, limit) => looseKeyScanSql(fragments, table, limit),
+
+  leaseDue(session, table, selection, limit, workLeaseMs) {
+    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs}
+  where ctid = any (array(${oldestDueSql(fragments, table, 'ctid', limit, UNLOCKED)})) returning ${EVENT_COLUMNS}`
+    return query(session, text, selectionValues(fragments, selection))
+  },
+
+  leaseByIds(session, table, ids, workLeaseMs) {
+    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs}
+  where ctid = any (array(select ctid from ${lookup(table, UNLOCKED)} where ${dueSql(nowMs)})) returning ${KEYED_EVENT_COLUMNS}`
+    return query(session, text, [fragments.list(ids)])
+  },
+
+  markLeased(session, table, ids) {
+    const text = `update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2)
+  where ctid = any (array(select ctid from ${lookup(table)})) and ${UNMARKED_SQL} returning message_id`
+    return query(session, text, [fragments.list(ids)])
+  },
+
+  find: (session, table, columns, ids) =>
+    query(session, `select ${columns} from ${lookup(table)}`, [fragments.list(ids)]),
+  postpone: (session, table, ids, delayMs) =>
+    changeAll(session, table, `update ${table.name} set due_ms = ${nowMs} + ${delayMs}`, ids),
+  remove: (session, table, ids) => changeAll(session, table, `delete from ${table.name}`, ids),
+}
+
+function query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+  return queryWithSettings(session, BY_INDEX, text, values)
+}
+
+/**
+ * The rows with the ids in `$1`. For `message_id = id` in a table that it takes for empty, the planner may scan the whole index
+ * on `(key_hash, seq, message_id)`. Only the primary key serves a range in this order.
+ */
+function lookup(table: IndexedTable, locking = ''): string {
+  return `jsonb_array_elements_text($1::jsonb) as wanted (id), lateral (
+  select ctid, * from ${table.name} where message_id between id and id order by message_id limit 1 ${locking}
+) as found`
+}
+
+/** Runs an update or a delete on the rows with these ids. */
+async function changeAll(
+  session: Session,
+  table: IndexedTable,
+  change: string,
+  ids: readonly string[],
+): Promise<void> {
+  const text = `with target as (select ctid as address, message_id from ${lookup(table)}),
+changed as (${change} where ctid = any (array(select address from target)) returning message_id)
+select message_id from target except select message_id from changed`
+  const missed = await query<IdRow>(session, text, [fragments.list(ids)])
+  if (missed.length === 0) return
+
+  // A concurrent update has given these rows another `ctid`.
+  const missedIds = fragments.list(missed.map((row) => row.message_id))
+  await query(session, `${change} where ${fragments.isIn('message_id', '$1')}`, [missedIds])
+}

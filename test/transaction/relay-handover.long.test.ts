@@ -1,0 +1,178 @@
+import Libsql from 'libsql'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect as connectApp } from '../../src/index.ts'
+import { connect as connectMq } from '../../src/mq/index.ts'
+import { LocalDatabase } from '../../src/transaction/local/local-database.ts'
+import { TableRelay } from '../../src/transaction/outbox/table-relay.ts'
+import { refusedAddress } from '../free-port.ts'
+import { closing, recordingTopic } from '../platform/orm/databases.ts'
+import { gate } from './manual-timeout.ts'
+import { openVirtualOutbox, virtualWorld } from './virtual-outbox.ts'
+
+const never = () => new Promise(() => {})
+
+/** A database in which a process that has ended has left these events. */
+async function leave(topic, events, options = {}) {
+  const db = new Libsql(':memory:')
+  const { outbox } = await openVirtualOutbox(db, [topic])
+  await outbox.close()
+  db.exec('begin')
+  for (const event of events) await outbox.publish(db, topic, event, options)
+  db.exec('commit')
+  return db
+}
+
+async function flush(db, topic) {
+  const { outbox } = await openVirtualOutbox(db, [topic])
+  await outbox.flush()
+  return outbox
+}
+
+describe('after a deploy', () => {
+  it('the relay publishes an event that the new schema refuses, which still applies to new events', async () => {
+    const app = await closing(connectApp('embedded:'))
+    const received = []
+    await app.topic('changed').subscribe('history', (event) => void received.push(event))
+    const db = await leave(app.topic('changed'), ['old'])
+
+    const validate = () => ({ issues: [{ message: 'currency is required' }] })
+    const strict = app.topic('changed', { schema: { '~standard': { version: 1, vendor: 'test', validate } } })
+    const outbox = await flush(db, strict)
+    expect(outbox.problems).toEqual([])
+    await expect.poll(() => received).toEqual(['old'])
+    await expect(outbox.publish(db, strict, 'new')).rejects.toMatchObject({ code: 'MQ_BODY_INVALID' })
+  })
+
+  it.each([
+    ['has become ordered', {}, {}, { ordered: true }],
+    ['is no longer ordered', { ordered: true }, { key: 'k' }, {}],
+    [
+      'has another codec',
+      {},
+      {},
+      { codec: { contentType: 'a/b', encode: (body) => body.bytes(), decode: String } },
+    ],
+  ])('an event whose topic %s is reported with a remedy that works', async (_, before, options, after) => {
+    const app = await closing(connectApp('embedded:'))
+    const earlier = app.topic('changed', before)
+    const received = []
+    await earlier.subscribe('history', (event) => void received.push(event))
+    const db = await leave(earlier, ['old'], options)
+
+    const { problems } = await flush(db, app.topic('changed', after))
+    expect(problems).toEqual([expect.stringMatching(/"changed" forbid.*earlier options.*fenbu outbox drop/)])
+
+    db.exec('update fenbu_outbox set due_ms = 0; update fenbu_event set due_ms = 0')
+    await flush(db, earlier)
+    await expect.poll(() => received).toEqual(['old'])
+  })
+})
+
+describe.each([
+  ['fenbu_outbox', {}],
+  ['fenbu_event', { key: 'k' }],
+])('the relay of %s', (table, options) => {
+  const isOrdered = 'key' in options
+
+  /** Starts a relay with this `publish` on the events 1 to 3. `healthy` is the topic of another process. */
+  async function start(publish) {
+    const healthy = recordingTopic(isOrdered)
+    const db = await leave(healthy, [1, 2, 3], options)
+    const { world, advance } = virtualWorld()
+    const database = await LocalDatabase.open('test', db, {})
+    const topics = new Map([[healthy.name, { ...healthy, publish }]])
+    const relay = new TableRelay(database, topics, { pollMs: 100, leaseMs: 40_000 }, world)
+    await relay.open()
+    relay.startPolling()
+    await advance(10)
+    return { db, database, relay, advance, healthy }
+  }
+
+  it('deletes the events that are confirmed while it closes, and starts no further one of a key', async () => {
+    const confirm = gate()
+    const { db, relay, healthy } = await start(() => confirm.opened)
+    const closed = relay.close()
+    confirm.open()
+    await closed
+
+    await flush(db, healthy)
+    expect(healthy.events()).toEqual(isOrdered ? [2, 3] : [])
+    expect(db.prepare(`select 1 from ${table}`).all()).toEqual([])
+  })
+
+  it.each([1, 2])('returns its leases after 1 s if the broker is silent from event %i on', async (first) => {
+    const { db, relay, advance, healthy } = await start(async (event) => event >= first && never())
+    await Promise.all([relay.close(), advance(1_001)])
+
+    await flush(db, healthy)
+    expect(healthy.events()).toEqual([1, 2, 3].slice(first - 1))
+    expect(healthy.sent[0].mayBeDuplicate ?? false).toBe(isOrdered)
+    expect(db.prepare('select 1 from fenbu_outbox_failure').all()).toEqual([])
+  })
+
+  it('closes within 3 s if the database is silent too', async () => {
+    const { database, relay, advance } = await start(never)
+    database.orm.queryAlone = never
+    let isClosed = false
+    void relay.close().then(() => (isClosed = true))
+    await advance(3_001)
+    expect(isClosed).toBe(true)
+  })
+
+  it('leaves a failed event to other relays for a poll interval, and then tries it again', async () => {
+    const tried = []
+    const { db, advance } = await start(async (event) => {
+      tried.push(event)
+      throw new Error('no connection')
+    })
+    tried.length = 0
+    db.exec(`update ${table} set due_ms = 0`)
+    await advance(1_400)
+    expect(tried).toEqual([])
+    await advance(600)
+    expect(tried).toContain(1)
+  })
+
+  it('leases nothing while its client cannot connect, and reports that', async () => {
+    const healthy = recordingTopic(isOrdered)
+    const db = await leave(healthy, [1, 2, 3], options)
+    const mq = connectMq(`amqp://${await refusedAddress()}`)
+    onTestFinished(() => mq.close())
+    const cutOff = mq.topic(healthy.name, { ordered: isOrdered })
+    await expect(cutOff.publish(0, { ...options, timeoutMs: 1 })).rejects.toThrow()
+
+    const { outbox, advance } = await openVirtualOutbox(db, [cutOff])
+    await expect.poll(() => outbox.problems).toEqual([expect.stringContaining('cannot publish to')])
+    await advance(3_000)
+    await flush(db, healthy)
+    expect(healthy.events()).toEqual([1, 2, 3])
+  })
+})
+
+it('a relay finds a key among more failing ones than a batch holds, wherever its scan stands', async () => {
+  const topic = recordingTopic(true)
+  const db = await leave(topic, [])
+  const insert = 'insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms)'
+  db.exec(`with recursive numbers (n) as (select 2000 union all select n + 1 from numbers where n < 5999)
+    ${insert} select n || '/1', '${topic.name}', 0, '{"key":"k"}', n / 2, n, (1 - n % 2) * ${Date.now() + 170_000} from numbers`)
+
+  const outbox = await flush(db, topic)
+  for (const hash of ['2999a', '1000a', '2200a']) {
+    db.exec(`${insert} values ('${hash}/1', '${topic.name}', '"${hash}"', '{"key":"k"}', '${hash}', 1, 1)`)
+    await outbox.flush()
+    expect(topic.sent.splice(0)).toMatchObject([{ event: hash }])
+  }
+})
+
+it('a relay goes on after a migration has renamed an index', async () => {
+  const topic = recordingTopic()
+  const db = await leave(topic, [1])
+  const outbox = await flush(db, topic)
+  db.exec(`drop index fenbu_outbox_index; create index "by ""due"" time" on fenbu_outbox (due_ms);
+    insert into fenbu_outbox (message_id, topic, event) values ('a/1', '${topic.name}', '2')`)
+
+  // The first batch fails on the old name.
+  await outbox.flush()
+  await outbox.flush()
+  expect([topic.events(), outbox.problems]).toEqual([[1, 2], []])
+})
