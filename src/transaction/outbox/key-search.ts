@@ -50,9 +50,12 @@ export class KeySearch {
       if (limit > 1) limits.set(hash, limit)
     }
 
-    const oldest = await queries.oldestOf(limits)
+    const oldest = new Map(heads.map(({ key_hash }) => [key_hash, [] as KeyedEventRow[]]))
+    for (const row of await queries.oldestOf(limits)) oldest.get(row.key_hash)?.push(row)
+
+    // An operator may have dropped the leased event meanwhile, and its lease then covers no others.
     const rowsOfKeys = heads.map((head) => {
-      const rows = oldest.filter(({ key_hash }) => key_hash === head.key_hash)
+      const rows = oldest.get(head.key_hash) ?? []
       return rows[0]?.message_id === head.message_id ? rows : [head]
     })
     return { rowsOfKeys, hasMore: rowsOfKeys.some((rows) => isFull || rows.length === KEY_EVENTS_MAX) }

@@ -50,6 +50,8 @@ export interface EventSql extends QueryFragments {
    * `events`, the number of index entries that it has read for the key. If their sum is below `limit`, no key follows.
    */
   keysAfter(table: IndexedTable, limit: number): string
+  /** A query for the oldest rows of the keys `$1`, `$2` and so on, each with its limit. */
+  oldestOfKeys(table: IndexedTable, limits: readonly number[]): string
   /** Takes a work lease on the oldest due events of `fenbu_outbox`. No row lock is kept. */
   leaseDue(
     session: Session,
@@ -121,4 +123,15 @@ export function looseKeyScanSql({ isIn }: QueryFragments, table: IndexedTable, l
   select ${next('$3')} union all select ${next('scan.key_hash')} from scan where scan.key_hash is not null
 )
 select key_hash, 1 as events from scan where key_hash is not null and not (${isIn('key_hash', '$4')}) limit ${limit}`
+}
+
+/** `EventSql.oldestOfKeys` for a database without lateral joins. */
+export function unionOfKeysSql(
+  { operand }: QueryFragments,
+  table: IndexedTable,
+  limits: readonly number[],
+): string {
+  const ofKey = (limit: number, at: number): string =>
+    operand(`select * from ${table.by('key_hash')} where key_hash = $${at + 1} order by seq limit ${limit}`)
+  return limits.map(ofKey).join(' union all ')
 }

@@ -69,12 +69,8 @@ export class KeyQueries {
 
     const sql = this.#sql
     const counts = [...limits.values()]
-    const ofEachKey = counts.map((limit, at) =>
-      sql.operand(
-        `select ${KEYED_EVENT_COLUMNS}, seq from ${this.#table.by('key_hash')} where key_hash = $${at + 1} order by seq limit ${limit}`,
-      ),
-    )
-    const text = `select ${KEYED_EVENT_COLUMNS}, ${sql.asText('seq')} as seq from (${ofEachKey.join(' union all ')}) as oldest limit ${sum(counts)}`
+    const text = `select ${KEYED_EVENT_COLUMNS}, ${sql.asText('seq')} as seq
+  from (${sql.oldestOfKeys(this.#table, counts)}) as oldest limit ${sum(counts)}`
     const rows = await sql.query<KeyedEventRow & { readonly seq: string }>(this.#session, text, [
       ...limits.keys(),
     ])

@@ -13,6 +13,7 @@ import {
   type QueryFragments,
   selectionValues,
   UNMARKED_SQL,
+  unionOfKeysSql,
 } from './event-sql.ts'
 
 const { nowMs } = mysqlTables
@@ -32,6 +33,7 @@ const fragments: QueryFragments = {
 export const mysqlEventSql: EventSql = {
   ...fragments,
   query: inOwnTransaction,
+  oldestOfKeys: (table, limits) => unionOfKeysSql(fragments, table, limits),
   asText: (expression) => `concat(${expression})`,
 
   async indexHints(session, name) {

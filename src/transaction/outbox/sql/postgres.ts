@@ -42,6 +42,12 @@ export const postgresEventSql: EventSql = {
   asText: (expression) => `${expression}::text`,
   keysAfter: (table, limit) => looseKeyScanSql(fragments, table, limit),
 
+  oldestOfKeys(table, limits) {
+    const keys = limits.map((limit, at) => `($${at + 1}::text, ${limit})`)
+    return `select found.* from (values ${keys}) as wanted (hash, most),
+  lateral (select * from ${table.name} where key_hash = hash order by seq limit most) as found`
+  },
+
   leaseDue(session, table, selection, limit, workLeaseMs) {
     const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs}
   where ctid = any (array(${oldestDueSql(fragments, table, 'ctid', limit, UNLOCKED)})) returning ${EVENT_COLUMNS}`

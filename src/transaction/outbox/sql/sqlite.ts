@@ -10,6 +10,7 @@ import {
   type QueryFragments,
   selectionValues,
   UNMARKED_SQL,
+  unionOfKeysSql,
 } from './event-sql.ts'
 
 const { nowMs } = sqliteTables
@@ -30,6 +31,7 @@ export const sqliteEventSql: EventSql = {
   ...fragments,
   query: (session, text, values) => session.query(text, values),
   indexHints: (session, name) => session.query(INDEX_HINTS, [name]),
+  oldestOfKeys: (table, limits) => unionOfKeysSql(fragments, table, limits),
   asText: (expression) => `cast(${expression} as text)`,
   keysAfter: (table, limit) => looseKeyScanSql(fragments, table, limit),
 
