@@ -2,28 +2,37 @@ import { createHash } from 'node:crypto'
 import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { LocalDatabase } from '../../src/transaction/local/local-database.ts'
 import { TableRelay } from '../../src/transaction/outbox/table-relay.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
+import { startRealPostgres } from '../interop/real-postgres.ts'
+import { sharedMariaDb } from '../interop/shared-engines.ts'
 
 const BACKLOG = 15_000
 /** Number of events whose cost is measured. One scan of the backlog for each batch would add 30 to 150 rows to each. */
 const MEASURED = 1_000
 const ROWS_MAX = 25
 
+// A private server, because scans keep reading deleted rows while an older transaction is open in any database.
+let postgres
+beforeAll(async () => {
+  postgres = await startRealPostgres(['autovacuum=off'])
+  return () => postgres.stop()
+})
+
 /** Each engine has one connection, and `rowsRead` counts the rows and index entries that it has read. */
 const ENGINES = {
   async postgres() {
-    const client = new pg.Pool({ connectionString: (await sharedPostgres()).url, max: 1 })
+    const client = new pg.Pool({ connectionString: postgres.url, max: 1 })
     onTestFinished(() => client.end())
     const run = (text) => client.query(text)
+    await run('drop schema public cascade; create schema public')
     return {
       client,
       run,
-      keepStatistics: (table) => run(`alter table ${table} set (autovacuum_enabled = off)`),
+      keepStatistics() {},
       // The table keeps its pages, as it does when a writer is active.
       analyze: (table) => run(`vacuum (analyze, truncate false) ${table}`),
       // A scan of a whole index counts only the entries that match, so index pages count too: ten as one row.
@@ -48,9 +57,7 @@ const ENGINES = {
       analyze: (table) => run(`analyze table ${table}`),
       // The server also counts the reads of its temporary tables, which are about half of all.
       async rowsRead() {
-        const [rows] = await run(
-          `show session status where variable_name rlike '^Handler_(read|icp_attempts)'`,
-        )
+        const [rows] = await run(`show session status like 'Handler_read%'`)
         return rows.reduce((sum, { Value }) => sum + Number(Value), 0) / 2
       },
     }
