@@ -7,7 +7,7 @@ import { LocalDatabase } from '../../src/transaction/local/local-database.ts'
 import { TableRelay } from '../../src/transaction/outbox/table-relay.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { startRealPostgres } from '../interop/real-postgres.ts'
+import { type RealPostgres, startRealPostgres } from '../interop/real-postgres.ts'
 import { sharedMariaDb } from '../interop/shared-engines.ts'
 
 const BACKLOG = 15_000
@@ -16,7 +16,7 @@ const MEASURED = 1_000
 const ROWS_MAX = 25
 
 // A private server, because scans keep reading deleted rows while an older transaction is open in any database.
-let postgres
+let postgres: RealPostgres
 beforeAll(async () => {
   postgres = await startRealPostgres(['autovacuum=off'])
   return () => postgres.stop()

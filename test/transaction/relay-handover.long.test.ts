@@ -139,7 +139,7 @@ describe.each([
     const mq = connectMq(`amqp://${await refusedAddress()}`)
     onTestFinished(() => mq.close())
     const cutOff = mq.topic(healthy.name, { ordered: isOrdered })
-    await expect(cutOff.publish(0, { ...options, timeoutMs: 1 })).rejects.toThrow()
+    await expect(cutOff.publish(0, { ...options, timeoutMs: 1 })).rejects.toThrow('1 ms')
 
     const { outbox, advance } = await openVirtualOutbox(db, [cutOff])
     await expect.poll(() => outbox.problems).toEqual([expect.stringContaining('cannot publish to')])
