@@ -14,6 +14,7 @@ import { EmbeddedServers } from './embedded-servers.ts'
 import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
+import { mqUsable } from './mq-start.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
 import { openAppLimitStore, openAppRegistry, openRegistryRules } from './registry-engines.ts'
 import { isOutsideTree } from './registry-targets.ts'
@@ -190,7 +191,7 @@ async function waitForAll(
     waits.push(waitForEngine('lock', urlOf(targets.lock!), locks.ready(limits), options))
   if (limitStore && targets.awaitsLimits)
     waits.push(waitForEngine('limits', limitStore.url, limitStore.ready(limits), options))
-  if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mq.ready(limits), options))
+  if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mqUsable(mq, options), options))
   await Promise.all(waits)
 }
 

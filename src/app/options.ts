@@ -61,6 +61,11 @@ export interface ConnectOptions {
   }
   /** Options of the message client: timeouts and buffer limits. */
   readonly mq?: Omit<MqClientOptions, 'name' | 'tls'>
+  /**
+   * Whether `connect` fails while the broker is unreachable. Default true. If false, as suits a service that publishes through
+   * an outbox, it waits for up to 2 s, and then warns and keeps connecting. A broker that refuses the login still makes it fail.
+   */
+  readonly requireMq?: boolean
   /** The decision log and the databases of `app.transaction`. The databases stay open when the application closes. */
   readonly transactions?: AppTransactionsOptions
   /**
@@ -94,6 +99,7 @@ export interface ResolvedConnectOptions {
   readonly rules: RuleSource | 'tree' | 'none'
   readonly limits: LimitStoreOptions
   readonly mq: Omit<MqClientOptions, 'name' | 'tls'>
+  readonly requireMq: boolean
   readonly transactions: AppTransactionsOptions | undefined
   readonly createTables: boolean
   readonly registry: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
@@ -112,6 +118,7 @@ export const CONNECT_DEFAULTS: ResolvedConnectOptions = {
   rules: 'tree',
   limits: {},
   mq: {},
+  requireMq: true,
   transactions: undefined,
   createTables: true,
   registry: {},
@@ -138,6 +145,7 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
     rules: rulesOption(options.governance),
     limits: objectOption('limits', options.limits),
     mq: objectOption('mq', options.mq),
+    requireMq: booleanOption(where, 'requireMq', options.requireMq, d.requireMq),
     transactions:
       options.transactions === undefined ? undefined : objectOption('transactions', options.transactions),
     createTables: booleanOption(where, 'createTables', options.createTables, d.createTables),
