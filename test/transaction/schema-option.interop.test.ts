@@ -86,7 +86,12 @@ describe.each([
     await expect(start(before)).rejects.toMatchObject(CHANGED)
     expect(warnings).toEqual([])
   })
+})
 
+describe.each([
+  [undefined, 'fenbu'],
+  ['fenbu', undefined],
+])('a change of the schema from %s to %s with stored rows', (before, after) => {
   it('makes openOutbox and openInbox warn, each of its own rows', async () => {
     const { shop, rows, warnings } = await openShop()
     const open = async (schema) => {
@@ -120,6 +125,24 @@ describe.each([
     await deliver(await start(after))
     expect([handler.mock.calls.length, warnings]).toEqual([1, []])
   })
+})
+
+it('lets two services share a database, each with its own schema, without a warning', async () => {
+  const { shop, start, rows, warnings } = await openShop()
+  const handler = vi.fn(async () => {})
+  for (const schema of ['orders', 'billing', 'orders', 'billing']) {
+    await start(schema, { databases: { [schema]: shop } })
+    await (await openOutbox(shop, { topics: [recordingTopic()], schema })).close()
+    await rows(`insert into ${schema}.fenbu_outbox values (gen_random_uuid(), 'other', '1')`)
+    await (await closing(openInbox(shop, { schema }))).idempotent('delivery', handler)(1, { messageId: 'm' })
+  }
+  expect([handler.mock.calls.length, warnings]).toEqual([2, []])
+
+  await expect(start('stock', { databases: { orders: shop } })).rejects.toThrow(
+    'give the databases other names',
+  )
+  await closing(openInbox(shop))
+  expect(warnings).toEqual([expect.stringContaining('If they belong to another service, leave them alone')])
 })
 
 it('leaves alone the log of other databases, and only warns of one that a search_path has chosen', async () => {

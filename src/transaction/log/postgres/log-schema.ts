@@ -77,7 +77,7 @@ export async function checkNoLogLeftBehind(
   const others = used.filter(({ isOwn }) => !isOwn)
   if (others.length === 0) return
   const own = schema === undefined ? 'the search_path' : `the schema ${schema}`
-  const text = `the decision log in the schema ${others.map((each) => each.schema).join(', ')} has running coordinators or unfinished transactions of these databases, but this process uses ${own}: give the option schema (--schema of fenbu tx) its earlier value, and change it only after fenbu tx list shows nothing and every process has closed`
+  const text = `the decision log in the schema ${others.map((each) => each.schema).join(', ')} has running coordinators or unfinished transactions of these databases, but this process uses ${own}. If that log belongs to another service, give the databases other names in the option databases than that service does. Otherwise give the option schema (--schema of fenbu tx) its earlier value, and change it only after fenbu tx list shows nothing and every process has closed`
   const isCertain = schema !== undefined || others.some(({ isDedicated }) => isDedicated)
   if (isCertain && others.length === used.length) throw optionError('OPTION_INVALID', text)
   warn(text, { type: 'FenbuSchemaChanged' })

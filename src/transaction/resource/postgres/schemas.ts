@@ -42,9 +42,9 @@ end $$`
 }
 
 /**
- * Warns of events and deduplication rows that a process with another value of `schema` has stored: on the `search_path`, or in
- * a schema that, unlike a tenant's, has no tables of the application. `only`: the tables of an outbox or inbox; without it,
- * those of `connect`.
+ * Warns of events and deduplication rows that were stored before the option `schema` was set or removed. With the option, those
+ * are on the `search_path`; any other schema is taken for another service's. Without it, they are in a schema that, unlike a
+ * tenant's, has no tables of the application. `only`: the tables of an outbox or inbox; without it, those of `connect`.
  */
 export async function warnOfTablesLeftBehind(
   database: TableDatabase,
@@ -53,11 +53,10 @@ export async function warnOfTablesLeftBehind(
   const { schema } = database
   const isOther =
     schema === undefined
-      ? 'not pg_table_is_visible(oid)'
-      : `relnamespace is distinct from to_regnamespace('"${schema}"')::oid`
+      ? `not pg_table_is_visible(oid) and ${IS_DEDICATED} and ${only ? 'true' : HAS_RECEIPTS}`
+      : `pg_table_is_visible(oid) and relnamespace is distinct from to_regnamespace('"${schema}"')::oid`
   const candidates = `select relnamespace::regnamespace || '.' || relname as name from pg_class
-where relname in ('${(only ?? TABLES).join(`', '`)}') and ${IS_READABLE} and ${isOther}
-  and (pg_table_is_visible(oid) or (${IS_DEDICATED} and ${only ? 'true' : HAS_RECEIPTS})) order by 1`
+where relname in ('${(only ?? TABLES).join(`', '`)}') and ${IS_READABLE} and ${isOther} order by 1`
   const tables = await withSession(database, (session) =>
     selectJson<{ name: string }>(readCommitted(session), candidates),
   )
@@ -68,7 +67,7 @@ where relname in ('${(only ?? TABLES).join(`', '`)}') and ${IS_READABLE} and ${i
     : 'their events are not published, and their messages and keys can take effect again'
   if (filled.length > 0)
     warn(
-      `${database.name} has rows in ${filled.join(', ')}, which this process does not read because of its option schema: ${consequence}. Give the option its earlier value, or move the rows and drop those tables`,
+      `${database.name} has rows in ${filled.join(', ')}, which this process does not read because of its option schema. If they belong to another service, leave them alone, and give each service a schema of its own. If this service has stored them, ${consequence}: give the option its earlier value, or move the rows`,
       { type: 'FenbuSchemaChanged' },
     )
 }
