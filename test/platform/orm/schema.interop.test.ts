@@ -204,3 +204,17 @@ it('knows every table that the source creates', async () => {
   expect(created.length).toBeGreaterThan(10)
   expect(created.map(([, name]) => name).filter((name) => !printed.includes(`exists ${name} `))).toEqual([])
 })
+
+it('no column default on MySQL has a string literal, which Prisma could not create again', async () => {
+  const { url, query } = await openDatabase('mysql')
+  await fenbu('schema', 'migrate', url)
+  const defaults = await query(`select column_default as text from information_schema.columns
+    where table_schema = database() and column_default like '%(%'`)
+  expect(defaults).not.toEqual([])
+  expect(defaults.filter(({ text }) => String(text).includes("'"))).toEqual([])
+
+  await query(`insert into fenbu_barrier (gid, branch, op) values ('a', 'b', 'c')`)
+  expect(
+    await query('select 1 from fenbu_barrier where abs(made_ms / 1000 - unix_timestamp()) < 600'),
+  ).toHaveLength(1)
+})

@@ -24,8 +24,11 @@ const REMOVED_MAX = 200
 /** Room for the text of an insert without its values, in bytes. */
 const STATEMENT_BYTES = 1_024
 
-/** Independent of the connection's time zone. */
-const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
+/**
+ * Independent of the connection's time zone. It has no string literal, because it is also a column default: MySQL's catalog
+ * escapes the quotes in those, and Prisma cannot create a table from what it has read there.
+ */
+const NOW_MS = `(timestampdiff(microsecond, makedate(1970, 1), utc_timestamp(3)) div 1000)`
 /** Binary, because no collation common to MariaDB and MySQL distinguishes `a` from both `A` and `a `. */
 const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
 /**
