@@ -154,7 +154,7 @@ describe('the log in the tree of fenbu', () => {
     await sagas.leaseDue([STEP.name])
     for (const call of [get, children]) call.mockClear()
     expect([await sagas.leaseDue([STEP.name]), await sagas.undecided()]).toEqual([[], []])
-    expect(new Set(await sagas.gids())).toEqual(new Set(stuck))
+    expect(new Set(await sagas.gids(10_000))).toEqual(new Set(stuck))
     expect(children).not.toHaveBeenCalled()
     await others.add('b/1/1', [STEP])
     await sagas.leaseDue([STEP.name])

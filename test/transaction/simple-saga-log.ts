@@ -40,6 +40,10 @@ export class SimpleSagaLog implements SagaLog {
     this.#ledger.forget(gid)
   }
 
+  async existing(gids: readonly string[]): Promise<readonly string[]> {
+    return (await this.gids()).filter((gid) => gids.includes(gid))
+  }
+
   async gids(): Promise<readonly string[]> {
     return (await this.waiting()).map(({ gid }) => gid)
   }

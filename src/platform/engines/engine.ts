@@ -17,6 +17,8 @@ export interface EngineCallOptions {
    * arrive, so the caller bounds it with `signal`.
    */
   readonly isLarge?: boolean
+  /** Makes PostgreSQL's planner use an index, whatever its statistics say. The values must not be objects or arrays. */
+  readonly byIndex?: boolean
 }
 
 export interface EngineHealth {

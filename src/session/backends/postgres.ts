@@ -24,9 +24,9 @@ export async function openPostgresBackend(
     nowMs: NOW_MS,
     notOnStandby: `and ${POSTGRES_NOT_ON_STANDBY}`,
     onDuplicate: 'on conflict do nothing',
-    // Without the order and the array, the planner may scan the whole table for each batch.
-    sweep: `delete from fenbu_session where id = any(array(
-  select id from fenbu_session where delete_at <= ${NOW_MS} order by delete_at limit ${SWEEP_BATCH} for update skip locked))`,
+    // Without the order, `ctid` and the addition, the planner may read all rows or all expired ones for each batch.
+    sweep: `delete from fenbu_session where delete_at + 0 <= ${NOW_MS} and ctid = any(array(
+  select ctid from fenbu_session where delete_at <= ${NOW_MS} order by delete_at limit ${SWEEP_BATCH} for update skip locked))`,
     async run(text, values) {
       const { rows, rowCount } = await pool.query(text, [...values])
       return { rows, count: rowCount ?? 0 }

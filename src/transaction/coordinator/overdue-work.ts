@@ -12,7 +12,7 @@ import type { TransactionWorld } from '../world.ts'
 const CHECK_MS_MIN = 2_500
 /** Time that a process gets to notice work whose work lease has ended, and to do it, in ms. */
 const TAKE_OVER_MS = 5_000
-/** With more sagas in the log, their steps are not read for the report, because that reads all their inputs too. */
+/** With more sagas in the log, only the first are checked, and their steps are not read, because that reads all inputs too. */
 const DESCRIBED_MAX = 1_000
 
 export type WatchedLog = Pick<DecisionLog, 'sagas'> & Pick<DecisionLogView, 'coordinators'>
@@ -110,7 +110,7 @@ export class OverdueWork {
 
   async #checkSagas(signal: AbortSignal): Promise<void> {
     const { sagas } = this.#setup.log
-    const all = await abortable(sagas.gids(), signal)
+    const all = await abortable(sagas.gids(DESCRIBED_MAX + 1), signal)
     // An open saga belongs to its coordinator, which either lives or is reported itself.
     const open = new Set(all.length > 0 ? await abortable(sagas.undecided(), signal) : [])
     const decided = all.filter((gid) => !open.has(gid))

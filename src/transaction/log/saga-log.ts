@@ -37,8 +37,10 @@ export interface SagaLog {
   postpone(saga: Saga, left: readonly SagaStep[], delayMs: number, problem: string): Promise<void>
   /** Deletes a saga whose steps are all settled. It may wait briefly, to delete others with it. */
   forget(gid: string): Promise<void>
-  /** The gids of all sagas. */
-  gids(): Promise<readonly string[]>
+  /** The gids of up to `limit` sagas: the first in an order that depends only on the gids. */
+  gids(limit: number): Promise<readonly string[]>
+  /** Those of the gids whose sagas are in the log. */
+  existing(gids: readonly string[]): Promise<readonly string[]>
   /** The gids of the open sagas. */
   undecided(): Promise<readonly string[]>
   /** All sagas, oldest first. */

@@ -1,11 +1,24 @@
 import { nodeTimers } from '../../platform/engines/index.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
-import { dueSql, workLeaseMsOf } from './work-lease.ts'
+import { AHEAD_MS_MAX, workLeaseMsOf } from './work-lease.ts'
 import { WriteBatcher } from './write-batcher.ts'
 
-/** Runs one statement; parameters are `$1`, `$2` and so on. One with a `name` is frequent, and worth preparing. */
-export type Query = <Row>(text: string, values: readonly unknown[], name?: string) => Promise<readonly Row[]>
+interface QueryHints {
+  /** The name of a frequent statement, which is worth preparing. */
+  readonly name?: string
+  /** True for a statement on many rows. The statistics usually describe an almost empty log, which the planner would scan. */
+  readonly byIndex?: boolean
+}
+
+const BY_INDEX: QueryHints = { byIndex: true }
+
+/** Runs one statement; parameters are `$1`, `$2` and so on. */
+export type Query = <Row>(
+  text: string,
+  values: readonly unknown[],
+  hints?: QueryHints,
+) => Promise<readonly Row[]>
 
 /** The SQL that differs between dialects. */
 export interface SagaSql {
@@ -15,6 +28,10 @@ export interface SagaSql {
   readonly onDisk: string
   /** Table expression for the JSON object in `$1`, with the text columns `key` and `value`. */
   readonly entries: string
+  /** The clauses after the table's name that find, by primary key, the sagas whose gids are keys of that object. */
+  readonly listed: string
+  /** Condition for the sagas without a due time. It must use the index. */
+  readonly isOpen: string
 }
 
 /** A saga without `decision` is open. `steps` is JSON. `due_ms` is the end of the work lease or of the retry delay. */
@@ -33,6 +50,14 @@ interface Row {
 
 type Entry = readonly [gid: string, steps: string]
 
+/** The position at which a poll starts: after the first `skipped` of the sagas that are due from `dueMs` on. */
+interface Cursor {
+  readonly dueMs: number
+  readonly skipped: number
+}
+
+const START: Cursor = { dueMs: Number.MIN_SAFE_INTEGER, skipped: 0 }
+
 /** Most sagas that one poll reads. */
 const PAGE = 100
 
@@ -48,8 +73,8 @@ export class SqlSagaLog implements SagaLog {
   readonly #sql: SagaSql
   readonly #columns: string
   readonly #workLeaseMs: number
-  /** Number of sagas at the head of the queue whose steps this process has not defined. */
-  #skipped = 0
+  /** It follows the sagas at the head of the queue whose steps this process has not defined. */
+  #cursor = START
   readonly #inserts = new WriteBatcher((sagas: readonly Entry[]) => this.#insert(sagas), setImmediate)
   readonly #deletions = new WriteBatcher(
     (sagas: readonly Entry[]) => this.#delete(sagas),
@@ -86,14 +111,15 @@ export class SqlSagaLog implements SagaLog {
   }
 
   async leaseDue(names: readonly string[]): Promise<readonly Saga[]> {
-    const due = await this.#query<Row>(
-      `select ${this.#columns} from fenbu_saga where ${dueSql(this.#sql.nowMs)}
-      order by due_ms, gid limit ${PAGE} offset $1`,
-      [this.#skipped],
-      'fenbu_due',
-    )
-    const known = due.map(sagaOf).filter(({ steps }) => steps.every(({ name }) => names.includes(name)))
-    this.#skipped = due.length < PAGE ? 0 : this.#skipped + due.length - known.length
+    const page = await this.#duePage()
+    const known: Saga[] = []
+    for (const row of page) {
+      const saga = sagaOf(row)
+      if (saga.steps.every(({ name }) => names.includes(name))) known.push(saga)
+      else this.#cursor = advanced(this.#cursor, Number(row.due))
+    }
+    if (page.length < PAGE) this.#cursor = START
+
     const text = `update fenbu_saga set ${this.#leaseSql} where gid = $1 and attempt = $2`
     const taken = await Promise.all(known.map(({ gid, attempt }) => this.#write(text, [gid, attempt])))
     return taken.flat().map(sagaOf)
@@ -114,12 +140,17 @@ export class SqlSagaLog implements SagaLog {
     await this.#deletions.add([gid, ''])
   }
 
-  gids(): Promise<readonly string[]> {
-    return this.#gidsWhere('true')
+  gids(limit: number): Promise<readonly string[]> {
+    return this.#gids(`order by gid limit ${limit}`)
   }
 
+  existing(gids: readonly string[]): Promise<readonly string[]> {
+    return this.#gids(this.#sql.listed, [jsonOf(gids.map((gid) => [gid, '']))])
+  }
+
+  /** Only an open saga has no due time, and that column has an index. */
   undecided(): Promise<readonly string[]> {
-    return this.#gidsWhere('decision is null')
+    return this.#gids(`where ${this.#sql.isOpen} and decision is null`)
   }
 
   async waiting(): Promise<readonly WaitingSaga[]> {
@@ -131,25 +162,42 @@ export class SqlSagaLog implements SagaLog {
     }))
   }
 
+  /**
+   * Reads the next due sagas, with a cost that does not depend on their number. Each of the two ranges of `isDue` is read in the
+   * order of the index. The clock can bound such a scan only as a subquery, and the addition keeps the cursor from doing so.
+   */
+  #duePage(): Promise<readonly (Row & { readonly due: string })[]> {
+    const { nowMs } = this.#sql
+    const { dueMs, skipped } = this.#cursor
+    const first = (condition: string): string =>
+      `select * from (select * from fenbu_saga where ${condition} order by due_ms limit ${skipped + PAGE}) as page`
+
+    const text = `select ${this.#columns}, cast(due_ms as text) as due from (
+      ${first(`due_ms >= $1 and due_ms <= (select ${nowMs})`)}
+      union all ${first(`due_ms > (select ${nowMs} + ${AHEAD_MS_MAX}) and due_ms + 0 >= $1`)}
+    ) as ranges limit ${PAGE} offset ${skipped}`
+    return this.#query(text, [dueMs], BY_INDEX)
+  }
+
   /** Returns the gids that were new. */
   async #insert(sagas: readonly Entry[]): Promise<Set<string>> {
     const { nowMs, onDisk, entries } = this.#sql
     const text = `insert into fenbu_saga (gid, steps, begun_ms) select key, value, ${nowMs} from ${entries} where true
       on conflict do nothing returning gid, ${onDisk}`
-    const rows = await this.#query<Pick<Row, 'gid'>>(text, [jsonOf(sagas)], 'fenbu_add')
+    const rows = await this.#query<Pick<Row, 'gid'>>(text, [jsonOf(sagas)], { name: 'fenbu_add' })
     return new Set(rows.map(({ gid }) => gid))
   }
 
   #delete(sagas: readonly Entry[]): Promise<unknown> {
-    const text = `delete from fenbu_saga where gid in (select key from ${this.#sql.entries})`
-    return this.#query(text, [jsonOf(sagas)])
+    const text = `delete from fenbu_saga ${this.#sql.listed}`
+    return this.#query(text, [jsonOf(sagas)], BY_INDEX)
   }
 
-  async #gidsWhere(condition: string): Promise<readonly string[]> {
+  async #gids(clauses: string, values: readonly string[] = []): Promise<readonly string[]> {
     const rows = await this.#query<Pick<Row, 'gid'>>(
-      `select gid from fenbu_saga where ${condition}`,
-      [],
-      'fenbu_gids',
+      `select gid from fenbu_saga ${clauses}`,
+      values,
+      BY_INDEX,
     )
     return rows.map(({ gid }) => gid)
   }
@@ -161,6 +209,11 @@ export class SqlSagaLog implements SagaLog {
   #write(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     return this.#query<Row>(`${text} returning ${this.#columns}, ${this.#sql.onDisk}`, values)
   }
+}
+
+/** Moves the cursor past one saga. */
+function advanced(cursor: Cursor, dueMs: number): Cursor {
+  return { dueMs, skipped: dueMs === cursor.dueMs ? cursor.skipped + 1 : 1 }
 }
 
 /** Written by hand, because an object with new keys each time costs V8 a new hidden class for each. */

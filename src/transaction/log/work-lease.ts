@@ -5,7 +5,7 @@
 const WORK_LEASE_MS_MIN = 5_000
 const WORK_LEASE_MS_MAX = 120_000
 /** Longer than any work lease or retry delay: a later due time was written before the clock was set back. */
-const AHEAD_MS_MAX = 180_000
+export const AHEAD_MS_MAX = 180_000
 
 /** Duration of a work lease, in ms. After it, the owner is presumed dead. */
 export function workLeaseMsOf(leaseMs: number): number {

@@ -23,8 +23,8 @@ interface SqlFragments
   readonly hasRowLocks: boolean
   /** Subquery for the strings of a parameter that is a JSON array. */
   texts(parameter: string): string
-  /** Condition for the rows that `select … from ${source}` finds. It must not scan the table again. */
-  isAmong(source: string): string
+  /** Condition for the rows that `select … from ${source}` finds in the order of `column`. It must not scan the table again. */
+  isAmong(source: string, column: string): string
   /** Wraps a session for statements that run outside of the application's transactions. */
   alone?(session: Session): Pick<Session, 'query'>
 }
@@ -56,9 +56,12 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const isExpired = isExpiredSql(expiry)
       const isOldest = fragments.isAmong(
         `${table} where ${isExpired} order by ${column} limit ${REMOVED_MAX} ${isUpdated ? fragments.free : ''}`,
+        column,
       )
-      // The condition is repeated for a row that another transaction updates meanwhile.
-      const text = `delete from ${table} where ${isOldest} and ${isExpired} returning 'yes' as removed`
+      // The condition is repeated for a row that another transaction updates meanwhile. Without the addition, outdated
+      // statistics make the planner read all expired rows through the index.
+      const isStillExpired = isExpiredSql({ ...expiry, column: `${column} + 0` })
+      const text = `delete from ${table} where ${isOldest} and ${isStillExpired} returning 'yes' as removed`
       return (await alone(session).query(text)).length === REMOVED_MAX
     },
     queryAlone: (session, text, values) => alone(session).query(text, values),

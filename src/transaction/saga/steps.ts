@@ -51,6 +51,8 @@ const stuck = channel(STUCK_CHANNEL)
 const POLL_MS = 1_000
 /** Longest backoff after a failed poll, in ms. */
 const POLL_MS_MAX = 5_000
+/** Most failed sagas that one poll looks up in the log. */
+const CHECKED_MAX = 1_000
 /** Initial backoff of a saga, in ms. */
 const RETRY_MS = 1_000
 /** Longest wait of `close()` for confirms and cancels in flight, in ms. */
@@ -174,10 +176,19 @@ export class Steps {
   async #poll(signal: AbortSignal): Promise<void> {
     for (const saga of await abortable(this.#log.leaseDue(this.#names), signal)) this.#settle(saga)
     this.#problem = undefined
-    if (this.#stuck.size === 0) return
-    const waiting = new Set(await abortable(this.#log.gids(), signal))
-    // Other processes may have settled them meanwhile.
-    for (const gid of this.#stuck.keys()) if (!waiting.has(gid)) this.#stuck.delete(gid)
+    if (this.#stuck.size > 0) await this.#dropSettled(signal)
+  }
+
+  /** Removes the problems of sagas that other processes have settled. The others move to the end, so that each is checked in turn. */
+  async #dropSettled(signal: AbortSignal): Promise<void> {
+    const gids = [...this.#stuck.keys()].slice(0, CHECKED_MAX)
+    const waiting = new Set(await abortable(this.#log.existing(gids), signal))
+
+    for (const gid of gids) {
+      const problem = this.#stuck.get(gid)
+      this.#stuck.delete(gid)
+      if (problem !== undefined && waiting.has(gid)) this.#stuck.set(gid, problem)
+    }
   }
 
   /** `context`: that of the caller of `run`, unless the saga is recovered. `calls`: set if only the pivot holds the decision. */

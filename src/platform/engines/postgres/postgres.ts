@@ -10,6 +10,7 @@ import { ReplicaBackoff } from '../replica-backoff.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
+import { postgresStatement } from './literals.ts'
 import { privilegeAdvice } from './privileges.ts'
 import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
@@ -54,6 +55,14 @@ export interface PostgresEngine extends Engine {
     options?: EngineCallOptions,
   ): Promise<readonly Row[]>
 }
+
+/**
+ * These settings end with the implicit transaction of their message, so they are safe behind a pooler. A disabled step that a
+ * plan still needs inflates its cost, which would start the JIT compiler.
+ */
+const BY_INDEX = ['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit']
+  .map((name) => `set local ${name} = off`)
+  .join('; ')
 
 /**
  * One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A statement that times out is
@@ -172,6 +181,9 @@ class Postgres implements PostgresEngine {
     values: readonly unknown[] = [],
     options: EngineCallOptions = {},
   ): Promise<readonly Row[]> {
+    if (options.byIndex && typeof text === 'string')
+      return this.query(`${BY_INDEX}; ${postgresStatement(text, values)}`, [], { ...options, byIndex: false })
+
     const ask = () => this.#queryWithRetries<Row>(text, values, options)
     const asked = options.isRenewal ? ask() : this.#last.then(ask, ask)
     if (!options.isRenewal) this.#last = asked
@@ -215,7 +227,8 @@ class Postgres implements PostgresEngine {
       // Without values the text may have several statements.
       const asked = values.length > 0 ? client.query(text, [...values]) : client.query(text)
       // An abort releases only the caller. The statement keeps the connection until it ends or times out.
-      return (await withinTime(asked, { timeoutMs, signal: undefined })).rows as readonly Row[]
+      const results = await withinTime(asked, { timeoutMs, signal: undefined })
+      return (Array.isArray(results) ? results.at(-1) : results).rows as readonly Row[]
     } catch (cause) {
       const { code, message } = cause as { readonly code?: string; readonly message: string }
       const isRefusal = isSqlRefusal('postgres', cause)

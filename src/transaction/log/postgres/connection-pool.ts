@@ -27,8 +27,8 @@ export class ConnectionPool {
     return new ConnectionPool(engines.map((engine) => inSchema(withPoolerAdvice(engine), schema)))
   }
 
-  query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
-    return this.#withEngine((engine) => engine.query<Row>(text, values))
+  query<Row>(...given: Parameters<LogEngine['query']>): Promise<readonly Row[]> {
+    return this.#withEngine((engine) => engine.query<Row>(...given))
   }
 
   repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {

@@ -236,8 +236,8 @@ async function createTables(
 }
 
 function sagasOf(connections: LogQueries, leaseMs: number): SagaLog {
-  const query: Query = (text, values, name) =>
-    name ? connections.repeat(name, text, values) : connections.query(text, values)
+  const query: Query = (text, values, { name, byIndex = false } = {}) =>
+    name ? connections.repeat(name, text, values) : connections.query(text, values, { byIndex })
   return new SqlSagaLog(query, statements.SAGA_SQL, leaseMs)
 }
 
@@ -327,7 +327,9 @@ class PostgresLease implements CoordinatorLease {
   async #forget(): Promise<void> {
     for (let left = this.#ended.length; left > 0; left -= REMOVED_MAX) {
       const batch = this.#ended.slice(0, REMOVED_MAX)
-      const owned = await this.#engine.query(statements.FORGET, [this.name, this.#epoch, batch])
+      const owned = await this.#engine.query(statements.FORGET, [this.name, this.#epoch, batch.join(' ')], {
+        byIndex: true,
+      })
       this.#ended.splice(0, owned.length > 0 ? batch.length : this.#ended.length)
       if (this.#ended.length === 0) return
     }

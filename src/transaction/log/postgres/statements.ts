@@ -59,6 +59,9 @@ export const SAGA_SQL: SagaSql = {
   nowMs: '(extract(epoch from clock_timestamp()) * 1000)::bigint',
   onDisk: POSTGRES_ON_DISK,
   entries: 'json_each_text($1::json)',
+  isOpen: 'due_ms is null',
+  // With `in`, the planner may join the list to a scan of the whole table.
+  listed: 'where gid = any (array(select json_object_keys($1::json)))',
 }
 
 /** Unlike `clock_timestamp()`, it has one value throughout the statement. */
@@ -125,9 +128,9 @@ export const DECIDE: string = `${WITH_LEASE} ${ADD_DECISIONS} returning true`
 export const DECIDE_AGAIN: string = `${WITH_LEASE}, decided as (${ADD_DECISIONS} on conflict do nothing)
 select name from lease`
 
-/** Parameters: coordinator id, epoch, completed transactions. */
+/** Parameters: coordinator id, epoch, completed transactions as one string. */
 export const FORGET: string = `${WITH_LEASE}, ended as (
-  delete from fenbu_decision where transaction = any($3::text[]) and coordinator in (select name from lease)
+  delete from fenbu_decision where transaction = any(string_to_array($3, ' ')) and coordinator in (select name from lease)
 )
 select name from lease`
 

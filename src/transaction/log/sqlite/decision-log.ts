@@ -116,7 +116,14 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
   private constructor(file: SqliteFile, isOwn: boolean, databases: readonly string[], leaseMs: number) {
     this.sagas = new SqlSagaLog(
       async <Row>(text: string, values: readonly unknown[]) => (await file.query<Row>(text, values)).rows,
-      { nowMs: NOW_MS, onDisk: 'null', entries: 'json_each($1)' },
+      {
+        nowMs: NOW_MS,
+        onDisk: 'null',
+        entries: 'json_each($1)',
+        // These forms keep the planner from a scan, with statistics from a time when the log had only a few open sagas.
+        isOpen: 'likelihood(due_ms is null, 0.001)',
+        listed: 'indexed by sqlite_autoindex_fenbu_saga_1 where gid in (select key from json_each($1))',
+      },
       leaseMs,
     )
     this.#file = file

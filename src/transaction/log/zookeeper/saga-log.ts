@@ -99,8 +99,13 @@ export class ZooKeeperSagaLog implements SagaLog {
     return this.#tree.remove(`${SAGAS}/${nameOf(gid)}`)
   }
 
-  async gids(): Promise<readonly string[]> {
-    return [...(await this.#tree.upToDate(() => this.#list()))].map(decodeURIComponent)
+  async gids(limit: number): Promise<readonly string[]> {
+    return [...(await this.#tree.upToDate(() => this.#list()))].sort().slice(0, limit).map(decodeURIComponent)
+  }
+
+  async existing(gids: readonly string[]): Promise<readonly string[]> {
+    const names = await this.#tree.upToDate(() => this.#list())
+    return gids.filter((gid) => names.has(nameOf(gid)))
   }
 
   undecided(): Promise<readonly string[]> {

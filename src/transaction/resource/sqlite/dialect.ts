@@ -118,7 +118,9 @@ export const sqliteTables: TableSql = standardTables({
   free: '',
   hasRowLocks: false,
   texts: (parameter) => `(select value from json_each(${parameter}))`,
-  isAmong: (source) => `rowid in (select rowid from ${source})`,
+  // With statistics of a few rows, the planner would rather scan than look up the list. The range bounds that scan.
+  isAmong: (source, column) =>
+    `rowid in (select rowid from ${source}) and ${column} <= (select max(${column}) from (select ${column} from ${source}))`,
   exists: async (session, name) =>
     (await session.query('select name from sqlite_schema where name = $1', [name])).length > 0,
   async createTable(session, name, columns, index) {
