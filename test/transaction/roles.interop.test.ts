@@ -177,6 +177,21 @@ describe('a request that switches to the role of its tenant', () => {
     await expect.poll(() => published).toEqual([expect.stringContaining(traceId)])
   })
 
+  it('makes an inbox handler fail with a remedy that works', async () => {
+    const { left, tenant, balances } = await openBank()
+    const inbox = await closing(openInbox(left))
+    const deliver = (last) =>
+      inbox.idempotent('adder', (_, tx) => tx.query(`set local role ${tenant}; ${ADD}; ${last}`))(
+        {},
+        { messageId: 'only' },
+      )
+
+    const error = await deliver('').catch((thrown) => thrown)
+    expect(error).toMatchObject({ code: 'TX_ABORTED', cause: { code: '42501' } })
+    await deliver(/send "(.*?)"/.exec(error.message)[1])
+    expect(await balances()).toEqual([101, 100])
+  })
+
   it('needs privileges for openOutbox and openInbox, and changes nothing without them', async () => {
     const { left, tenant, balances } = await openBank()
     const topic = { name: 'added', ordered: true, publish: async () => {} }

@@ -19,6 +19,7 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { slotOf } from './partitions.ts'
+import { withSentBody } from './sent-bodies.ts'
 
 /** Source of the application name, message id and timestamp that the client puts on every message. */
 export interface Stamp {
@@ -144,7 +145,12 @@ export class MessageFormat {
     const value = this.decode(delivery.message, senderOf(delivery.message.properties))
     if (!this.hasSchema) return start(value as Body, delivery, handler)
     const checked = this.#checked(value)
-    const handle = (body: unknown): unknown => start(body as Body, delivery, handler)
+    const handle = (body: unknown): unknown =>
+      withSentBody(
+        body,
+        () => this.#sentBody(delivery.message),
+        () => start(body as Body, delivery, handler),
+      )
     if (!isBatched) return checked.then(handle)
     const turn = Promise.allSettled([this.#lastBatched, checked]).then(() => undefined)
     this.#lastBatched = turn
@@ -164,6 +170,13 @@ export class MessageFormat {
       const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
       throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
     }
+  }
+
+  /** JSON is decoded again, because a schema may change its input. The values of another codec may have no JSON form. */
+  #sentBody(message: ReceivedMessage): unknown {
+    return this.#options.codec.decode === jsonCodec.decode
+      ? this.decode(message, senderOf(message.properties))
+      : Buffer.from(message.body).toString('base64')
   }
 
   /** Returns the schema's output, which may differ from its input. */

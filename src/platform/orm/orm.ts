@@ -62,6 +62,11 @@ export interface TransactionOptions {
   readonly signal?: AbortSignal | undefined
   readonly stopper?: StatementStopper | undefined
   /**
+   * True if `work` awaits a statement of `queryIn` before any other use of the transaction, and fails if that does. A pool of
+   * `pg` then sends BEGIN in the same message, which saves a round trip.
+   */
+  readonly defersBegin?: boolean | undefined
+  /**
    * Creates the guard of the transaction's statements, which may include the ORM's own BEGIN, COMMIT and ROLLBACK. It changes
    * no text, and `direct` bypasses it. Called before `work`, unless the adapter cannot intercept statements.
    */

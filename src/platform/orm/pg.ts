@@ -29,19 +29,38 @@ export function isPgPool(client: object): client is PgPool {
 
 /** The adapter for a `Pool` of `pg`. A transaction is a client after BEGIN. */
 export function pgOrm(pool: PgPool): Orm {
+  /** The transactions whose BEGIN has not been sent, each with the function that sends it before a statement. */
+  const deferred = new WeakMap<object, Query>()
+  const queryOf =
+    (client: object): Query =>
+    (text, values) => {
+      const query = deferred.get(client) ?? pgQuery(client)
+      deferred.delete(client)
+      return query(text, values)
+    }
+
   return {
     name: 'pg',
     dialect: 'postgres',
     checkout: [pool, 'connect'],
-    queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? pgQuery(client) : undefined),
+    queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? queryOf(client) : undefined),
     insertIn: async (client) => pgInsert(client),
 
-    transaction: (work, { isolation, signal, stopper, guard } = {}) =>
+    transaction: (work, { isolation, signal, stopper, guard, defersBegin } = {}) =>
       withClient(pool, signal, async (client, send) => {
         if (stopper) await abortable(stopper(client), signal)
-        await send(isolation ? `begin isolation level ${isolation}` : 'begin')
+        const begin = isolation ? `begin isolation level ${isolation}` : 'begin'
         const lent = guard ? pgClientProxy(client, guard(send)) : client
-        const result = await abortable(work(lent), signal)
+        if (defersBegin) deferred.set(lent, queryAfter(begin, send))
+        else await send(begin)
+
+        let result: Awaited<ReturnType<typeof work>>
+        try {
+          result = await abortable(work(lent), signal)
+        } finally {
+          // Even without a statement, the stopper and the COMMIT or ROLLBACK expect a BEGIN.
+          if (deferred.delete(lent)) await send(begin)
+        }
         await send(CHECKED_COMMIT)
         return result
       }),
@@ -52,6 +71,14 @@ export function pgOrm(pool: PgPool): Orm {
         const results = await send({ text, types: AS_TEXT })
         return (results as readonly [unknown, { readonly rows: readonly object[] }])[1].rows
       }),
+  }
+}
+
+/** Sends `begin` and a statement in one message. */
+function queryAfter(begin: string, send: (statement: object) => Promise<unknown>): Query {
+  return async (text, values) => {
+    const results = await send({ text: `${begin}; ${postgresStatement(text, values)}`, types: AS_TEXT })
+    return (results as readonly { readonly rows: readonly object[] }[]).at(-1)!.rows
   }
 }
 

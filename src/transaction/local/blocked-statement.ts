@@ -42,10 +42,11 @@ function postgresStopper(): StatementStopper {
 function sendWithBegin(client: object, appended: string): void {
   const restore = replaceMethod([client, 'query'], ([statement, ...rest], query) => {
     const text = typeof statement === 'string' ? statement : (statement as { readonly text?: string }).text
-    if (!BEGIN.test(text ?? '')) return query(statement, ...rest)
+    if (text === undefined || !BEGIN.test(text)) return query(statement, ...rest)
 
     restore()
-    const both = `${text}; ${appended}`
+    // The message may go on with the first statement of the transaction.
+    const both = text.replace(/;|$/, `; ${appended}$&`)
     return query(typeof statement === 'string' ? both : { ...(statement as object), text: both }, ...rest)
   })
 }

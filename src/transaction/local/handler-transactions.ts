@@ -17,6 +17,7 @@ export interface HandlerAttempt extends WorkLimits {
   readonly key: string
   /** See `HandlerOptions`. */
   readonly refusesCommit?: boolean
+  readonly defersBegin?: boolean
   /** SQLite: calls `begin` when no other transaction of the caller's module is open. */
   inTurn<Result>(begin: () => Promise<Result>): Promise<Result>
 }
@@ -50,7 +51,7 @@ export class HandlerTransactions {
   }
 
   #admit<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
-    const { signal, outlivesCaller, refusesCommit = false } = attempt
+    const { signal, outlivesCaller, refusesCommit = false, defersBegin } = attempt
     const stopper = signal && this.#stopper
 
     const begin = (onConnected?: () => void): Promise<Result> => {
@@ -59,7 +60,7 @@ export class HandlerTransactions {
         return handler(tx)
       }
       const transact = (limit: AbortSignal | undefined): Promise<Result> =>
-        this.#database.transaction(connected, { signal: limit, refusesCommit, stopper })
+        this.#database.transaction(connected, { signal: limit, refusesCommit, defersBegin, stopper })
       return signal && outlivesCaller ? withGrace(signal, transact) : transact(signal)
     }
     return this.pool ? admitted(this.pool, this.#database.orm.name, begin, attempt) : attempt.inTurn(begin)

@@ -198,8 +198,10 @@ class LocalInbox<Client> implements Inbox<Client> {
     limits: WorkLimits,
     work: (tx: TransactionOf<Client>) => Promise<Result>,
   ): Promise<Result> {
-    return this.#transactions.run({ key, ...limits, inTurn: (begin) => this.#inTurn(begin) }, (tx) =>
-      work(tx as TransactionOf<Client>),
+    // The barrier's insert is always the first statement.
+    return this.#transactions.run(
+      { key, ...limits, defersBegin: true, inTurn: (begin) => this.#inTurn(begin) },
+      (tx) => work(tx as TransactionOf<Client>),
     )
   }
 

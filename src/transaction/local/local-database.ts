@@ -50,6 +50,8 @@ export interface HandlerOptions {
   readonly stopper?: StatementStopper | undefined
   /** True if a statement of the handler that would commit is refused, because no barrier would detect it. */
   readonly refusesCommit?: boolean
+  /** See `TransactionOptions`. */
+  readonly defersBegin?: boolean | undefined
 }
 
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema']
@@ -155,7 +157,11 @@ export class LocalDatabase implements TableDatabase {
    * Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none, and so does an
    * insert that would arrive after its end. `isOwn`: it is one of `transaction`, and the inserts precede the handler.
    */
-  async within(where: string, transaction: unknown, isOwn = false): Promise<Pick<Session, 'query'>> {
+  async within(
+    where: string,
+    transaction: unknown,
+    isOwn = false,
+  ): Promise<Pick<Session, 'query'> & { readonly isOwn: boolean }> {
     const { orm } = this
     const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
     const refusal = (): Error => {
@@ -169,14 +175,16 @@ export class LocalDatabase implements TableDatabase {
         : insertWhileOpen(orm, transaction as object, query, [text, values], () =>
             this.#warnOfBinaryProtocol(),
           )
-      ).catch((error) => Promise.reject(error instanceof TransactionEnded ? refusal() : error))
-    return { query: queryOf(orm.dialect, checked, false) }
+      ).catch((error) =>
+        Promise.reject(error instanceof TransactionEnded ? refusal() : withRoleAdvice(error)),
+      )
+    return { query: queryOf(orm.dialect, checked, false), isOwn }
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(
     handler: (transaction: object) => Promise<Result>,
-    { signal, stopper, refusesCommit }: HandlerOptions = {},
+    { signal, stopper, refusesCommit, defersBegin }: HandlerOptions = {},
   ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -206,6 +214,7 @@ export class LocalDatabase implements TableDatabase {
     await orm.transaction(begun, {
       signal,
       stopper,
+      defersBegin,
       guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct, signal)),
     })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
@@ -264,6 +273,15 @@ export async function reaching<Result>(where: string, action: () => Promise<Resu
     const text = `${where}: the database cannot be used (${why}); if the role may not create tables, run fenbu schema migrate`
     throw txError('TX_UNAVAILABLE', text, { cause })
   }
+}
+
+/** Explains a privilege that one of fenbu's statements lacks in the application's transaction. Other errors stay as they are. */
+function withRoleAdvice(cause: unknown): unknown {
+  const inner = driverErrorOf(cause)
+  if (classifySqlError('postgres', inner) !== 'missing-privilege') return cause
+
+  const text = `the current role of the transaction may not use fenbu's table (${shownError(inner)}): if you have switched to a tenant's role, send "set local role none" before you pass the transaction to fenbu and before your handler returns; otherwise grant the role its privileges on that table and its schema`
+  return txError('TX_ABORTED', text, { cause })
 }
 
 /**

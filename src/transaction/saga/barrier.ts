@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
+import { sentBodyOf } from '../../mq/client/shared.ts'
 import { invalidOption, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
-import { messageOpsOf, messageVerdict, type StepOperation } from '../core/index.ts'
+import { messageOpsOf, messageVerdict, type StepOperation, wasSentAs } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
@@ -20,7 +21,10 @@ export const BARRIER_TABLE: TableColumns & { readonly retentionMs: number } = {
 }
 
 /** A branch, or a local transaction of the application. */
-type Queryable = Pick<Session, 'query'> & Partial<Pick<Branch, 'defer'>>
+interface Queryable extends Pick<Session, 'query'>, Partial<Pick<Branch, 'defer'>> {
+  /** True for a local transaction that fenbu has begun, and rolls back after an error. */
+  readonly isOwn?: boolean
+}
 
 /** A row that exists only while the handler runs. Other sessions see it only if the handler committed halfway. */
 const UNFINISHED = 'unfinished'
@@ -70,15 +74,27 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     message: unknown,
     work: () => Promise<void>,
   ): Promise<void> {
-    const verdict = messageVerdict(
-      await this.#insertFirstRows(branch, id, branchKey, messageOpsOf(digestOf(message))),
-    )
+    const sent = sentBodyOf(message)
+    const digest = digestOf(message)
+    const sentDigest = sent === message ? digest : digestOf(sent)
+    const added = await this.#insertFirstRows(branch, id, branchKey, messageOpsOf(digest, sentDigest))
+
+    const verdict = messageVerdict(added)
     if (verdict === 'skip') return
     if (verdict === 'do') {
       await work()
       await this.#markFinished(branch, id, branchKey)
       return
     }
+
+    // Another schema may have made another message of the same body. MariaDB returns a binary column as bytes.
+    const rows = await branch.query<{ op: unknown }>(
+      `select op from ${this.table.name} where gid = $1 and branch = $2`,
+      [id, branchKey],
+    )
+    const recorded = rows.map(({ op }) => String(op)).filter((op) => !added.includes(op))
+    if (wasSentAs(recorded, sentDigest)) return
+
     const text = `${branchKey} has handled another message with the id ${id} in ${this.database.name}: give this message a unique id`
     throw txError('TX_KEY_REUSED', text)
   }
@@ -106,13 +122,14 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
   ): Promise<readonly string[]> {
     // One statement saves a round trip. Not in the application's transaction, which could commit the row after an error.
     // Not on InnoDB either, where concurrent duplicates deadlock when they insert the row that the original has deleted.
-    const marksAtOnce = branch.defer !== undefined && this.database.dialect.tables!.insertsAtOnce
+    const marksAtOnce =
+      (branch.defer !== undefined || branch.isOwn) && this.database.dialect.tables!.insertsAtOnce
     const inserted = await this.#insertRows(branch, gid, branchKey, marksAtOnce ? [...ops, UNFINISHED] : ops)
     const added = inserted.filter((op) => op !== UNFINISHED)
     if (marksAtOnce && added.length === inserted.length) throw this.#partiallyCommitted(gid, branchKey)
     const found = ops.filter((op) => !added.includes(op))
-    if (added.length > 0 && found.length > 0)
-      added.push(...(await this.#replaceIfExpired(branch, gid, branchKey, found[0]!)))
+    if (added.length > 0)
+      for (const op of found) added.push(...(await this.#replaceIfExpired(branch, gid, branchKey, op)))
     const isNew = added.includes(ops[0]!)
     if (marksAtOnce) {
       if (!isNew) await this.#markFinished(branch, gid, branchKey)
@@ -122,7 +139,7 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
   }
 
   /**
-   * The sweep may have deleted only one of the two rows of a message. The other is then replaced, so that the message counts as
+   * The sweep may have deleted only some of the rows of a message. The others are then replaced, so that the message counts as
    * new and its rows expire together again. Returns `op` if its row is new.
    */
   async #replaceIfExpired(
@@ -132,7 +149,8 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     op: string,
   ): Promise<readonly string[]> {
     const before = `${this.database.dialect.tables!.nowMs} - ${BARRIER_TABLE.retentionMs - EXPIRY_MARGIN_MS}`
-    const row = `from ${this.table.name} where gid = $1 and branch = $2 and op = $3 and made_ms < ${before}`
+    // The addition keeps the planner from reading all expired rows through their index.
+    const row = `from ${this.table.name} where gid = $1 and branch = $2 and op = $3 and made_ms + 0 < ${before}`
     const key = [gid, branchKey, op]
     // On InnoDB the delete alone would also lock a row that has not expired.
     if ((await branch.query(`select op ${row}`, key)).length > 0) await branch.query(`delete ${row}`, key)
