@@ -76,7 +76,7 @@ it('two parts of a body that share its id are not taken for duplicates', async (
   )
 })
 
-it('a message with one statement takes four round trips on a pool of pg, also behind PgBouncer', async () => {
+it('a message with one statement takes three round trips on a pool of pg, also behind PgBouncer', async () => {
   const bouncer = await startRealPgBouncer((await openDatabase('postgres')).url)
   onTestFinished(() => bouncer.stop())
   const pool = await openPgPool({ connectionString: bouncer.url, max: 1 })
@@ -97,7 +97,7 @@ it('a message with one statement takes four round trips on a pool of pg, also be
   client.release()
   const messageId = `订单'; \\ $1 $&`
   await deliver(messageId)
-  expect(sent).toHaveBeenCalledTimes(4)
+  expect(sent).toHaveBeenCalledTimes(3)
   await deliver(messageId)
   expect(settings).toEqual([{ check: '250ms' }, { check: '250ms' }])
 
@@ -105,4 +105,29 @@ it('a message with one statement takes four round trips on a pool of pg, also be
   await expect(deliver('')).rejects.toMatchObject({ code: 'OPTION_INVALID' })
   expect((await pool.query('begin; rollback')).map(({ command }) => command)).toEqual(['BEGIN', 'ROLLBACK'])
   expect((await pool.query('select from fenbu_barrier where gid = $1', [messageId])).rowCount).toBe(2)
+})
+
+it('on a pool of pg, nothing commits after a rollback that bypassed tx, a caught error or a failed deferred trigger', async () => {
+  const pool = await openPgPool({ connectionString: (await openDatabase('postgres')).url, max: 1 })
+  await pool.query(`create table item (id int);
+    create function refuse() returns trigger language plpgsql as 'begin raise insufficient_privilege; end';
+    create constraint trigger refuse after insert on item initially deferred for each row when (new.id = 2) execute function refuse()`)
+  const client = await pool.connect()
+  client.release()
+  const inbox = await closing(openInbox(pool))
+  const codeOf = (work) =>
+    inbox
+      .idempotent('billing', (_, tx) => work(tx))({}, { messageId: 'm' })
+      .catch(({ code }) => code)
+
+  expect(await codeOf(() => client.query('rollback; begin; insert into item values (1)'))).toBe(
+    'TX_ENDED_WITHIN',
+  )
+  expect(await codeOf((tx) => tx.query('select 1 / 0').catch(() => {}))).toBe('TX_ABORTED')
+  expect(await codeOf((tx) => tx.query('insert into item values (2)'))).toBe('42501')
+  expect((await pool.query('select from item union all select from fenbu_barrier')).rowCount).toBe(0)
+
+  // A partial commit leaves the message unfinished.
+  expect(await codeOf((tx) => tx.query('commit; select 1 / 0'))).toBe('22012')
+  expect(await codeOf(async () => {})).toBe('TX_ENDED_WITHIN')
 })

@@ -6,7 +6,8 @@ import { closedLoopRate } from '../../harness/closed-loop.js'
 export const unit = 'messages handled once per second'
 export const other = 'by hand'
 export const note =
-  'Both sides record the message and insert one row in a transaction, on a `pg` pool of ten connections, in four round trips.\n' +
+  'Both sides record the message and insert one row in a transaction, on a `pg` pool of ten connections.\n' +
+  'fenbu takes three round trips instead of four, but keeps two connections in reserve.\n' +
   'The code by hand records only the id. fenbu also detects a reused id and a partial commit, and rolls back when the signal aborts.'
 
 export const workloads = [{ name: 'inbox', title: 'new messages', open }]

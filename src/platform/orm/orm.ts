@@ -30,6 +30,14 @@ export interface Orm {
     work: (transaction: object) => Promise<Result>,
     options?: TransactionOptions,
   ): Promise<Result>
+  /**
+   * Sets the last statement of a guarded `transaction`, which is sent in one message with the COMMIT and prevents it by failing.
+   * `explain` returns the error to throw for a failure of that message. Absent if the ORM sends the COMMIT.
+   */
+  readonly sendWithCommit?: (
+    transaction: object,
+    ...given: [...Parameters<Query>, explain: (error: unknown) => unknown]
+  ) => void
   /** The ORM's own time limit of a transaction, in ms. It is lifted for a guarded one, whose caller enforces it. */
   readonly timeoutMs?: number | undefined
   /**

@@ -31,6 +31,7 @@ export function isPgPool(client: object): client is PgPool {
 export function pgOrm(pool: PgPool): Orm {
   /** The transactions whose BEGIN has not been sent, each with the function that sends it before a statement. */
   const deferred = new WeakMap<object, Query>()
+  const lastStatements = new WeakMap<object, { readonly text: string; explain(error: unknown): unknown }>()
   const queryOf =
     (client: object): Query =>
     (text, values) => {
@@ -45,6 +46,8 @@ export function pgOrm(pool: PgPool): Orm {
     checkout: [pool, 'connect'],
     queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? queryOf(client) : undefined),
     insertIn: async (client) => pgInsert(client),
+    sendWithCommit: (client, text, values, explain) =>
+      void lastStatements.set(client, { text: postgresStatement(text, values), explain }),
 
     transaction: (work, { isolation, signal, stopper, guard, defersBegin } = {}) =>
       withClient(pool, signal, async (client, send) => {
@@ -61,7 +64,13 @@ export function pgOrm(pool: PgPool): Orm {
           // Even without a statement, the stopper and the COMMIT or ROLLBACK expect a BEGIN.
           if (deferred.delete(lent)) await send(begin)
         }
-        await send(CHECKED_COMMIT)
+
+        const last = lastStatements.get(lent)
+        if (last)
+          await send({ text: `${last.text}; commit`, types: AS_TEXT }).catch((error) =>
+            Promise.reject(last.explain(error)),
+          )
+        else await send(CHECKED_COMMIT)
         return result
       }),
 

@@ -29,9 +29,10 @@ import {
 import { warn } from '../../platform/telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { TABLE_SQL } from '../resource/definitions.ts'
+import { ENDED } from '../resource/postgres/limits.ts'
 import { createSchemaSql, warnOfTablesLeftBehind } from '../resource/postgres/schemas.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
-import type { Session } from '../resource/session.ts'
+import type { LocalSession, Session } from '../resource/session.ts'
 import { locateTables } from '../resource/table-names.ts'
 import { HandlerGuard } from './handler-guard.ts'
 
@@ -157,11 +158,7 @@ export class LocalDatabase implements TableDatabase {
    * Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none, and so does an
    * insert that would arrive after its end. `isOwn`: it is one of `transaction`, and the inserts precede the handler.
    */
-  async within(
-    where: string,
-    transaction: unknown,
-    isOwn = false,
-  ): Promise<Pick<Session, 'query'> & { readonly isOwn: boolean }> {
+  async within(where: string, transaction: unknown, isOwn = false): Promise<LocalSession> {
     const { orm } = this
     const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
     const refusal = (): Error => {
@@ -178,7 +175,11 @@ export class LocalDatabase implements TableDatabase {
       ).catch((error) =>
         Promise.reject(error instanceof TransactionEnded ? refusal() : withRoleAdvice(error)),
       )
-    return { query: queryOf(orm.dialect, checked, false), isOwn }
+    return {
+      query: queryOf(orm.dialect, checked, false),
+      isOwn,
+      ...(isOwn && commitOf(orm, transaction as object)),
+    }
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
@@ -272,6 +273,23 @@ export async function reaching<Result>(where: string, action: () => Promise<Resu
     const why = shownError(driverErrorOf(cause))
     const text = `${where}: the database cannot be used (${why}); if the role may not create tables, run fenbu schema migrate`
     throw txError('TX_UNAVAILABLE', text, { cause })
+  }
+}
+
+/** Provides `deleteAtCommit` if the client allows it. */
+function commitOf({ sendWithCommit }: Orm, transaction: object): Pick<LocalSession, 'deleteAtCommit'> {
+  if (!sendWithCommit) return {}
+  return {
+    deleteAtCommit(text, values, ifMissing) {
+      // Reading the unknown setting fails, with an error that names it.
+      const checked = `with removed as (${text} returning 1) select current_setting('${ENDED}') from removed having count(*) = 0`
+      sendWithCommit(transaction, checked, values, (error) => {
+        const { message, where } = Object(error)
+        // An error with a context is that of one of the application's deferred triggers.
+        if (where !== undefined) return error
+        return String(message).includes(ENDED) ? ifMissing() : withRoleAdvice(error)
+      })
+    },
   }
 }
 

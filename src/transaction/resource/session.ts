@@ -33,3 +33,14 @@ export interface Session {
   /** `isLost`: the connection is unusable and must be destroyed. */
   release(isLost: boolean): void
 }
+
+/** fenbu's access to a local transaction of the application's client. */
+export interface LocalSession extends Pick<Session, 'query'> {
+  /** True if fenbu has begun the transaction, and rolls it back after an error. */
+  readonly isOwn: boolean
+  /**
+   * Sends a `delete` in one message with the COMMIT. If it finds no row, the transaction fails with the result of `ifMissing`.
+   * Absent unless fenbu itself sends that COMMIT.
+   */
+  readonly deleteAtCommit?: (text: string, values: readonly string[], ifMissing: () => Error) => void
+}

@@ -6,7 +6,7 @@ import { txError } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
-import type { Session } from '../resource/session.ts'
+import type { LocalSession, Session } from '../resource/session.ts'
 import { KEY_BYTES_MAX } from '../resource/tables.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
 import type { RunningStep } from './step.ts'
@@ -21,10 +21,7 @@ export const BARRIER_TABLE: TableColumns & { readonly retentionMs: number } = {
 }
 
 /** A branch, or a local transaction of the application. */
-interface Queryable extends Pick<Session, 'query'>, Partial<Pick<Branch, 'defer'>> {
-  /** True for a local transaction that fenbu has begun, and rolls back after an error. */
-  readonly isOwn?: boolean
-}
+type Queryable = Pick<Session, 'query'> & Partial<LocalSession & Pick<Branch, 'defer'>>
 
 /** A row that exists only while the handler runs. Other sessions see it only if the handler committed halfway. */
 const UNFINISHED = 'unfinished'
@@ -175,15 +172,18 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
 
   /** An ORM does not notice that the server has rolled its transaction back, but the row of the handler is gone then. */
   async #finishLocal(branch: Queryable, remove: string, key: readonly [string, string]): Promise<void> {
+    const rolledBack = (): Error => {
+      const text = `the transaction was rolled back while the handler of ${key[0]} (${key[1]}) ran, and its later statements may have committed by themselves: do not catch errors such as a deadlock in the handler`
+      return txError('TX_ENDED_WITHIN', text)
+    }
+    if (branch.deleteAtCommit) return branch.deleteAtCommit(remove, key, rolledBack)
+
     const canReturn = this.database.dialect.tables!.insertsAtOnce
     const rows = await branch.query(
       canReturn ? `${remove} returning op` : `select op ${this.#unfinishedRow}`,
       key,
     )
-    if (rows.length === 0) {
-      const text = `the transaction was rolled back while the handler of ${key[0]} (${key[1]}) ran, and its later statements may have committed by themselves: do not catch errors such as a deadlock in the handler`
-      throw txError('TX_ENDED_WITHIN', text)
-    }
+    if (rows.length === 0) throw rolledBack()
     if (!canReturn) await branch.query(remove, key)
   }
 
