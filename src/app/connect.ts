@@ -15,6 +15,7 @@ import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
 import { waitForLimitStore, waitForRules } from './governance-stores.ts'
+import { mqUsable } from './mq-start.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
 import { openAppLimitStore, openAppRegistry, openAppRules } from './registry-engines.ts'
 import { isOutsideTree } from './registry-targets.ts'
@@ -200,7 +201,7 @@ async function waitForAll(
     waits.push(waitForEngine('lock', urlOf(targets.lock!), locks.ready(limits), options))
   if (limitStore && targets.awaitsLimits)
     waits.push(waitForEngine('limits', limitStore.url, waitForLimitStore(limitStore, options), options))
-  if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mq.ready(limits), options))
+  if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mqUsable(mq, options), options))
   await Promise.all(waits)
 }
 

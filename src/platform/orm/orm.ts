@@ -30,6 +30,14 @@ export interface Orm {
     work: (transaction: object) => Promise<Result>,
     options?: TransactionOptions,
   ): Promise<Result>
+  /**
+   * Sets the last statement of a guarded `transaction`, which is sent in one message with the COMMIT and prevents it by failing.
+   * `explain` returns the error to throw for a failure of that message. Absent if the ORM sends the COMMIT.
+   */
+  readonly sendWithCommit?: (
+    transaction: object,
+    ...given: [...Parameters<Query>, explain: (error: unknown) => unknown]
+  ) => void
   /** The ORM's own time limit of a transaction, in ms. It is lifted for a guarded one, whose caller enforces it. */
   readonly timeoutMs?: number | undefined
   /**
@@ -61,6 +69,11 @@ export interface TransactionOptions {
   /** When it aborts, the connection is destroyed. Kysely, Prisma, Sequelize and `postgres-js` keep theirs, and ignore `stopper`. */
   readonly signal?: AbortSignal | undefined
   readonly stopper?: StatementStopper | undefined
+  /**
+   * True if `work` awaits a statement of `queryIn` before any other use of the transaction, and fails if that does. A pool of
+   * `pg` then sends BEGIN in the same message, which saves a round trip.
+   */
+  readonly defersBegin?: boolean | undefined
   /**
    * Creates the guard of the transaction's statements, which may include the ORM's own BEGIN, COMMIT and ROLLBACK. It changes
    * no text, and `direct` bypasses it. Called before `work`, unless the adapter cannot intercept statements.
