@@ -187,7 +187,8 @@ describe('a request that switches to the role of its tenant', () => {
       )
 
     const error = await deliver('').catch((thrown) => thrown)
-    expect(error).toMatchObject({ code: 'TX_ABORTED', cause: { code: '42501' } })
+    expect(error).toBeInstanceOf(pg.DatabaseError)
+    expect(error).toMatchObject({ code: '42501', stack: expect.stringContaining(error.message) })
     await deliver(/send "(.*?)"/.exec(error.message)[1])
     expect(await balances()).toEqual([101, 100])
   })

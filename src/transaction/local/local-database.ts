@@ -317,13 +317,20 @@ function commitOf({ sendWithCommit }: Orm, transaction: object): Pick<LocalSessi
   }
 }
 
-/** Explains a privilege that one of fenbu's statements lacks in the application's transaction. Other errors stay as they are. */
-function withRoleAdvice(cause: unknown): unknown {
-  const inner = driverErrorOf(cause)
-  if (classifySqlError('postgres', inner) !== 'missing-privilege') return cause
+const ROLE_ADVICE = `fenbu: if you have switched to a tenant's role, send "set local role none" before you pass the transaction to fenbu and before your handler returns; otherwise grant the role its privileges on that table and its schema`
 
-  const text = `the current role of the transaction may not use fenbu's table (${shownError(inner)}): if you have switched to a tenant's role, send "set local role none" before you pass the transaction to fenbu and before your handler returns; otherwise grant the role its privileges on that table and its schema`
-  return txError('TX_ABORTED', text, { cause })
+/**
+ * Adds the remedy to the error of one of fenbu's statements that lacks a privilege in the application's transaction. The error
+ * keeps its class and its code, by which the application recognises it.
+ */
+function withRoleAdvice(error: unknown): unknown {
+  if (error instanceof Error && classifySqlError('postgres', driverErrorOf(error)) === 'missing-privilege') {
+    const { message, stack } = error
+    error.message = `${message} (${ROLE_ADVICE})`
+    // Node prints an error by its stack, which contains the original message.
+    if (stack) error.stack = stack.replace(message, () => error.message)
+  }
+  return error
 }
 
 /**
