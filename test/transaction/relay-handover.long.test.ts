@@ -133,6 +133,20 @@ describe.each([
     expect(tried).toContain(1)
   })
 
+  it('withdraws its publishes when it closes, so that a client without a broker need not wait for them', async () => {
+    const db = await leave(recordingTopic(isOrdered), [1], options)
+    const mq = connectMq(`amqp://${await refusedAddress()}`)
+    onTestFinished(() => mq.close())
+    const { outbox, advance } = await openVirtualOutbox(db, [
+      mq.topic(recordingTopic().name, { ordered: isOrdered }),
+    ])
+    const flushed = outbox.flush()
+    await expect.poll(() => mq.status.sending.messages).toBe(1)
+
+    await Promise.all([outbox.close(), flushed, advance(5_001)])
+    expect(mq.status.sending.messages).toBe(0)
+  })
+
   it('leases nothing while its client cannot connect, and reports that', async () => {
     const healthy = recordingTopic(isOrdered)
     const db = await leave(healthy, [1, 2, 3], options)

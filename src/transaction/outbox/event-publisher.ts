@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { IS_VALIDATED } from '../../mq/client/shared.ts'
 import { isFenbuError, optionError, shown } from '../../platform/base/index.ts'
 import { callerOf } from '../remote/protocol.ts'
@@ -22,7 +23,8 @@ export class EventPublisher {
   readonly #clock: TransactionWorld['clock']
   /** By message id: the function that rejects the latest publish, while that is pending. */
   readonly #pending = new Map<string, (error: Error) => void>()
-  #isAbandoned = false
+  /** Withdraws the pending publishes from the topics of `fenbu/mq`, whose client would wait for them when it closes. */
+  readonly #abandoned = new AbortController()
 
   constructor(
     topics: ReadonlyMap<string, EventTopic>,
@@ -34,6 +36,7 @@ export class EventPublisher {
     this.#failures = failures
     this.#traces = traces
     this.#clock = clock
+    setMaxListeners(0, this.#abandoned.signal)
   }
 
   /** Resolves when the broker has confirmed the event. */
@@ -41,7 +44,7 @@ export class EventPublisher {
     const id = row.message_id
     const startedMs = this.#clock.monotonicMs()
     try {
-      if (this.#isAbandoned) throw ABANDONED
+      this.#abandoned.signal.throwIfAborted()
       await new Promise<void>((resolve, reject) => {
         this.#pending.set(id, reject)
         Promise.resolve(this.#send(row, stored, mayBeDuplicate)).then(resolve, reject)
@@ -59,7 +62,7 @@ export class EventPublisher {
 
   /** Rejects all pending and later publishes, so that the relay returns their leases. The broker may still get the pending ones. */
   abandon(): void {
-    this.#isAbandoned = true
+    this.#abandoned.abort(ABANDONED)
     for (const reject of this.#pending.values()) reject(ABANDONED)
   }
 
@@ -77,7 +80,7 @@ export class EventPublisher {
       ...(atMs !== undefined && atMs > Date.now() && { at: new Date(atMs) }),
       ...(mayBeDuplicate && { mayBeDuplicate }),
       // The schema accepted the event before its commit, and may have changed since.
-      ...(topicCheckOf(topic) && { [IS_VALIDATED]: true }),
+      ...(topicCheckOf(topic) && { [IS_VALIDATED]: true, signal: this.#abandoned.signal }),
     }
 
     const publish = (): Promise<void> => topic.publish(JSON.parse(event) as never, options)
