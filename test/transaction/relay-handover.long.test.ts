@@ -28,6 +28,19 @@ async function flush(db, topic) {
   return outbox
 }
 
+async function openRelay(db, topic) {
+  const { world, advance } = virtualWorld()
+  const database = await LocalDatabase.open('test', db, {})
+  const relay = new TableRelay(
+    database,
+    new Map([[topic.name, topic]]),
+    { pollMs: 100, leaseMs: 40_000 },
+    world,
+  )
+  await relay.open()
+  return { database, relay, advance }
+}
+
 describe('after a deploy', () => {
   it('the relay publishes an event that the new schema refuses, which still applies to new events', async () => {
     const app = await closing(connectApp('embedded:'))
@@ -78,11 +91,7 @@ describe.each([
   async function start(publish) {
     const healthy = recordingTopic(isOrdered)
     const db = await leave(healthy, [1, 2, 3], options)
-    const { world, advance } = virtualWorld()
-    const database = await LocalDatabase.open('test', db, {})
-    const topics = new Map([[healthy.name, { ...healthy, publish }]])
-    const relay = new TableRelay(database, topics, { pollMs: 100, leaseMs: 40_000 }, world)
-    await relay.open()
+    const { database, relay, advance } = await openRelay(db, { ...healthy, publish })
     relay.startPolling()
     await advance(10)
     return { db, database, relay, advance, healthy }
@@ -134,16 +143,15 @@ describe.each([
   })
 
   it('withdraws its publishes when it closes, so that a client without a broker need not wait for them', async () => {
-    const db = await leave(recordingTopic(isOrdered), [1], options)
     const mq = connectMq(`amqp://${await refusedAddress()}`)
     onTestFinished(() => mq.close())
-    const { outbox, advance } = await openVirtualOutbox(db, [
-      mq.topic(recordingTopic().name, { ordered: isOrdered }),
-    ])
-    const flushed = outbox.flush()
+    const topic = mq.topic('placed', { ordered: isOrdered })
+    const db = await leave({ ...recordingTopic(isOrdered), name: topic.name }, [1], options)
+    const { relay, advance } = await openRelay(db, topic)
+    const flushed = relay.flushDue()
     await expect.poll(() => mq.status.sending.messages).toBe(1)
 
-    await Promise.all([outbox.close(), flushed, advance(5_001)])
+    await Promise.all([relay.close(), flushed, advance(1_001)])
     expect(mq.status.sending.messages).toBe(0)
   })
 
