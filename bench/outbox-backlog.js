@@ -2,11 +2,11 @@
 import { openOutbox } from 'fenbu/transaction'
 import pg from 'pg'
 import { table } from './harness/page.js'
-import { rounded } from './harness/statistics.js'
+import { median, rounded } from './harness/statistics.js'
 import { startPostgres } from './transaction/postgres.js'
 
-const FULL = { small: 20_000, large: 200_000 }
-const QUICK = { small: 200, large: 2_000 }
+const FULL = { small: 20_000, large: 200_000, rounds: 3 }
+const QUICK = { small: 200, large: 2_000, rounds: 1 }
 /** `key`: the SQL expression for the key of event `n`. */
 const SHAPES = {
   none: { title: 'no key' },
@@ -32,8 +32,11 @@ export async function run({ log, quick, only = Object.keys(SHAPES) }) {
       log(title)
       // This drain warms up the code.
       await drainRate(pool, key, sizes.small)
-      const small = await drainRate(pool, key, sizes.small)
-      const large = await drainRate(pool, key, sizes.large)
+      const rates = { small: [], large: [] }
+      for (let round = 0; round < sizes.rounds; round++)
+        for (const size of ['small', 'large']) rates[size].push(await drainRate(pool, key, sizes[size]))
+
+      const [small, large] = [median(rates.small), median(rates.large)]
       cases.push({ title, small: rounded(small), large: rounded(large), ratio: rounded(large / small) })
     }
     return { bench: 'outbox-backlog', sizes, cases }
@@ -77,6 +80,6 @@ export function report({ sizes, cases }) {
   const rows = cases.map(({ title, small, large, ratio }) => [title, small, large, ratio])
   return `${table(head, rows)}
 
-One relay drains the whole backlog from a local PostgreSQL with default settings, once for each figure. Its topic confirms at once, so the
-figures show the cost of the relay and the database alone.`
+One relay drains the whole backlog from a local PostgreSQL with default settings. Its topic confirms at once, so the figures show the
+cost of the relay and the database alone. Each is the median of ${sizes.rounds} rounds, in which the two sizes alternate.`
 }
