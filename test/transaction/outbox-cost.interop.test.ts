@@ -101,6 +101,7 @@ const SHAPES = {
     keyOf: (at) => (isOld(at) ? 'failing' : null),
     isWaiting: (at) => at === 0,
   },
+  'delays and keys': { keyOf: (at) => (at % 2 === 0 && at < 2 * MEASURED ? at % 20 : null) },
 }
 const STATISTICS = ['none', 'fresh', 'of an empty table', 'of one row']
 

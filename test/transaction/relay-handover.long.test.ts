@@ -186,6 +186,22 @@ it('a relay finds a key among more failing ones than a batch holds, wherever its
   }
 })
 
+it('a new event is in the next batch, however many failing keys come before it in the scan', async () => {
+  const topic = recordingTopic(true)
+  const db = await leave(topic, [])
+  const insert = 'insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms)'
+  // Each of 2,000 keys has two events. The retry of every hundredth key is due, and ends a step of the scan.
+  db.exec(`with recursive numbers (n) as (select 2000 union all select n + 1 from numbers where n < 5999)
+    ${insert} select n || '/1', '${topic.name}', 0, '{"key":"k"}', n / 2, n, iif(n % 2 = 1 or n % 200 = 0, n, ${Date.now() + 170_000}) from numbers;
+    ${insert} values ('new/1', '${topic.name}', '"new"', '{"key":"k"}', 'z', 1, 6000)`)
+
+  // Closing the relay ends the flush after its first batch.
+  const publish = (...values) => topic.publish(...values).then(() => void relay.close())
+  const { relay } = await openRelay(db, { ...topic, publish })
+  await relay.flushDue()
+  expect(topic.events()).toContain('new')
+})
+
 it('a relay goes on after a migration has renamed an index', async () => {
   const topic = recordingTopic()
   const db = await leave(topic, [1])

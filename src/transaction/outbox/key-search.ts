@@ -1,5 +1,5 @@
 import type { KeyedEventRow } from '../resource/tables.ts'
-import type { KeyQueries } from './sql/key-queries.ts'
+import type { KeyQueries, WaitingKey } from './sql/key-queries.ts'
 
 /** Most events of one key in a batch. Each waits for the confirm of the one before, and the batch waits for all. */
 const KEY_EVENTS_MAX = 100
@@ -37,7 +37,13 @@ export class KeySearch {
     const counts = new Map(
       keys.flatMap(({ hash, events }) => (hash === null ? [] : [[hash, events] as const])),
     )
-    const heads = [...(await lease(keys.flatMap(({ headId }) => headId ?? [])))]
+    const heads = [...(await lease(headIdsOf(keys)))]
+
+    // Among many failing keys, the scan takes many batches to reach a new event. The newest events get half of the room.
+    if (isFull && keys.some(({ headId }) => headId === null)) {
+      const newest = await queries.newestDue(Math.ceil((this.#batchSize - heads.length) / 2))
+      heads.push(...(await lease(headIdsOf(newest.keys))))
+    }
     if (isFull && heads.length < this.#batchSize)
       heads.push(...(await this.#leaseOthers(queries, lease, [...counts.keys()], heads.length)))
 
@@ -101,4 +107,8 @@ export class KeySearch {
     }
     return ids
   }
+}
+
+function headIdsOf(keys: readonly WaitingKey[]): readonly string[] {
+  return keys.flatMap(({ headId }) => headId ?? [])
 }

@@ -56,7 +56,7 @@ export function standardTables(fragments: SqlFragments): TableSql {
       // statistics make the planner read all expired rows through the index.
       const isStillExpired = isExpiredSql({ ...expiry, column: `${column} + 0` })
       const text = `delete from ${table} where ${isOldest} and ${isStillExpired} returning 'yes' as removed`
-      return (await alone(session).query(text)).length === REMOVED_MAX
+      return (await alone(session).query(text)).length >= REMOVED_MAX
     },
     queryAlone: (session, text, values) => alone(session).query(text, values),
     orUpdate: (key, columns) =>

@@ -105,6 +105,7 @@ const MYSQL: RunSql = {
 /**
  * After a vacuum that has found no rows, PostgreSQL rates a scan of any whole index as cheap as a lookup. `id` and `due_ms` are each
  * in two indexes, so these statements give the planner only conditions that begin with the first column of the right one.
+ * A `ctid` identifies a row, because the unique indexes have no common column by which the table could be partitioned.
  */
 const POSTGRES: RunSql = {
   ...withReturning(hasPostgresKey, postgresWritten),

@@ -33,7 +33,8 @@ Examples:
   fenbu outbox drop --url postgres://localhost/shop 5f0c…/3/17/1                  only show the event
   fenbu outbox drop --url postgres://localhost/shop 5f0c…/3/17/1 --yes > dropped.jsonl
 
-The relays of the application publish the events; these commands do not connect to the broker.`
+The relays of the application publish the events; these commands do not connect to the broker.
+If an event stays due without an attempt, no relay of its topic is running and connected to its broker.`
 
 export function outboxCommand(): Command {
   return new Command('outbox')

@@ -40,6 +40,8 @@ export interface QueryFragments {
  * statistics are: an outbox is nearly empty when they are collected, and large after an outage. Lists of ids are never empty.
  */
 export interface EventSql extends QueryFragments {
+  /** The `order by` with which the events without a key are read through the index on `key_hash`. */
+  readonly orderWithoutKey: string
   query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]>
   /** Reads the catalog, because an ORM's migration may have given the indexes other names. */
   indexHints(session: Session, name: string): Promise<readonly IndexHint[]>

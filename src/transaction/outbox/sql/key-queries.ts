@@ -1,4 +1,4 @@
-import { dueSql } from '../../log/work-lease.ts'
+import { dueRangesSql, dueSql } from '../../log/work-lease.ts'
 import type { Session } from '../../resource/session.ts'
 import { KEYED_EVENT_COLUMNS, type KeyedEventRow } from '../../resource/tables.ts'
 import {
@@ -42,10 +42,14 @@ export class KeyQueries {
 
   /** The keys of the `limit` oldest due events. */
   oldestDue(limit: number): Promise<KeyPage> {
-    const keys = `select key_hash, count(*) as events, min(message_id) as id
-  from (${oldestDueSql(this.#sql, this.#table, 'message_id, key_hash', limit)}) as oldest
-  group by key_hash, case when key_hash is null then message_id end`
-    return this.#page(keys, `case when key_hash is null then id else ${this.#headSql} end`, limit, [])
+    return this.#keysOf(oldestDueSql(this.#sql, this.#table, 'message_id, key_hash', limit), limit)
+  }
+
+  /** The keys of the `limit` events that have become due last. */
+  newestDue(limit: number): Promise<KeyPage> {
+    const events = `select message_id, key_hash from ${this.#table.by('due_ms')}
+  where ${dueRangesSql(this.#sql.nowMs)[0]} and ${isSelectedSql(this.#sql)} order by due_ms desc limit ${limit}`
+    return this.#keysOf(events, limit)
   }
 
   /** Up to `limit` keys that follow the hash `after`, in order, except the `known` ones. */
@@ -58,7 +62,7 @@ export class KeyQueries {
   async dueWithoutKey(limit: number): Promise<readonly string[]> {
     // The `case` keeps the planner from the index on `due_ms`, which also has all events with a key.
     const text = `select message_id from ${this.#table.by('key_hash')} where key_hash is null and ${this.#idIfReadySql} is not null
-  order by key_hash limit ${limit}`
+  order by ${this.#sql.orderWithoutKey} limit ${limit}`
     const rows = await this.#sql.query<IdRow>(this.#session, text, this.#selection)
     return rows.map((row) => row.message_id)
   }
@@ -84,6 +88,12 @@ export class KeyQueries {
   get #headSql(): string {
     return `(select ${this.#idIfReadySql} from ${this.#table.by('key_hash', 'head')}
   where head.key_hash = waiting.key_hash order by head.key_hash, head.seq limit 1)`
+  }
+
+  #keysOf(eventsSql: string, limit: number): Promise<KeyPage> {
+    const keys = `select key_hash, count(*) as events, min(message_id) as id from (${eventsSql}) as found
+  group by key_hash, case when key_hash is null then message_id end`
+    return this.#page(keys, `case when key_hash is null then id else ${this.#headSql} end`, limit, [])
   }
 
   async #page(keysSql: string, headSql: string, limit: number, values: readonly unknown[]): Promise<KeyPage> {

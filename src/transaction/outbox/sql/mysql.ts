@@ -32,6 +32,8 @@ const fragments: QueryFragments = {
 /** For MariaDB and MySQL. Each query has a limit, which overrides `sql_select_limit`. */
 export const mysqlEventSql: EventSql = {
   ...fragments,
+  // For `order by key_hash`, these servers would sort all rows without a key.
+  orderWithoutKey: 'seq',
   query: inOwnTransaction,
   oldestOfKeys: (table, limits) => unionOfKeysSql(fragments, table, limits),
   asText: (expression) => `concat(${expression})`,
@@ -50,8 +52,9 @@ export const mysqlEventSql: EventSql = {
   },
 
   // These servers choose a loose index scan by the statistics. This scan skips the keys in `$4`, and the next one skips the rest of its last key.
+  // The condition on `due_ms` is always true. Without it the index covers the query, and MySQL may then scan it from its start.
   keysAfter: (table, limit) => `select key_hash, count(*) as events from (
-  select key_hash from ${table.by('key_hash')} where key_hash > $3 and key_hash not in $4 order by key_hash limit ${limit}
+  select key_hash from ${table.by('key_hash')} where key_hash > $3 and key_hash not in $4 and due_ms - due_ms = 0 order by key_hash limit ${limit}
 ) as scan group by key_hash`,
 
   async leaseDue(session, table, selection, limit, workLeaseMs) {

@@ -20,6 +20,12 @@ const { nowMs } = postgresTables
 const UNLOCKED = 'for update skip locked'
 
 /**
+ * Condition for the rows of the common table expression `target`. A `ctid` is unique only within a partition, so the id must
+ * match too. `is true` keeps the planner from using an index or a join for that.
+ */
+const IS_TARGET = `ctid = any (array(select ctid from target)) and (message_id in (select message_id from target)) is true`
+
+/**
  * Leaves the planner only the index that has the order of a query's `order by`. The settings end with the transaction, so they
  * are safe behind a pooler. A disabled step that a plan still needs inflates its cost, which would start the JIT compiler.
  */
@@ -37,6 +43,7 @@ const fragments: QueryFragments = {
 
 export const postgresEventSql: EventSql = {
   ...fragments,
+  orderWithoutKey: 'key_hash',
   query,
   indexHints: async () => [],
   asText: (expression) => `${expression}::text`,
@@ -49,20 +56,20 @@ export const postgresEventSql: EventSql = {
   },
 
   leaseDue(session, table, selection, limit, workLeaseMs) {
-    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs}
-  where ctid = any (array(${oldestDueSql(fragments, table, 'ctid', limit, UNLOCKED)})) returning ${EVENT_COLUMNS}`
+    const text = `with target as (${oldestDueSql(fragments, table, 'ctid, message_id', limit, UNLOCKED)})
+update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${EVENT_COLUMNS}`
     return query(session, text, selectionValues(fragments, selection))
   },
 
   leaseByIds(session, table, ids, workLeaseMs) {
-    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs}
-  where ctid = any (array(select ctid from ${lookup(table, UNLOCKED)} where ${dueSql(nowMs)})) returning ${KEYED_EVENT_COLUMNS}`
+    const text = `with target as (select ctid, message_id from ${lookup(table, UNLOCKED)} where ${dueSql(nowMs)})
+update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${KEYED_EVENT_COLUMNS}`
     return query(session, text, [fragments.list(ids)])
   },
 
   markLeased(session, table, ids) {
-    const text = `update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2)
-  where ctid = any (array(select ctid from ${lookup(table)})) and ${UNMARKED_SQL} returning message_id`
+    const text = `with target as (select ctid, message_id from ${lookup(table)})
+update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2) where ${IS_TARGET} and ${UNMARKED_SQL} returning message_id`
     return query(session, text, [fragments.list(ids)])
   },
 
@@ -94,8 +101,8 @@ async function changeAll(
   change: string,
   ids: readonly string[],
 ): Promise<void> {
-  const text = `with target as (select ctid as address, message_id from ${lookup(table)}),
-changed as (${change} where ctid = any (array(select address from target)) returning message_id)
+  const text = `with target as (select ctid, message_id from ${lookup(table)}),
+changed as (${change} where ${IS_TARGET} returning message_id)
 select message_id from target except select message_id from changed`
   const missed = await query<IdRow>(session, text, [fragments.list(ids)])
   if (missed.length === 0) return

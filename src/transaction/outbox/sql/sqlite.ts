@@ -29,6 +29,7 @@ from pragma_index_list($1) list, pragma_index_info(list.name) part where part.se
 
 export const sqliteEventSql: EventSql = {
   ...fragments,
+  orderWithoutKey: 'key_hash',
   query: (session, text, values) => session.query(text, values),
   indexHints: (session, name) => session.query(INDEX_HINTS, [name]),
   oldestOfKeys: (table, limits) => unionOfKeysSql(fragments, table, limits),

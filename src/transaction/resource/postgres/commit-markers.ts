@@ -57,9 +57,11 @@ export function postgresMarkers(schema?: string): MarkerSql {
      */
     async replace(session, table, row, condition) {
       const alone = readCommitted(session)
+      // The condition is repeated, because a `ctid` is unique only within a partition.
       const remove = `removed as (
-  delete from ${table} where ctid = any (array(select ctid from ${table} where ${condition} limit ${REMOVED_MAX})) returning 1
-) select 'yes' as more from removed having count(*) = ${REMOVED_MAX}`
+  delete from ${table} where ctid = any (array(select ctid from ${table} where ${condition} limit ${REMOVED_MAX}))
+    and (${condition}) is true returning 1
+) select 'yes' as more from removed having count(*) >= ${REMOVED_MAX}`
       let more = await alone.query(`with added as (insert into ${table} values ${row}), ${remove}`)
       while (more.length > 0) more = await alone.query(`with ${remove}`)
     },

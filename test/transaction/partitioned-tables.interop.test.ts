@@ -1,0 +1,35 @@
+// Rows in different partitions of a PostgreSQL table can have the same `ctid`.
+import { expect, it } from 'vitest'
+import { openOutbox } from '../../src/transaction/index.ts'
+import { sharedPostgres } from '../interop/shared-engines.ts'
+import { closing, recordingTopic } from '../platform/orm/databases.ts'
+import { openDatabase } from '../workflow/faults/databases.ts'
+
+const open = async () => closing(openDatabase((await sharedPostgres()).url, 3))
+
+/** Values of `column` that begin with "a" go to one partition, and later ones to another. */
+async function partition(query, table, column) {
+  for (const text of [
+    `alter table ${table} rename to plain`,
+    `create table ${table} (like plain including all) partition by range (${column})`,
+    `create table low partition of ${table} for values from (minvalue) to ('b')`,
+    `create table high partition of ${table} default`,
+  ])
+    await query(text)
+}
+
+it.each([
+  ['fenbu_outbox', '', ''],
+  ['fenbu_event', ', options, key_hash, seq', `, '{"key":"k"}', id, 1`],
+])('a relay leaves the other partitions of %s unchanged', async (table, columns, values) => {
+  const { client, query } = await open()
+  const topic = recordingTopic(table === 'fenbu_event')
+  await (await openOutbox(client, { topics: [topic] })).close()
+  await partition(query, table, 'message_id')
+  await query(`insert into ${table} (message_id, topic, event${columns}) select id || '/1', topic, '1'${values}
+    from (select 'a', '${topic.name}' union all select 'b' || n, 'other' from generate_series(1, 9) as n) as events (id, topic)`)
+  const others = await query('table high')
+
+  await (await closing(openOutbox(client, { topics: [topic] }))).flush()
+  expect([topic.events(), await query('table low'), await query('table high')]).toEqual([[1], [], others])
+})
