@@ -1,4 +1,4 @@
-export { type AdoptResult, adopt } from './sharding/adopt/adopt.ts'
+export { type AdoptOptions, type AdoptResult, adopt } from './sharding/adopt/adopt.ts'
 export type { CommandOptions } from './sharding/command.ts'
 export { abortRebalance, type RebalanceProgress, rebalance } from './sharding/rebalance.ts'
 export { verify } from './sharding/verify.ts'

@@ -249,17 +249,17 @@ export function adoption(engine) {
 
       const { exitCode, stderr } = await command({ sources: { ds0 }, tables })
       const expected = [
-        /counter of id .* of users; .*starting above 41, and remove the counter: .*alter table/,
-        /uniqueness of \(email\) .*table that is sharded by them/,
+        /trigger log on users uses coupons, which only the first source has/,
+        /routine total.* uses the sharded table orders/,
+        /foreign key from orders to coupons .*make coupons a broadcast table/,
         /^problem: view emails .* sharded table users; .*drop it/,
+        /counter of id .* of users; .*starting above 41, and remove the counter. SQL: .*alter table/,
+        /uniqueness of \(email\) .*table that is sharded by them/,
         /orders_0 exists already/,
         /name n+ on orders is longer than 54 bytes; shorten it/,
         /prices.amount .* cannot be the shard key/,
         /ds0 has no table coupon;/,
-        /foreign key from orders to coupons .*make coupons a broadcast table/,
         /_prisma_migrations holds the migrations of an ORM.*use shards\(\)/,
-        /trigger log on users uses coupons, which only the first source has/,
-        /routine total.* uses the sharded table orders/,
         /2 rows of orders have a user_id that no shard holds, such as null/,
       ]
       expect(stderr.match(/^problem: .*/gm)).toEqual(expected.map((each) => expect.stringMatching(each)))

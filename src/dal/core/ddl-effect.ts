@@ -30,6 +30,10 @@ export function idOf({ kind, schema = '', name }: SchemaObject): string {
 
 /** `table` is the name that the planner has found for the table of the statement. */
 export function targetsOf(root: Node, table: string | undefined): Target[] {
+  // The parts that raw SQL changes are not known.
+  if (is(root, 'RawNode'))
+    return table ? [{ object: { kind: 'relation', name: table }, part: 'object', remains: true }] : []
+
   const object = objectOf(root, table)
   const target = (part: string, remains: boolean): Target => ({ object, part, remains })
   const column = (node: K.ColumnNode, remains: boolean): Target =>

@@ -13,6 +13,7 @@ import { keyColumnOf, storedUuid } from './keys.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
 import type { MergePlan } from './merge/merge-plan.ts'
 import { planMerge } from './merge/planner.ts'
+import { isRawDdl } from './raw-ddl.ts'
 import { rulesOf } from './rules-by-engine.ts'
 import { Analysis, namesOf, type Occurrence } from './scopes.ts'
 import { withoutCtes } from './shard-local.ts'
@@ -110,12 +111,20 @@ function neededShards(
 }
 
 /** Raw SQL that names a configured table needs a hint, because the planner cannot read it. */
-function checkRawSql({ tableInText, tableInRaw }: Analysis, hint: RouteHint): void {
+function checkRawSql({ root, tableInText, tableInRaw }: Analysis, hint: RouteHint): void {
   if (hint.source !== undefined) return
+  const refusal = is(root, 'RawNode') && isRawDdl(root) ? tableInRawDdl : tableInRawSql
+
   // A name in the text cannot get the suffix of a shard. One in `sql.table()` can, if a key tells which.
-  if (tableInText) throw tableInRawSql(tableInText)
-  if (tableInRaw && (hint.key === undefined || tableInRaw.type === 'broadcast'))
-    throw tableInRawSql(tableInRaw)
+  if (tableInText) throw refusal(tableInText)
+  if (tableInRaw && (hint.key === undefined || tableInRaw.type === 'broadcast')) throw refusal(tableInRaw)
+}
+
+function tableInRawDdl({ name, type }: Table): Error {
+  return dalError(
+    'DAL_RAW_SQL',
+    `a schema change in raw SQL names the ${type} table ${name}; write it as sql.table('${name}') with the hint route({ everyShard: true }), or change one database with route({ source })`,
+  )
 }
 
 function tableInRawSql({ name, type }: Table): Error {

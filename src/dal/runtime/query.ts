@@ -1,6 +1,7 @@
 import type { CompiledQuery, KyselyPlugin, QueryId } from 'kysely'
 import { booleanOption, checkKnownOptions, invalidOption } from '../../platform/base/index.ts'
 import type { Template } from '../compile/template.ts'
+import { ast, noRawDdl } from '../core/index.ts'
 import type { Freshness } from './replicas.ts'
 
 /** Specifies where statements run. */
@@ -9,6 +10,11 @@ export interface Hint {
   readonly key?: string | number | bigint | Date
   /** Use only the source of this name. Raw SQL may then name actual tables. */
   readonly source?: string
+  /**
+   * Run a schema change in raw SQL on each actual table of its first `sql.table()`, or without one in each source. Write the
+   * names of indexes, constraints and triggers with `sql.id()`. After a failure, the same statement resumes.
+   */
+  readonly everyShard?: boolean
   /** Read from the primary. */
   readonly primary?: boolean
   /** Accept a replica that lacks the latest writes of this process, as long as its lag is within `maxLagMs`. */
@@ -36,9 +42,10 @@ const pendingHints = new WeakMap<QueryId, Hint>()
 
 /** A Kysely plugin that carries a hint: `db.withPlugin(route({ key: 7 }))`. It also works on a single query. */
 export function route(hint: Hint): KyselyPlugin {
-  checkKnownOptions('route', hint, ['key', 'source', 'primary', 'stale', 'after'])
+  checkKnownOptions('route', hint, ['key', 'source', 'everyShard', 'primary', 'stale', 'after'])
   if ('key' in hint && (hint.key === undefined || hint.key === null))
     throw invalidOption('route', 'key', hint.key, 'a shard key')
+  booleanOption('route', 'everyShard', hint.everyShard, false)
   booleanOption('route', 'primary', hint.primary, false)
   booleanOption('route', 'stale', hint.stale, false)
   if (hint.after !== undefined && !/^[\w.@/:,-]*(?: [\w.@/:,-]*)*$/.test(hint.after))
@@ -58,6 +65,18 @@ export function takeHint(queryId: QueryId): Hint | undefined {
   const hint = pendingHints.get(queryId)
   if (hint) pendingHints.delete(queryId)
   return hint
+}
+
+/** True for a statement of the schema builder, and for raw SQL with the hint `everyShard`. */
+export function isSchemaChange(query: Query): boolean {
+  const hint = query[COMPILED]?.hint
+  if (!hint?.everyShard) return ast.isDdl(query.query)
+
+  // Several plugins may have contributed to the hint, so `route` cannot check this.
+  if (hint.key !== undefined || hint.source !== undefined)
+    throw invalidOption('route', 'everyShard', true, 'false together with key or source')
+  if (query.query.kind !== 'RawNode') throw noRawDdl()
+  return true
 }
 
 /** Undefined if the hint asks for the primary. */

@@ -38,7 +38,7 @@ export async function holesForName(
   { sql, holes }: { readonly sql: string; readonly holes: readonly Hole[] },
   table: string,
   shards: readonly Shard[],
-  name: string,
+  { name, mayBeMissing }: { readonly name: string; readonly mayBeMissing: boolean },
 ): Promise<readonly Hole[]> {
   const forms = new Set<NameForm | undefined>()
   for (const shard of shards)
@@ -47,6 +47,7 @@ export async function holesForName(
     )
   if (forms.has(undefined) && isLongName(name)) throw shortened(table, name)
   if (!forms.has('derived') && !forms.has('same')) return holes
+  if (mayBeMissing) forms.delete(undefined)
   if (forms.size > 1)
     throw dalError(
       'DAL_UNSUPPORTED',

@@ -3,17 +3,20 @@
 import { createHash } from 'node:crypto'
 import type { RawNode } from 'kysely'
 import { shownError, sleep } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { needsPgAutocommit, nodeTimers } from '../../platform/engines/index.ts'
 import { render, type Statement, statementOf, type Template } from '../compile/template.ts'
 import {
   actualName,
   ast,
   dalError,
   existingNameOf,
+  type Flavor,
   filledColumnsOf,
   type Layout,
   type Node,
+  partWithoutTable,
   planDdl,
+  planRawDdl,
   redefines,
   rulesOf,
   type Shard,
@@ -26,9 +29,11 @@ import type { Cluster } from '../runtime/cluster.ts'
 import type { Access, Connection } from '../runtime/connection.ts'
 import { whileEmpty } from './broadcast-guard.ts'
 import { holesForName } from './constraint-names.ts'
+import { dropInvalidIndex } from './invalid-index.ts'
 import { mismatch } from './layout-record.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
+import { ownerOf } from './part-owner.ts'
 import { SCHEMA_CHECK_MS } from './schema-watch.ts'
 
 const { raw, value } = ast
@@ -36,10 +41,14 @@ const { raw, value } = ast
 /** The version of an entry that has `fills` or `after`. Any other has version 1, and no field for it. */
 const ENTRY_VERSION = 2
 
+/** The `table` of raw SQL that names none. Unlike a schema or a type, it may need tables, so a rebalance must not replay it. */
+export const EVERY_SOURCE = '*'
+
 /** A schema change on a logical table. */
 export interface Change extends Pick<Template, 'sql' | 'holes'> {
   /** Undefined for a schema or type. */
   readonly table?: string | undefined
+  /** Release 0.3.0 finds the table of an index by this field. */
   readonly index?: string | undefined
   readonly references: readonly string[]
   /** A column of a broadcast table whose generated values allow the change only while the table is empty. */
@@ -79,7 +88,8 @@ export class DdlJournal {
   }
 
   shardsOf({ table }: Change): readonly Shard[] {
-    if (table === undefined) return this.#layout.shardsOf({ type: 'broadcast', name: '' })
+    if (table === undefined || table === EVERY_SOURCE)
+      return this.#layout.shardsOf({ type: 'broadcast', name: '' })
     return this.#layout.shardsOf(
       this.#layout.tables.get(table) ?? { type: 'unsharded', name: table, source: 0 },
     )
@@ -92,7 +102,8 @@ export class DdlJournal {
     const migration = this.migrations.get(connection)
     const access = accessOf(change)
 
-    const isLocal = change.table !== undefined && !this.#layout.tables.has(change.table)
+    const isLocal =
+      change.table !== undefined && change.table !== EVERY_SOURCE && !this.#layout.tables.has(change.table)
     if (isLocal && (connection.transaction || !migration)) {
       const statement = statementOf(change.sql)
       return void (await connection.use(
@@ -148,45 +159,46 @@ export class DdlJournal {
     })
   }
 
-  /** `entries` identify the table of an index. */
   async #compile(node: Node, entries: readonly Entry[]): Promise<Change> {
-    const tableOfIndex = await this.#tableOfIndex(node, entries)
-    const { table, suffixed, index, references } = planDdl(node, this.#layout, () => tableOfIndex)
+    const owner = await this.#ownerOfPart(node, entries)
+    const isRaw = ast.is(node, 'RawNode')
+    const { table, suffixed, index, references } = isRaw
+      ? planRawDdl(node, this.#layout, this.#cluster.engine.name as Flavor, owner)
+      : planDdl(node, this.#layout, () => owner)
+
     const options = { sharded: this.#sharded, suffixed: { table: table?.name ?? '', nodes: suffixed } }
     const { sql, holes, parameters } = this.#cluster.engine.compile(node, options)
     if (parameters.length > 0)
       throw dalError(
         'DAL_UNSUPPORTED',
-        `a schema change of ${table?.name} has parameters; write them with sql.lit()`,
+        `a schema change of ${table?.name ?? 'the schema'} has parameters; write them with sql.lit()`,
       )
-    return { sql, holes, table: table?.name, index, references }
+    return { sql, holes, table: table?.name ?? (isRaw ? EVERY_SOURCE : undefined), index, references }
   }
 
-  /** A name that a sharded table once had may belong to a plain table now, whose changes the journal lacks. */
-  async #tableOfIndex(node: Node, entries: readonly Entry[]): Promise<string | undefined> {
-    if (!ast.is(node, 'DropIndexNode')) return undefined
-    const { name } = node.name.identifier
-    const table = entries.findLast(({ change }) => change.index === name)?.change.table
-    if (table === undefined || !this.#sharded.has(table)) return table
+  /** The table of a statement that names only an index or a trigger. */
+  async #ownerOfPart(node: Node, entries: readonly Entry[]): Promise<string | undefined> {
+    const part = partWithoutTable(node)
+    if (!part) return undefined
 
-    // In the first source, `a_0` is also the actual name of the index `a`.
-    const isActual = ({ change }: Entry): boolean =>
-      change.index !== undefined &&
-      this.shardsOf(change).some(({ suffix }) => `${change.index}_${suffix}` === name)
-    if (entries.some(isActual)) return table
-
-    const isPlain = await this.#cluster.sources[0]!.control.use((session) => tableExists(session, name))
-    return isPlain ? undefined : table
+    // A run that is resumed may have removed the part from the catalogs already.
+    const { sql } = this.#cluster.engine.compile(node)
+    const resumed = entries.findLast(({ state, change }) => state !== 'done' && change.sql === sql)
+    return (await ownerOf(this.#cluster, this.#layout, part)) ?? resumed?.change.table
   }
 
   async #withActualNames(node: Node, change: Change): Promise<Change> {
     const { table = '' } = change
-    const [name] = ast.nodesOf(node).flatMap((each) => existingNameOf(each) ?? [])
+    const [existing] = ast.nodesOf(node).flatMap((each) => existingNameOf(each) ?? [])
+    const name = (existing ?? partWithoutTable(node))?.name
     if (!name || !this.#sharded.has(table)) return change
-    return {
-      ...change,
-      holes: await holesForName(this.#cluster, change, table, this.shardsOf(change), name.name),
-    }
+
+    const mayBeMissing = ast.is(node, 'DropIndexNode') && node.ifExists === true
+    const holes = await holesForName(this.#cluster, change, table, this.shardsOf(change), {
+      name,
+      mayBeMissing,
+    })
+    return { ...change, holes }
   }
 
   async #filledColumn(node: Node, { table = '' }: Change): Promise<string | undefined> {
@@ -237,12 +249,15 @@ export class DdlJournal {
     let resumed = open.find(isSame)
     if (resumed?.state === 'applied' && migration) {
       const later = open.slice(open.indexOf(resumed) + 1)
+      // The effect of raw SQL is not known, so it counts as undone together with an earlier change of its table.
+      const isLost = ast.is(node, 'RawNode') && migration.rebuilt.has(compiled.table)
       const undone: Shard[] = []
       for (const shard of shards) {
         const now = await use(shard, (session) => readSnapshot(session, targets, shard))
-        if (!migration.maySkip(resumed, later, targets, now)) undone.push(shard)
+        if (isLost || !migration.maySkip(resumed, later, targets, now)) undone.push(shard)
       }
       if (undone.length === 0) return void migration.seen.add(resumed.seq)
+      migration.rebuilt.add(compiled.table)
 
       // A rebalance replays the entries in their order, so a change that a later entry has undone needs a new one.
       const { seq } = resumed
@@ -269,6 +284,7 @@ export class DdlJournal {
     }
     const seq = resumed?.seq ?? (await this.#append(change, entries))
     migration?.seen.add(seq)
+    if (ast.is(node, 'CreateTableNode')) migration?.rebuilt.add(change.table)
 
     try {
       for (const shard of shards) await use(shard, (session) => applyChange(session, seq, change, shard))
@@ -319,8 +335,12 @@ export class DdlJournal {
   }
 }
 
-function accessOf({ table = 'the schema' }: Change): Access {
-  return { writes: table, isSticky: true }
+function accessOf(change: Change): Access {
+  return { writes: subjectOf(change), isSticky: true }
+}
+
+function subjectOf({ table = EVERY_SOURCE }: Change): string {
+  return table === EVERY_SOURCE ? 'the schema' : table
 }
 
 export async function readEntries(session: Session): Promise<Entry[]> {
@@ -334,22 +354,6 @@ export async function readEntries(session: Session): Promise<Entry[]> {
       )
     return { seq: Number(seq), state: state as State, change }
   })
-}
-
-/** Records an index that existed before its table had a layout, so that `dropIndex` finds the table. It can be repeated. */
-export async function recordExistingIndex(session: Session, table: string, index: string): Promise<void> {
-  await createOwnTable(session, 'fenbu_ddl')
-  const entries = await readEntries(session)
-  if (entries.findLast(({ change }) => change.index === index)?.change.table === table) return
-
-  const entry = entryOf({
-    sql: '-- an index that fenbu dal adopt has found',
-    holes: [],
-    table,
-    index,
-    references: [],
-  })
-  await run(session, raw`insert into fenbu_ddl values (${value(nextSeq(entries))}, 'done', ${value(entry)})`)
 }
 
 /** Time as a lower bound keeps a new entry from inheriting the steps of one that was deleted by hand. */
@@ -399,10 +403,19 @@ export async function applyChange(
     }
     await run(session, raw`update fenbu_step set state = 'done' where step = ${value(step)}`)
   } else if (!isDone)
-    await session.atomically(async () => {
-      await markDone(session, step)
-      await apply()
-    })
+    await session
+      .atomically(async () => {
+        await markDone(session, step)
+        await apply()
+      })
+      .catch(async (error) => {
+        if (!needsPgAutocommit(error)) throw error
+
+        // PostgreSQL refuses `create index concurrently` in a transaction, so its step can only be recorded afterwards.
+        await dropInvalidIndex(session, renderChange(change, shard).sql)
+        await apply()
+        await markDone(session, step)
+      })
 }
 
 async function isApplied(session: Session, seq: number, change: Change, shard: Shard): Promise<boolean> {
@@ -442,6 +455,6 @@ async function definitionOf(session: Session, { table = '' }: Change, shard: Sha
 }
 
 export function incomplete({ seq, change }: Entry, reason: string, cause?: unknown): Error {
-  const message = `only some shards of ${change.table ?? 'the schema'} have the change "${change.sql}"${reason}; run it again to resume, or undo it by hand and delete row ${seq} of fenbu_ddl`
+  const message = `only some shards of ${subjectOf(change)} have the change "${change.sql}"${reason}; run it again to resume, or undo it by hand and delete row ${seq} of fenbu_ddl`
   return dalError('DAL_DDL_INCOMPLETE', message, cause === undefined ? {} : { cause })
 }

@@ -24,6 +24,8 @@ export class MigrationRun {
   table: string | undefined
   /** The entries that this run has executed or skipped. */
   readonly seen: Set<number> = new Set()
+  /** The tables that this run has created, or on which it has repeated a change that was undone. */
+  readonly rebuilt: Set<string | undefined> = new Set()
   /** The entries that have replaced the effect of a skipped one. */
   readonly #replacements = new Set<number>()
 

@@ -1,9 +1,9 @@
 import type { Statement } from '../compile/template.ts'
-import { actualName, ast, type MergePlan, type Shard } from '../core/index.ts'
+import { actualName, type MergePlan, type Shard } from '../core/index.ts'
 import { Connection } from '../runtime/connection.ts'
-import type { Query } from '../runtime/query.ts'
+import { isSchemaChange, type Query } from '../runtime/query.ts'
 import { typedQuery } from '../runtime/typed-query.ts'
-import { renderChange } from './ddl-journal.ts'
+import { EVERY_SOURCE, renderChange } from './ddl-journal.ts'
 import type { ShardRouter } from './shard-router.ts'
 
 /** The statements that a query would send, and the way in which their results would be combined. */
@@ -27,9 +27,10 @@ export async function previewOn(router: ShardRouter, given: Query): Promise<Prev
   const entry = (source: number, tables: readonly string[], { sql, parameters }: Statement) => {
     return { source: router.layout.sources[source]!, tables, sql, parameters }
   }
-  if (ast.isDdl(query.query)) {
+  if (isSchemaChange(query)) {
     const change = await router.journal.changeOf(query.query, await router.journal.entries())
-    const tablesOf = (shard: Shard): string[] => (change.table ? [actualName(change.table, shard)] : [])
+    const tablesOf = (shard: Shard): string[] =>
+      change.table && change.table !== EVERY_SOURCE ? [actualName(change.table, shard)] : []
     const statements = router.journal
       .shardsOf(change)
       .map((shard) => entry(shard.source, tablesOf(shard), renderChange(change, shard)))

@@ -12,6 +12,7 @@ import {
   type Layout,
   type Node,
   namesOf,
+  noRawDdl,
   type Plan,
   planQuery,
   type Unit,
@@ -142,6 +143,8 @@ export class QueryPlanner {
 
   #planned(query: Query, analysis: Analysis): Planned {
     const hint = query[COMPILED]?.hint
+    if (hint?.everyShard) throw noRawDdl()
+
     const context = {
       layout: this.#layout,
       catalog: this.#catalog.catalog,

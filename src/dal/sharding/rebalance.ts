@@ -4,8 +4,9 @@ import { nodeTimers } from '../../platform/engines/index.ts'
 import { actualName, dalError, type Layout, rulesOf } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { tryFileLock } from '../shards/file-lock.ts'
-import type { CommandOptions } from './command.ts'
+import { type CommandOptions, isDriverError } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
+import { Findings } from './findings.ts'
 import {
   describeLayout,
   type LayoutRecord,
@@ -16,14 +17,16 @@ import {
 } from './layout-record.ts'
 import { cleanUp } from './move/cleanup.ts'
 import { failed, rehearse } from './move/engine.ts'
+import type { NewTable } from './move/new-table.ts'
 import { withDeferredKeys } from './move/plain-engines.ts'
 import { checkPlainSources } from './move/plain-sources.ts'
+import { checkPrerequisites, tryPrerequisites } from './move/prerequisites.ts'
 import { ancestorsOf, checkRelations } from './move/relations.ts'
 import type { MoveSources, Waiting } from './move/sources.ts'
 import { checkChange, type Start, withLock } from './move/start.ts'
 import { MoveSteps, shardsIn } from './move/steps.ts'
 import { undoMove } from './move/undo.ts'
-import { warningsAbout } from './move/warnings.ts'
+import { sourceWarnings, warningsAbout } from './move/warnings.ts'
 import { tableExists } from './own-tables.ts'
 import { TableMove } from './table-move.ts'
 
@@ -50,8 +53,10 @@ export interface RebalanceOptions extends Partial<Waiting> {
   readonly dryRun?: boolean
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
-  /** Called before the checks, for each counter, unique index without the shard key, and missing index. */
+  /** Called before the checks, for each part of the schema and each setting that may behave differently on several sources. */
   readonly onWarning?: (warning: string) => void
+  /** Called for each reason for which the command is refused, before it fails. */
+  readonly onProblem?: (problem: string) => void
 }
 
 export interface AbortResult {
@@ -64,9 +69,17 @@ export interface AbortResult {
 /** Changes the recorded layout to the configured one. After a crash, the same call resumes. */
 export function rebalance(
   options: CommandOptions,
-  { dryRun = false, onProgress = () => {}, onWarning = () => {}, ...waiting }: RebalanceOptions = {},
+  {
+    dryRun = false,
+    onProgress = () => {},
+    onWarning = () => {},
+    onProblem,
+    ...waiting
+  }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
-  return withLock(options, waiting, (start) => new Rebalance(start, onProgress).run(dryRun, onWarning))
+  return withLock(options, waiting, (start) =>
+    new Rebalance(start, onProgress, onProblem).run(dryRun, onWarning),
+  )
 }
 
 /** Returns to the old layout, unless the cleanup has begun. It takes the new configuration, or the old one if a new source is lost. */
@@ -95,6 +108,8 @@ class Rebalance {
   readonly #target: Placement
   readonly #entries: readonly Entry[]
   readonly #onProgress: (progress: RebalanceProgress) => void
+  readonly #onProblem: RebalanceOptions['onProblem']
+  readonly #problems = new Findings()
   /** The sources to which an earlier run has written. */
   readonly #started: Set<number>
   /** Parents before the tables that refer to them. */
@@ -106,6 +121,7 @@ class Rebalance {
   constructor(
     { sources, layout, local, records, entries }: Start,
     onProgress: (progress: RebalanceProgress) => void,
+    onProblem: RebalanceOptions['onProblem'],
   ) {
     const [old] = records
     this.#sources = sources
@@ -114,6 +130,7 @@ class Rebalance {
     this.#old = old
     this.#entries = entries
     this.#onProgress = onProgress
+    this.#onProblem = onProblem
     this.#started = new Set(
       records.flatMap((record, source) => (record?.state === 'copying' ? [source] : [])),
     )
@@ -137,15 +154,19 @@ class Rebalance {
     if (isDryRun || !isDone) {
       const recorded = Object.keys(tables).map((name) => this.#layout.tables.get(name)!)
       for (const warning of await warningsAbout(this.#sources, this.#old, recorded)) onWarning(warning)
+      for (const warning of await sourceWarnings(this.#sources, this.#old, this.#layout)) onWarning(warning)
     }
     if (isDone) return { hasChanged: false, tables: [] }
 
     const unfinished = this.#entries.find((entry) => entry.state === 'started')
     if (unfinished) throw incomplete(unfinished, '')
     for (const source of this.#sources.names.keys())
-      await this.#sources.use(source, (session) =>
-        this.#sources.engine.checkPrivileges(session, this.#fencedIn(source)),
+      await this.#problems.collect(() =>
+        this.#sources.use(source, (session) =>
+          this.#sources.engine.checkPrivileges(session, this.#fencedIn(source)),
+        ),
       )
+    if (!isDryRun) this.#refuseProblems()
 
     const isResumed = state === 'cleaning' || target?.run === 'forward'
     if (!isDryRun && !isResumed) {
@@ -154,7 +175,7 @@ class Rebalance {
       this.#started.clear()
     }
     if (isDryRun || !isResumed) {
-      await this.#sources.drainPrepared([...sources.keys()])
+      await this.#check(() => this.#sources.drainPrepared([...sources.keys()]))
       await this.#plan(state === 'cleaning', isDryRun)
     }
     if (isDryRun) return this.#result()
@@ -186,7 +207,12 @@ class Rebalance {
   async #plan(isCleaning: boolean, isDryRun = false): Promise<void> {
     const { isPlain } = this.#layout
     if (isPlain && !isCleaning)
-      await checkPlainSources(this.#sources, this.#old, { layout: this.#layout, local: this.#local })
+      await checkPlainSources(
+        this.#sources,
+        this.#old,
+        { layout: this.#layout, local: this.#local },
+        this.#problems,
+      )
 
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(
@@ -199,32 +225,84 @@ class Rebalance {
           shardsIn(this.#old, name),
         ),
     )
-    for (const move of moves) await move.survey(isCleaning)
-    if (!isCleaning) for (const move of moves) await move.planTables((source) => this.#started.has(source))
+    for (const move of moves)
+      await this.#check(async () => {
+        await move.survey(isCleaning).catch((error) => this.#explainUnreadable(move, error))
+        if (!isCleaning) await move.planTables((source) => this.#started.has(source), this.#problems)
+      })
 
-    this.#parents = await checkRelations(this.#sources, moves, isPlain)
+    this.#parents = new Map(moves.map((move) => [move, new Set()]))
+    await this.#check(async () => {
+      this.#parents = await checkRelations(this.#sources, moves, isPlain, this.#problems)
+    })
     // A table has more ancestors than its parent, unless they are in a cycle.
     const depths = new Map(moves.map((move) => [move, ancestorsOf(move, this.#parents).add(move).size]))
     this.#moves = moves.toSorted((a, b) => depths.get(a)! - depths.get(b)!)
 
-    for (const source of this.#sources.names.keys()) if (!isCleaning) await this.#rehearse(source, isDryRun)
+    for (const source of this.#sources.names.keys())
+      if (!isCleaning) await this.#check(() => this.#rehearse(source, isDryRun))
+    this.#refuseProblems()
+  }
+
+  /** Adds the refusal of a check to the problems. An earlier problem may make its statements fail, which must not hide the list. */
+  async #check(check: () => Promise<unknown>): Promise<void> {
+    await this.#problems.collect(check).catch((error) => {
+      if (this.#problems.lines.length === 0 || !(isDriverError(error) || isFenbuError(error))) throw error
+      this.#problems.add(`a further check has failed: ${shownError(error)}`)
+    })
+  }
+
+  #refuseProblems(): void {
+    const { lines } = this.#problems
+    if (lines.length === 0) return
+    if (!this.#onProblem) throw failed(lines.join('\n'))
+
+    for (const line of lines) this.#onProblem(line)
+    throw failed(
+      `the rows cannot be moved; solve ${lines.length === 1 ? 'the problem' : `the ${lines.length} problems`} above, and run the command again`,
+    )
+  }
+
+  /** Names the remedy if row-level security has caused the error. */
+  async #explainUnreadable({ table, old }: TableMove, error: unknown): Promise<never> {
+    const { engine } = this.#sources
+    for (const shard of isDriverError(error) ? old : [])
+      await this.#problems.collect(() =>
+        this.#sources.use(shard.source, async (session) =>
+          engine.checkRead?.(session, actualName(table.name, shard)),
+        ),
+      )
+    throw error
   }
 
   async #rehearse(source: number, withRows: boolean): Promise<void> {
+    const { commitsDdl } = rulesOf(this.#sources.flavor)
+    // A savepoint lets the rehearsal continue after a failure. On MySQL it does so anyway, and DDL would release the savepoint.
+    const attempt = (session: Session, trial: () => Promise<unknown>): Promise<boolean> =>
+      this.#problems.collect(() => (commitsDdl ? trial() : session.atomically(trial)))
+
     if (this.#layout.isPlain && withRows && source >= this.#old.sources.length && !this.#started.has(source))
       return this.#sources.write(source, (session) =>
         rehearse(session, async () => {
-          for (const move of this.#moves) await move.tryRows(source, session)
+          for (const move of this.#moves) await attempt(session, () => move.tryRows(source, session))
         }),
       )
-    if (!this.#moves.some(({ newTables }) => newTables.some(({ shard }) => shard.source === source))) return
+
+    const tables = this.#moves.flatMap(({ newTables }) =>
+      newTables.filter(({ shard }) => shard.source === source),
+    )
+    if (tables.length === 0) return
     await this.#sources.write(source, (session) =>
       rehearse(session, async () => {
+        const missing = await checkPrerequisites(session, tables, this.#problems)
         // MySQL would commit it, and has no types.
-        if (!rulesOf(this.#sources.flavor).commitsDdl) await this.#createTypes(source, session)
-        const tried = []
-        for (const move of this.#moves) tried.push(...(await move.tryTables(source, session, withRows)))
-        for (const table of tried) await table.tryComplete(session)
+        if (!commitsDdl) await this.#createTypes(source, session)
+        await tryPrerequisites(session, missing)
+
+        const tried: NewTable[] = []
+        for (const move of this.#moves)
+          await attempt(session, async () => tried.push(...(await move.tryTables(source, session, withRows))))
+        for (const table of tried) await attempt(session, () => table.tryComplete(session))
       }),
     )
   }

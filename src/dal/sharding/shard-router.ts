@@ -5,7 +5,7 @@ import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import type { Connection, Router } from '../runtime/connection.ts'
-import { COMPILED, type Query } from '../runtime/query.ts'
+import { COMPILED, isSchemaChange, type Query } from '../runtime/query.ts'
 import { isOutage } from '../runtime/server-health.ts'
 import { CatalogCache } from './catalog.ts'
 import { nameConstraintIn } from './constraint-names.ts'
@@ -19,6 +19,7 @@ import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
 import { unionError } from './result-columns.ts'
+import { warnOfSettings } from './source-settings.ts'
 import { UnitRunner } from './unit-runner.ts'
 
 /** Refusals that outdated columns can cause. Nothing of the statement has taken effect. */
@@ -78,6 +79,7 @@ export class ShardRouter implements Router {
   async open(): Promise<void> {
     if (!this.#options.createTables) await this.#checkOwnTables()
     await this.#guard.open()
+    await warnOfSettings(this.cluster, this.layout)
 
     if (!this.#options.transactions) return
     this.#coordinator ??= new ShardCoordinator(this.cluster, this.#guard, this.#options)
@@ -173,7 +175,7 @@ export class ShardRouter implements Router {
   }
 
   async #planAndExecute(connection: Connection, query: Query): Promise<RawResult> {
-    if (ast.isDdl(query.query)) return this.#executeDdl(connection, query)
+    if (isSchemaChange(query)) return this.#executeDdl(connection, query)
 
     for (let attempt = 1; ; attempt++) {
       let planned: Planned | undefined

@@ -14,6 +14,7 @@ import {
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { stateOfStep } from './ddl-journal.ts'
+import type { Findings } from './findings.ts'
 import { failed, isInEveryUnique, PROBE, runAll } from './move/engine.ts'
 import { duplicateIn, type Model, NewTable } from './move/new-table.ts'
 import { PLAIN_ENGINES } from './move/plain-engines.ts'
@@ -107,8 +108,8 @@ export class TableMove {
       })
   }
 
-  /** Decides which tables to create, and fails if one cannot take its rows. `hasCopies`: an earlier run has written to that source. */
-  async planTables(hasCopies: (source: number) => boolean): Promise<void> {
+  /** Decides which tables to create, and checks that each can take its rows. `hasCopies`: an earlier run has written to that source. */
+  async planTables(hasCopies: (source: number) => boolean, problems: Findings): Promise<void> {
     const { name } = this.table
     const models = new Map<Shard, Model>()
     for (const shard of this.#columns.length > 0 ? this.added : []) {
@@ -121,15 +122,15 @@ export class TableMove {
       if (columns.length === 0 || (await this.#use(shard, (session) => stateOfStep(session, step)))) {
         const { obstacle } = model.definition
         if (obstacle)
-          throw failed(
+          problems.add(
             `${this.#labelOf(like)} ${obstacle}, which a rebalance does not reproduce; create ${this.#labelOf(shard)} like it, without rows`,
           )
-        this.newTables.push(new NewTable(this.#sources, this.#steps, model, shard))
+        else this.newTables.push(new NewTable(this.#sources, this.#steps, model, shard))
         continue
       }
 
-      if (!hasCopies(shard.source)) await this.#checkEmpty(shard)
-      this.#checkColumns(shard, columns)
+      if (!hasCopies(shard.source)) await problems.collect(() => this.#checkEmpty(shard))
+      await problems.collect(async () => this.#checkColumns(shard, columns))
       this.prepared.push(shard)
     }
 
@@ -137,8 +138,8 @@ export class TableMove {
     for (const from of this.#origins())
       for (const { condition, reason, mayMoveInSource = false } of model!.definition.refusedRows)
         if (await this.#movesAny(from, condition, mayMoveInSource))
-          throw failed(
-            `a row of ${this.#labelOf(from)} cannot be copied exactly, because it ${reason}; change that first`,
+          problems.add(
+            `a row of ${this.#labelOf(from)} cannot be copied exactly, because it ${reason}; change the rows of "select * from ${this.#nameOf(from)} where ${condition}"`,
           )
   }
 
@@ -421,7 +422,7 @@ export class TableMove {
 }
 
 /** A count and a sum of row hashes, which does not depend on the order of the rows. */
-class Checksum {
+export class Checksum {
   #rows = 0
   #sum = 0n
 

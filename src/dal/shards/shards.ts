@@ -12,6 +12,7 @@ import type { BaseEngine } from '../engines/engine.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import { isOutage } from '../runtime/server-health.ts'
 import { LayoutGuard, type LayoutRecord, mismatch, readRecord } from '../sharding/layout-record.ts'
+import { warnOfSettings } from '../sharding/source-settings.ts'
 import type { Shards, ShardsOptions } from './api.ts'
 import { sqliteThrough } from './client-session.ts'
 import { tryFileLock } from './file-lock.ts'
@@ -111,6 +112,7 @@ class OpenShards<Client extends object> implements Shards<Client> {
 
     // A source that is down is checked when it is first used.
     await this.#guard.open()
+    await warnOfSettings(this.#cluster, layout)
 
     for (const [source, { health }] of this.#cluster.sources.entries()) {
       if (health.isOverdue) continue

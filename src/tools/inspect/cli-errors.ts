@@ -16,6 +16,7 @@ export type CliErrorCode =
   | 'CLI_QUORUM_AT_RISK'
   | 'CLI_ROWS_MISPLACED'
   | 'CLI_SCHEMA_OUTDATED'
+  | 'CLI_SHARDS_DIFFER'
   | 'CLI_TRANSACTIONS_LEFT'
 
 /** Errors of the command line. The functions that it shares with the console raise them too. */
@@ -81,6 +82,13 @@ export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
     meaning: "Some of fenbu's tables are missing from the database, or are of an earlier version.",
     remedy:
       'Run fenbu schema migrate with the same arguments, or select the modules that you use with --for.',
+  },
+  CLI_SHARDS_DIFFER: {
+    outcome: 'not-executed',
+    meaning:
+      'fenbu dal verify --strict found actual tables with different schemas, or copies of a broadcast table with different rows.',
+    remedy:
+      'If a migration or a write was running, verify again. Otherwise correct the tables that the warnings name.',
   },
   CLI_TRANSACTIONS_LEFT: {
     outcome: 'unknown',

@@ -6,7 +6,6 @@ import { actualName, type Flavor, type Layout, specOf, type Table, type TableSpe
 import { BASE_ENGINES } from '../../engines/base-engines.ts'
 import type { Session } from '../../engines/session.ts'
 import { type CommandOptions, clusterOf, isDriverError } from '../command.ts'
-import { recordExistingIndex } from '../ddl-journal.ts'
 import { type LayoutRecord, mismatch, otherPlacement, readRecord, VERSION } from '../layout-record.ts'
 import { MoveSources } from '../move/sources.ts'
 import { resolveShardedOptions, type ShardedOptions } from '../options.ts'
@@ -29,8 +28,6 @@ export interface AdoptProgress extends Omit<RebalanceProgress, 'phase'> {
 
 export interface AdoptOptions extends Omit<RebalanceOptions, 'onProgress'> {
   readonly onProgress?: (progress: AdoptProgress) => void
-  /** Called for each reason for which the database is refused, before the command fails. */
-  readonly onProblem?: (problem: string) => void
 }
 
 export interface AdoptResult {
@@ -182,18 +179,14 @@ async function check(database: Database, tables: readonly Table[], given: AdoptO
   })
 
   const spread = tables.flatMap(({ type, name }) => (type === 'unsharded' ? [] : [name]))
-  await sources
-    .use(0, (session) => sources.engine.checkPrivileges(session, spread))
-    .catch((error) => {
-      if (!isFenbuError(error, 'DAL_REBALANCE_FAILED')) throw error
-      problems.add(error.message)
-    })
+  await problems.collect(() => sources.use(0, (session) => sources.engine.checkPrivileges(session, spread)))
 
-  for (const warning of warnings) given.onWarning?.(warning)
-  for (const problem of problems) given.onProblem?.(problem)
-  if (problems.size > 0)
+  const { lines } = problems
+  for (const warning of warnings.lines) given.onWarning?.(warning)
+  for (const problem of lines) given.onProblem?.(problem)
+  if (lines.length > 0)
     throw adoptFailed(
-      `${sources.names[0]} cannot be adopted, and nothing was changed; solve ${problems.size === 1 ? 'the problem' : `the ${problems.size} problems`} above, and run the command again`,
+      `${sources.names[0]} cannot be adopted, and nothing was changed; solve ${lines.length === 1 ? 'the problem' : `the ${lines.length} problems`} above, and run the command again`,
     )
 }
 
@@ -214,7 +207,7 @@ async function resultOf(
 
 /** Each step before `commit` can be repeated, and leaves the tables usable under their old names. */
 async function apply(
-  { sources, engine }: Database,
+  { engine }: Database,
   session: Session,
   tables: readonly Table[],
   old: LayoutRecord | undefined,
@@ -223,16 +216,8 @@ async function apply(
   const sharded = tables.flatMap(({ type, name }) => (type === 'sharded' ? [name] : []))
   if (sharded.length > 0) await engine.lock(session, sharded)
 
-  for (const { type, name } of tables) {
-    if (type === 'unsharded') continue
-    const renames = type === 'sharded' ? await engine.namesOf(session, name, SUFFIX) : []
-    await engine.renameParts(session, name, renames)
-
-    for (const index of await sources.engine.indexesOf(session, name)) {
-      const logical = renames.find(({ to }) => to === index.name)?.from ?? index.name
-      await recordExistingIndex(session, name, logical)
-    }
-  }
+  for (const name of sharded)
+    await engine.renameParts(session, name, await engine.namesOf(session, name, SUFFIX))
 
   const renamed = sharded.map((name) => ({ from: name, to: actualName(name, { source: 0, suffix: SUFFIX }) }))
   await engine.commit(session, renamed, old, record)

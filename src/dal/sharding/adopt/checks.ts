@@ -18,9 +18,11 @@ import {
   viewError,
 } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
-import { type ForeignKey, textRows } from '../move/engine.ts'
+import { Findings } from '../findings.ts'
+import type { Definition, ForeignKey } from '../move/engine.ts'
 import { PLAIN_ENGINES } from '../move/plain-engines.ts'
 import { historyQueryOf, tablesOf } from '../move/plain-sources.ts'
+import { checkPrograms, logicalTableOf } from '../move/program-checks.ts'
 import type { MoveSources } from '../move/sources.ts'
 import {
   type CatalogTable,
@@ -31,7 +33,6 @@ import {
 } from '../move/warnings.ts'
 import { tableExists } from '../own-tables.ts'
 import type { AdoptEngine } from './engine.ts'
-import { programProblems } from './programs.ts'
 
 /** The suffix of the one actual table that an existing table becomes. */
 export const SUFFIX = '0'
@@ -50,8 +51,8 @@ export function isSplit(table: Table): boolean {
 }
 
 export class AdoptionChecks {
-  readonly problems: Set<string> = new Set()
-  readonly warnings: Set<string> = new Set()
+  readonly problems: Findings = new Findings()
+  readonly warnings: Findings = new Findings()
   readonly #database: Database
   readonly #session: Session
   /** The columns by which the rows of the tables can be routed. */
@@ -64,17 +65,19 @@ export class AdoptionChecks {
 
   /** `tables` are the configured tables that the layout has not recorded yet. */
   async checkCatalog(tables: readonly Table[]): Promise<void> {
-    const { sources } = this.#database
-    const foreignKeys = await sources.engine.foreignKeys(this.#session)
-    for (const table of tables) await this.#checkTable(table, foreignKeys)
+    const { sources, layout } = this.#database
 
-    for (const key of foreignKeys)
-      this.#note(foreignKeyError(this.#tableNamed(key.table), this.#tableNamed(key.parent), key))
-
-    const names = await tablesOf(PLAIN_ENGINES[sources.flavor], this.#session)
-    await this.#checkForOrm(names)
-    await this.#checkPrograms(names)
+    // Programs and foreign keys come first, because they depend on what the SQL for a table drops.
+    for (const { message, sql, isCertain } of await checkPrograms(this.#session, layout, 'adopt')) {
+      const findings = isCertain ? this.problems : this.warnings
+      findings.add(message, sql)
+    }
     await this.#checkDeleteTriggers(tables)
+    const foreignKeys = await sources.engine.foreignKeys(this.#session)
+    for (const key of foreignKeys) this.#checkForeignKey(key)
+
+    for (const table of tables) await this.#checkTable(table, foreignKeys)
+    await this.#checkForOrm(await tablesOf(PLAIN_ENGINES[sources.flavor], this.#session))
   }
 
   /** Reads each key once. It follows `checkCatalog`. */
@@ -92,8 +95,27 @@ export class AdoptionChecks {
       })
   }
 
+  #checkForeignKey(key: ForeignKey): void {
+    const child = logicalTableOf(this.#database.layout, key.table)
+    const parent = logicalTableOf(this.#database.layout, key.parent)
+    const { columns, targets, dropSql } = key
+    const crossing = foreignKeyError(child, parent, { columns, targets })
+    if (crossing) {
+      this.#note(crossing, dropSql)
+      return
+    }
+
+    // Only an action can be wrong, so the key is declared again without it.
+    const listOf = (names: readonly string[]): string => names.map((name) => this.#quote(name)).join(', ')
+    const onDelete = key.onDelete.startsWith('set') ? 'restrict' : key.onDelete
+    this.#note(
+      foreignKeyError(child, parent, key),
+      `${dropSql}, add foreign key (${listOf(columns)}) references ${this.#quote(key.parent)} (${listOf(targets)}) on update restrict on delete ${onDelete}`,
+    )
+  }
+
   async #checkTable(table: Table, foreignKeys: readonly ForeignKey[]): Promise<void> {
-    const { sources } = this.#database
+    const { sources, engine } = this.#database
     const { name } = table
     const found = await readCatalogTable(sources, this.#session, { table, actual: name, foreignKeys })
     if (found.columns.length === 0)
@@ -102,32 +124,68 @@ export class AdoptionChecks {
       )
     if (table.type === 'unsharded') return
 
-    const { obstacle } = await sources.engine.definitionOf(this.#session, name)
-    if (obstacle)
-      return this.#note(
-        `${name} ${obstacle}, which a rebalance does not reproduce; replace it by a plain table`,
-      )
-
     // A counter in a sharded table is a problem, and needs no warning as well.
     const columns = found.columns.filter((column) => table.type !== 'sharded' || !isCounter(column))
     for (const warning of [...defaultWarnings({ ...found, columns }), ...indexWarnings(found)])
       this.warnings.add(warning)
-    if (table.type !== 'sharded') return
 
-    await this.#checkColumns(table, found)
-    for (const { isUnique, columns } of found.indexes) if (isUnique) this.#note(uniqueError(table, columns))
-    for (const dependent of await sources.engine.dependentsOf(this.#session, name))
-      this.#note(`${viewError(table, dependent).message}, and drop it`)
+    // An adoption reads the rows of a sharded table itself. Only a later rebalance reads those of a broadcast table.
+    const unreadable = table.type === 'sharded' ? this.problems : this.warnings
+    const isReadable = await unreadable.collect(async () => sources.engine.checkRead?.(this.#session, name))
+    if (table.type === 'sharded') await this.#checkSharded(table, found, isReadable)
+
+    const definition = await sources.engine.definitionOf(this.#session, name)
+    for (const { description, createSql } of definition.prerequisites ?? [])
+      this.warnings.add(
+        `a rebalance does not copy ${description}; if a table still needs it then, first create it in each new source`,
+        createSql,
+      )
+    if (isReadable) await this.#checkRows(table, definition)
+    if (definition.obstacle)
+      this.#note(
+        `${name} ${definition.obstacle}, which a rebalance does not reproduce; replace it by a plain table, and give that the foreign keys, triggers, policies and grants`,
+        await engine.unpartitionSql?.(this.#session, name),
+      )
+  }
+
+  async #checkSharded(table: ShardedTable, found: CatalogTable, isReadable: boolean): Promise<void> {
+    const { sources, engine } = this.#database
+    const session = this.#session
+    for (const { description, dropSql } of await sources.engine.dependentsOf(session, table.name))
+      this.#note(`${viewError(table, description).message}, and drop it`, dropSql)
+
+    await this.#checkColumns(table, found, isReadable)
+    for (const { name, isUnique, columns } of found.indexes) {
+      const error = isUnique && uniqueError(table, columns)
+      if (error) this.#note(error, await engine.addKeySql(session, table, name))
+    }
     await this.#checkNames(table)
   }
 
-  async #checkColumns(table: ShardedTable, { columns }: CatalogTable): Promise<void> {
+  /** A rebalance refuses these only if the rows move, which depends on the sources that are added later. */
+  async #checkRows({ type, name }: Table, { refusedRows }: Definition): Promise<void> {
+    const session = this.#session
+    const { engine } = this.#database.sources
+    if (type === 'sharded') await this.warnings.collect(async () => engine.checkDelete?.(session, name))
+
+    for (const { condition, reason } of refusedRows) {
+      const rows = `from ${this.#quote(name)} where ${condition}`
+      if (await session.scalar(`select 1 ${rows} limit 1`))
+        this.warnings.add(
+          `a rebalance cannot copy a row of ${name} that ${reason}; change the rows of "select * ${rows}"`,
+        )
+    }
+  }
+
+  async #checkColumns(table: ShardedTable, { columns }: CatalogTable, isReadable: boolean): Promise<void> {
     const session = this.#session
     for (const { name } of columns.filter(isCounter)) {
-      const highest = await session.scalar(`select max(${this.#quote(name)}) from ${this.#quote(table.name)}`)
-      const statement = await this.#database.engine.dropCounterSql(session, table.name, name)
+      const highest = isReadable
+        ? await session.scalar(`select max(${this.#quote(name)}) from ${this.#quote(table.name)}`)
+        : 'the highest one'
       this.#note(
-        `${counterError(table, name).message}, starting above ${highest ?? 0}, and remove the counter: ${statement}`,
+        `${counterError(table, name).message}, starting above ${highest ?? 0}, and remove the counter`,
+        await this.#database.engine.dropCounterSql(session, table.name, name),
       )
     }
 
@@ -138,7 +196,8 @@ export class AdoptionChecks {
       )
     if (key.isGenerated) return this.#note(keyChangeError(table))
     try {
-      this.#keys.set(table, keyColumnIn(table, columns))
+      const column = keyColumnIn(table, columns)
+      if (isReadable) this.#keys.set(table, column)
     } catch (error) {
       if (!isFenbuError(error)) throw error
       this.#note(error)
@@ -173,29 +232,17 @@ export class AdoptionChecks {
     }
   }
 
-  async #checkPrograms(ownNames: readonly string[]): Promise<void> {
-    const { sources, engine } = this.#database
-    const { flavor } = sources
-    const { otherTablesSql } = PLAIN_ENGINES[flavor]
-    const others = otherTablesSql ? await textRows(this.#session, otherTablesSql) : []
-    const names = [...ownNames, ...others.map(([, name = '']) => name.replaceAll('"', ''))]
-    const tables = new Map(names.map((name) => [name.toLowerCase(), this.#tableNamed(name)]))
-    const schema = String(await this.#session.scalar(engine.schemaSql))
-
-    for (const [description = '', owner, code = ''] of await textRows(this.#session, engine.programsSql)) {
-      const program = { description, table: owner ? this.#tableNamed(owner) : undefined, code }
-      for (const problem of programProblems(program, { flavor, schema, tables })) this.#note(problem)
-    }
-  }
-
   /** A rebalance refuses these, because its cleanup would fire them. */
   async #checkDeleteTriggers(tables: readonly Table[]): Promise<void> {
-    for (const { table: owner, name, event } of await this.#database.sources.engine.triggers(this.#session)) {
+    for (const { table: owner, name, event, dropSql } of await this.#database.sources.engine.triggers(
+      this.#session,
+    )) {
       const table = tables.find((each) => each.name === owner)
       if (event !== 'delete' || table?.type !== 'sharded') continue
       const findings = isSplit(table) ? this.problems : this.warnings
       findings.add(
         `moving rows would fire the delete trigger ${name} on ${owner}; drop it before they move, and create it on each actual table afterwards`,
+        dropSql,
       )
     }
   }
@@ -222,16 +269,8 @@ export class AdoptionChecks {
       )
   }
 
-  /** The logical table of a name in the catalog, which has a suffix if the table was recorded earlier. */
-  #tableNamed(name: string): Table {
-    const { layout } = this.#database
-    const isNamed = (table: Table): boolean =>
-      table.name === name || layout.shardsOf(table).some((shard) => actualName(table.name, shard) === name)
-    return [...layout.tables.values()].find(isNamed) ?? { type: 'unsharded', name, source: 0 }
-  }
-
-  #note(problem: string | Error | undefined): void {
-    if (problem) this.problems.add(typeof problem === 'string' ? problem : problem.message)
+  #note(problem: string | Error | undefined, sql?: string): void {
+    this.problems.add(problem, sql)
   }
 
   #quote(name: string): string {

@@ -1,20 +1,17 @@
-import { dalError } from '../../core/index.ts'
+import { dalError, type ShardedTable } from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'
 import type { LayoutRecord } from '../layout-record.ts'
 
 /** Everything in which an adoption differs between engines. Its sessions have the settings of `MoveEngine.withSettings`. */
 export interface AdoptEngine {
-  /** Selects the name of the schema that holds the tables. */
-  readonly schemaSql: string
   /** Selects a row while a migration, a rebalance or another adoption holds the migration lock. */
   readonly migrationLockSql: string
-  /**
-   * Selects a description, a table and the code of each trigger and routine. The table is NULL except for a trigger. The server
-   * stores such code as text, which does not follow a rename.
-   */
-  readonly programsSql: string
   /** The statement that removes the counter of a column, for a message. */
   dropCounterSql(session: Session, table: string, column: string): Promise<string>
+  /** The statements that put the shard key first in a primary key or unique index, for a message. Undefined if none can. */
+  addKeySql(session: Session, table: ShardedTable, index: string): Promise<string | undefined>
+  /** The statements that replace a partitioned table by a plain one with its rows, for a message. */
+  unpartitionSql?(session: Session, table: string): Promise<string | undefined>
   /** The indexes and constraints of a table that must get the suffix of its shard. */
   namesOf(session: Session, table: string, suffix: string): Promise<Rename[]>
   /** True if the new name of an index or constraint of `table` belongs to another object. */

@@ -14,25 +14,13 @@ const STAGED = 'fenbu_layout_staged'
 const SWAP = 'fenbu_layout_swap'
 const DROP_STAGED = `drop table if exists ${STAGED}`
 
-/** The views differ in their collations. */
-const PROGRAMS = [
-  `concat('the trigger ', trigger_name, ' on ', event_object_table), event_object_table, action_statement
-    from information_schema.triggers where trigger_schema`,
-  `concat('the routine ', routine_name), null, routine_definition from information_schema.routines where routine_schema`,
-  `concat('the event ', event_name), null, event_definition from information_schema.events where event_schema`,
-]
-  .map((select) => `select ${select} = database()`)
-  .join(' union all ')
-
 /** A foreign key or a check in SHOW CREATE TABLE: its name and its definition. */
 const CONSTRAINT = /^ {2}CONSTRAINT `((?:[^`]|``)*)` (.*?),?$/gm
 
 const quote = (name: string): string => quoted('mysql', name)
 
 export const mysqlAdoption: AdoptEngine = {
-  schemaSql: 'select database()',
   migrationLockSql: `select 1 from dual where is_used_lock(concat('fenbu.', sha2(database(), 224)))`,
-  programsSql: PROGRAMS,
 
   async dropCounterSql(session, table, column) {
     const lines = (await createStatementOf(session, table)).split('\n')
@@ -44,6 +32,21 @@ export const mysqlAdoption: AdoptEngine = {
     // The server refuses to modify a column that a foreign key refers to.
     const plain = definition.replace(' AUTO_INCREMENT', '').replace(/,$/, '').trim()
     return `set foreign_key_checks = 0; alter table ${quote(table)} modify ${plain}`
+  },
+
+  async addKeySql(session, { name, key }, index) {
+    const start = index === 'PRIMARY' ? 'PRIMARY KEY (' : `UNIQUE KEY ${quote(index)} (`
+    const lines = (await createStatementOf(session, name)).split('\n').map((line) => line.trim())
+    const rest = lines
+      .find((line) => line.startsWith(start))
+      ?.slice(start.length)
+      .replace(/,$/, '')
+
+    // The server refuses to leave a foreign key without an index, so a plain one takes the place of the old one.
+    return (
+      rest &&
+      `alter table ${quote(name)} drop index ${quote(index)}, add ${start}${quote(key)}, ${rest}, add index (${rest}`
+    )
   },
 
   async namesOf(session, table, suffix) {

@@ -5,15 +5,17 @@ import { runAll, textRows } from '../move/engine.ts'
 import { tableExists } from '../own-tables.ts'
 import type { AdoptEngine } from './engine.ts'
 
-const PROGRAMS = `select format('the trigger %s on %s', tgname, tgrelid::regclass), relname, prosrc
-from pg_trigger join pg_class c on c.oid = tgrelid join pg_proc p on p.oid = tgfoid
-where not tgisinternal and relnamespace = quote_ident(current_schema())::regnamespace
-union all select format('the rule %s on %s', rulename, ev_class::regclass), relname, pg_get_ruledef(r.oid, true)
-from pg_rewrite r join pg_class c on c.oid = ev_class
-where relkind = 'r' and relnamespace = quote_ident(current_schema())::regnamespace
-union all select 'the routine ' || oid::regprocedure, null, prosrc from pg_proc p
-where pronamespace = quote_ident(current_schema())::regnamespace and not exists (select from pg_trigger where tgfoid = p.oid)
-  and not exists (select from pg_depend where classid = 'pg_proc'::regclass and objid = p.oid and deptype = 'e')`
+/** The statement that removes a unique index or its constraint, and the definition, whose first parenthesis opens the columns. */
+const UNIQUE = `select case when c.oid is null then format('drop index %s; ', indexrelid::regclass)
+    else format('alter table %s drop constraint %2$I, add constraint %2$I ', indrelid::regclass, conname) end,
+  coalesce(pg_get_constraintdef(c.oid), replace(pg_get_indexdef(indexrelid, 0, true), ' ON ONLY ', ' ON '))
+from pg_index left join pg_constraint c on conindid = indexrelid and contype in ('p', 'u') where indexrelid = to_regclass($1) and indisunique`
+
+const UNPARTITION = `select format('begin; create table %2$I (like %1$I including all); '
+    || 'insert into %2$I (%3$s) overriding system value select %3$s from %1$I; drop table %1$I; alter table %2$I rename to %1$I; commit',
+  relname, relname || '_plain', (select string_agg(quote_ident(attname), ', ' order by attnum) from pg_attribute
+    where attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = ''))
+from pg_class c where oid = to_regclass($1) and relkind = 'p'`
 
 /** Names, and whether each is that of a constraint. The index of a constraint is renamed with it. */
 const NAMES = `select conname, true from pg_constraint where conrelid = to_regclass($1) and contype in ('c', 'p', 'u', 'x', 'f')
@@ -24,16 +26,21 @@ order by 1`
 const quote = (name: string): string => quoted('postgres', name)
 
 export const postgresAdoption: AdoptEngine = {
-  schemaSql: 'select current_schema()',
   migrationLockSql: `select 1 from pg_locks join pg_database d on d.oid = database
     where locktype = 'advisory' and datname = current_database() and objid = hashtext('fenbu_dal.' || current_schema())::oid`,
-  programsSql: PROGRAMS,
 
   async dropCounterSql(session, table, column) {
     const sql = `select format('alter table %s alter column %I drop %s', attrelid::regclass, attname,
       case attidentity when '' then 'default' else 'identity' end) from pg_attribute where attrelid = to_regclass($1) and attname = $2`
     return String(await session.scalar(sql, quote(table), column))
   },
+
+  async addKeySql(session, { key }, index) {
+    const [[drop, definition] = []] = await textRows(session, UNIQUE, quote(index))
+    return definition && drop + definition.replace('(', () => `(${quote(key)}, `)
+  },
+
+  unpartitionSql: async (session, table) => (await textRows(session, UNPARTITION, quote(table)))[0]?.[0],
 
   async namesOf(session, table, suffix) {
     const names = await textRows(session, NAMES, quote(table))

@@ -9,6 +9,7 @@ export const FENCE = 'fenbu_fence'
 export const FENCED = 'fenbu: this table is being rebalanced; wait for fenbu dal rebalance, or run it again'
 /** A table that exists only while privileges are checked. */
 export const PROBE = 'fenbu_probe'
+const REHEARSAL = 'fenbu_rehearsal'
 /** Longest wait of one attempt for a lock. PostgreSQL cancels an autovacuum that holds the lock after one second. */
 export const LOCK_ATTEMPT_SECONDS = 2
 
@@ -33,6 +34,8 @@ export interface MoveEngine {
   preparedTransactions(session: Session): Promise<string[]>
   /** Fails unless the session can list transactions, create tables, and fence `tables`. Leaves nothing behind. */
   checkPrivileges(session: Session, tables: readonly string[]): Promise<void>
+  /** Fails if the session may not see all rows of the table. */
+  checkRead?(session: Session, table: string): Promise<void>
   /** Fails if the cleanup could not delete rows from the table. */
   checkDelete?(session: Session, table: string): Promise<void>
   /** Makes the table refuse writes, also after this process has ended. Does nothing if it refuses them already. */
@@ -44,8 +47,8 @@ export interface MoveEngine {
   foreignKeys(session: Session): Promise<ForeignKey[]>
   /** The application's triggers and rules that are enabled. */
   triggers(session: Session): Promise<Trigger[]>
-  /** Descriptions of the views and other objects that need the table. */
-  dependentsOf(session: Session, table: string): Promise<string[]>
+  /** The views and other objects that need the table. */
+  dependentsOf(session: Session, table: string): Promise<Dependent[]>
   definitionOf(session: Session, table: string): Promise<Definition>
   /** Includes the primary key. Empty if the table does not exist. */
   indexesOf(session: Session, table: string): Promise<Index[]>
@@ -88,6 +91,23 @@ export interface ForeignKey {
   /** The actions in lower case, such as `set null`. */
   readonly onUpdate: string
   readonly onDelete: string
+  /** An `alter table` that drops it. SQLite has none. */
+  readonly dropSql: string | undefined
+}
+
+export interface Dependent {
+  readonly description: string
+  /** Empty if dropping it would lose data. */
+  readonly dropSql: string
+}
+
+/** An object that a table needs, and that the user must create in a new source. */
+export interface Prerequisite {
+  /** Such as `the domain year`. */
+  readonly description: string
+  /** Selects a value if the source has it. */
+  readonly existsSql: string
+  readonly createSql: string
 }
 
 export interface Index {
@@ -104,6 +124,7 @@ export interface Trigger {
   readonly table: string
   readonly name: string
   readonly event: 'insert' | 'delete' | 'update'
+  readonly dropSql: string
 }
 
 /** The statements that make a table like an existing one, in the order of these fields. */
@@ -118,6 +139,8 @@ export interface Definition {
   readonly probe?: string
   /** The names of its indexes, constraints, triggers and unused sequences. */
   readonly names: readonly string[]
+  /** In the order in which they can be created. */
+  readonly prerequisites?: readonly Prerequisite[]
   /** A property that the statements would not reproduce. */
   readonly obstacle?: string | undefined
   /** Conditions for rows that the new table would not take unchanged. */
@@ -141,12 +164,15 @@ export async function runAll(session: Session, statements: readonly string[]): P
 
 /** Runs `action` in a transaction that is rolled back. */
 export async function rehearse(session: Session, action: () => Promise<void>): Promise<void> {
-  const end = new Error('end of the rehearsal')
-  await session
-    .atomically(() => action().then(() => Promise.reject(end)))
-    .catch((error) => {
-      if (error !== end) throw error
-    })
+  // The savepoint has a name of its own, because an `atomically` that fails within `action` leaves its savepoint behind.
+  const isNested = session.isInTransaction
+  await (isNested ? session.savepoint('create', REHEARSAL) : session.begin())
+  try {
+    await action()
+  } finally {
+    if (isNested) await session.savepoint('rollback', REHEARSAL).catch(() => (session.isAborted = true))
+    else await session.rollback()
+  }
 }
 
 /** Reports a failure of `action` as a missing privilege. */
@@ -162,7 +188,7 @@ export async function checkPrivilege(
   })
 }
 
-/** Joins rows of table, constraint, column, parent, parent column, and the actions on update and on delete. */
+/** Joins rows of table, constraint, column, parent, parent column, the actions on update and on delete, and `dropSql`. */
 export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
   const keys = new Map<string, ForeignKey>()
   for (const [
@@ -173,6 +199,7 @@ export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
     target = '',
     onUpdate = '',
     onDelete = '',
+    dropSql,
   ] of rows) {
     const id = JSON.stringify([table, name])
     const { columns = [], targets = [] } = keys.get(id) ?? {}
@@ -183,6 +210,7 @@ export function foreignKeysOf(rows: readonly string[][]): ForeignKey[] {
       targets: [...targets, target],
       onUpdate: onUpdate.toLowerCase(),
       onDelete: onDelete.toLowerCase(),
+      dropSql,
     })
   }
   return [...keys.values()]
@@ -206,9 +234,11 @@ export function isInEveryUnique(indexes: readonly Index[], column: string): bool
   return indexes.every(({ isUnique, columns }) => !isUnique || columns.includes(column))
 }
 
-/** Converts rows of table, name and event. */
+/** Converts rows of table, name, event and `dropSql`. */
 export function triggersOf(rows: readonly string[][]): Trigger[] {
-  return rows.map(([table, name, event]) => ({ table, name, event: event!.toLowerCase() }) as Trigger)
+  return rows.map(
+    ([table, name, event, dropSql]) => ({ table, name, dropSql, event: event!.toLowerCase() }) as Trigger,
+  )
 }
 
 export function failed(message: string, cause?: unknown): Error {

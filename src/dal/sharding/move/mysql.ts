@@ -49,7 +49,8 @@ from information_schema.key_column_usage k
   left join (select distinct table_name, constraint_name, update_rule, delete_rule from information_schema.referential_constraints
     where constraint_schema = database()) r
   on k.table_schema = database() and r.table_name = k.table_name and r.constraint_name = k.constraint_name
-where k.referenced_table_name is not null and database() in (k.table_schema, k.referenced_table_schema)`
+where k.referenced_table_name is not null and database() in (k.table_schema, k.referenced_table_schema)
+order by k.ordinal_position`
 
 const TRIGGERS = `select event_object_table, trigger_name, event_manipulation, action_timing from information_schema.triggers
 where trigger_schema = database() order by action_order`
@@ -166,8 +167,23 @@ export const mysqlMoves: MoveEngine = {
     await runAll(session, [`delete from ${quote(table)} where ${quote(column.name)} in (${list.join(', ')})`])
   },
 
-  foreignKeys: async (session) => foreignKeysOf(await textRows(session, FOREIGN_KEYS)),
-  triggers: async (session) => triggersOf((await textRows(session, TRIGGERS)).filter((row) => !isFence(row))),
+  async foreignKeys(session) {
+    const dropSqlOf = ([table = '', name = '']: readonly string[]): string =>
+      `alter table ${table.split('.').map(quote).join('.')} drop foreign key ${quote(name)}`
+    return foreignKeysOf((await textRows(session, FOREIGN_KEYS)).map((row) => [...row, dropSqlOf(row)]))
+  },
+
+  async triggers(session) {
+    const rows = (await textRows(session, TRIGGERS)).filter((row) => !isFence(row))
+    return triggersOf(
+      rows.map(([table = '', name = '', event = '']) => [
+        table,
+        name,
+        event,
+        `drop trigger if exists ${quote(name)}`,
+      ]),
+    )
+  },
 
   indexesOf: readIndexes,
   dropIndexSql: (table, index) => `drop index ${quote(index)} on ${quote(table)}`,
@@ -181,9 +197,13 @@ export const mysqlMoves: MoveEngine = {
   },
 
   async dependentsOf(session, table) {
-    const sql = `select concat('view ', table_name) from information_schema.views
+    const sql = `select table_name from information_schema.views
       where table_schema = database() and instr(view_definition, ?) > 0`
-    return (await textRows(session, sql, `.${quote(table)}`)).flat()
+    const views = (await textRows(session, sql, `.${quote(table)}`)).flat()
+    return views.map((name) => ({
+      description: `view ${name}`,
+      dropSql: `drop view if exists ${quote(name)}`,
+    }))
   },
 
   async insert(session, table, columns, rows) {

@@ -2,7 +2,15 @@ import { isFenbuError, mapSql, shownError } from '../../../platform/base/index.t
 import { actualName, type Shard } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
-import { type Definition, failed, type Index, isInEveryUnique, PROBE, runAll } from './engine.ts'
+import {
+  type Definition,
+  failed,
+  type Index,
+  isInEveryUnique,
+  PROBE,
+  type Prerequisite,
+  runAll,
+} from './engine.ts'
 import type { MoveSources } from './sources.ts'
 import { type MoveSteps, once } from './steps.ts'
 
@@ -35,6 +43,10 @@ export class NewTable {
     this.#sources = sources
     this.#steps = steps
     this.#model = model
+  }
+
+  get prerequisites(): readonly Prerequisite[] {
+    return this.#model.definition.prerequisites ?? []
   }
 
   /** True if every unique index has this column. */

@@ -1,7 +1,8 @@
 import { quoted, type Session } from '../../engines/session.ts'
 import type { Configured } from '../command.ts'
+import type { Findings } from '../findings.ts'
 import type { Placement } from '../layout-record.ts'
-import { failed, textRows } from './engine.ts'
+import { textRows } from './engine.ts'
 import { PLAIN_ENGINES, type PlainEngine } from './plain-engines.ts'
 import { listOf, type MoveSources } from './sources.ts'
 
@@ -16,30 +17,31 @@ const HISTORIES: ReadonlyMap<string, string> = new Map([
   ['migrations', 'select name from migrations'],
 ])
 
-interface Schema {
-  readonly tables: readonly string[]
-  /** The tables, their parts and the applied migrations, each as text for a message. */
+/** A source or an actual table, with the parts of its schema as texts for a message. */
+interface Described {
+  readonly label: string
   readonly parts: ReadonlySet<string>
 }
 
-/** Fails unless all sources of a plain layout have the same schema and migrations, and each table with rows has a placement. */
+/** Its parts are the tables, their own parts and the applied migrations. */
+interface Schema extends Described {
+  readonly tables: readonly string[]
+}
+
+/** Checks that all sources of a plain layout have the same schema and migrations, and each table with rows has a placement. */
 export async function checkPlainSources(
   sources: MoveSources,
   old: Placement,
   configured: Configured,
+  problems: Findings,
 ): Promise<void> {
   const { names } = sources
   const first = await schemaOf(sources, 0, configured)
-  for (const [source, name] of [...names.entries()].slice(1)) {
-    const own = await schemaOf(sources, source, configured)
-    const only = (a: Schema, b: Schema, holder: string): string[] => {
-      const parts = [...a.parts].filter((part) => !b.parts.has(part))
-      return parts.length > 0 ? [`only ${holder} has ${listOf(parts)}`] : []
-    }
-    const differences = [...only(first, own, names[0]!), ...only(own, first, name)]
-    if (differences.length > 0)
-      throw failed(
-        `the schemas of ${names[0]} and ${name} differ: ${differences.join(', and ')}. Run the same migrations in every source, or configure a table that may differ as 'local'`,
+  for (const source of [...names.keys()].slice(1)) {
+    const difference = differenceOf(first, await schemaOf(sources, source, configured))
+    if (difference)
+      problems.add(
+        `${difference}. Run the same migrations in every source, or configure a table that may differ as 'local'`,
       )
   }
 
@@ -50,7 +52,7 @@ export async function checkPlainSources(
       const advice = configured.layout.tables.has(table)
         ? 'start the application once with it and the old sources'
         : "configure it as 'local', or start the application once with { key } or 'broadcast' for it and the old sources"
-      throw failed(
+      problems.add(
         `${name}.${table} has rows but no recorded placement, so they would stay behind; ${advice}`,
       )
     }
@@ -58,13 +60,30 @@ export async function checkPlainSources(
   const { otherTablesSql } = PLAIN_ENGINES[sources.flavor]
   if (!otherTablesSql) return
   for (const source of old.sources.keys())
-    await sources.use(source, (session) => checkOtherSchemas(session, otherTablesSql, configured))
+    await sources.use(source, (session) => checkOtherSchemas(session, otherTablesSql, configured, problems))
 }
 
-async function checkOtherSchemas(session: Session, sql: string, { local }: Configured): Promise<void> {
+/** Undefined if both have the same parts. */
+export function differenceOf(first: Described, second: Described): string | undefined {
+  const only = (holder: Described, other: Described): string[] => {
+    const parts = [...holder.parts].filter((part) => !other.parts.has(part))
+    return parts.length > 0 ? [`only ${holder.label} has ${listOf(parts)}`] : []
+  }
+
+  const differences = [...only(first, second), ...only(second, first)]
+  if (differences.length === 0) return undefined
+  return `the schemas of ${first.label} and ${second.label} differ: ${differences.join(', and ')}`
+}
+
+async function checkOtherSchemas(
+  session: Session,
+  sql: string,
+  { local }: Configured,
+  problems: Findings,
+): Promise<void> {
   for (const [schema, table] of await textRows(session, sql))
     if (!local.has(`${schema}.*`) && (await session.scalar(`select 1 from ${table} limit 1`)))
-      throw failed(
+      problems.add(
         `${table} in ${session.label} has rows, which would stay behind, because only the first schema of the search_path is sharded; move the table there, or configure '${schema}.*' as 'local'`,
       )
 }
@@ -89,6 +108,7 @@ function schemaOf(sources: MoveSources, source: number, { layout, local }: Confi
       }
     }
     return {
+      label: session.label,
       tables,
       parts: new Set([...migrations, ...tables.map((table) => `the table ${table}`), ...parts]),
     }

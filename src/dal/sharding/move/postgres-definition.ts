@@ -2,6 +2,7 @@
 // out the schema, which may differ between sources.
 import { quoted, type Session } from '../../engines/session.ts'
 import { type Definition, FENCE, runAll, textRows } from './engine.ts'
+import { prerequisitesOf } from './postgres-prerequisites.ts'
 
 const TABLE = `select case relpersistence when 'u' then 'unlogged ' end, ' with (' || array_to_string(reloptions, ', ') || ')',
   case when relkind = 'p' then 'is partitioned' when relkind <> 'r' then 'is no plain table'
@@ -128,6 +129,7 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
       ...[...constraints, ...objects].flatMap(([each]) => each || []),
       ...sequences.flatMap((sequence) => sequence.at(-1) || []),
     ],
+    prerequisites: await prerequisitesOf(session, name),
     obstacle: obstacle || undefined,
     refusedRows: [
       // A check that calls now(), or a function that was replaced, can fail for a row that once passed it.

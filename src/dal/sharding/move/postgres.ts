@@ -1,4 +1,5 @@
 import { quoted } from '../../engines/session.ts'
+import { withSql } from '../findings.ts'
 import {
   checkPrivilege,
   FENCE,
@@ -59,25 +60,27 @@ const actionOf = (type: string): string =>
   `case ${type} when 'c' then 'cascade' when 'n' then 'set null' when 'd' then 'set default' when 'r' then 'restrict' else 'no action' end`
 
 const FOREIGN_KEYS = `select ${nameOf('conrelid')}, c.oid, a.attname, ${nameOf('confrelid')}, b.attname,
-  ${actionOf('confupdtype')}, ${actionOf('confdeltype')}
+  ${actionOf('confupdtype')}, ${actionOf('confdeltype')}, format('alter table %s drop constraint %I', conrelid::regclass, conname)
 from pg_constraint c, unnest(conkey, confkey) k (child, parent), pg_attribute a, pg_attribute b
 where contype = 'f' and conparentid = 0 and (a.attrelid, a.attnum, b.attrelid, b.attnum) = (conrelid, k.child, confrelid, k.parent)`
 
-const TRIGGERS = `select ${nameOf('tgrelid')}, tgname, event
+const TRIGGERS = `select ${nameOf('tgrelid')}, tgname, event, format('drop trigger if exists %I on %s', tgname, tgrelid::regclass)
 from pg_trigger join (values (4, 'insert'), (8, 'delete')) e (bit, event) on tgtype & bit > 0
 where not tgisinternal and tgenabled in ('O', 'A') and tgname <> '${FENCE}'
-union all select ${nameOf('ev_class')}, rulename, event
+union all select ${nameOf('ev_class')}, rulename, event, format('drop rule if exists %I on %s', rulename, ev_class::regclass)
 from pg_rewrite join (values ('3', 'insert'), ('4', 'delete')) e (type, event) on ev_type::text = type where ev_enabled in ('O', 'A')`
 
 /**
  * Objects that depend on the table or its row type and would not be dropped with it, foreign keys aside. A view depends on it
  * through its rule `_RETURN`, which users do not know, so the view is named instead.
  */
-const DEPENDENTS = `select distinct coalesce(
-  (select pg_describe_object('pg_class'::regclass, ev_class, 0) from pg_rewrite r
-    where (r.tableoid, r.oid) = (d.classid, d.objid) and rulename = '_RETURN'),
-  pg_describe_object(d.classid, d.objid, d.objsubid))
+const DEPENDENTS = `select distinct pg_describe_object(class, id, d.objsubid),
+  case when type in ('view', 'materialized view') then format('drop %s if exists %s cascade', type, identity)
+    when type in ('function', 'procedure', 'policy', 'rule', 'trigger') then format('drop %s if exists %s', type, identity) end
 from pg_class c join pg_depend d on (d.refclassid, d.refobjid) in (('pg_class'::regclass, c.oid), ('pg_type'::regclass, c.reltype))
+  left join pg_rewrite r on (r.tableoid, r.oid) = (d.classid, d.objid) and rulename = '_RETURN',
+  lateral (select case when r.oid is null then d.classid else c.tableoid end, coalesce(ev_class, d.objid)) named (class, id),
+  pg_identify_object(class, id, d.objsubid)
 where c.oid = to_regclass($1) and d.deptype = 'n' and d.classid <> 'pg_constraint'::regclass and not exists (select from pg_depend o
   where (o.classid, o.objid, o.refobjid) = (d.classid, d.objid, c.oid) and o.deptype in ('a', 'i'))`
 
@@ -137,9 +140,12 @@ export const postgresMoves: MoveEngine = {
   async checkPrivileges(session, tables) {
     const sql = `select relname, relowner::regrole from pg_class
       where oid in (select to_regclass(unnest($1::text[]))) and not pg_has_role(relowner, 'usage')`
-    const [foreign] = await textRows(session, sql, tables.map(quote))
-    if (foreign)
-      throw failed(`${session.label}.${foreign[0]} can be fenced only by its owner; connect as ${foreign[1]}`)
+    const foreign = await textRows(session, sql, tables.map(quote))
+    const refusals = foreign.map(
+      ([table, owner]) => `${session.label}.${table} can be fenced only by its owner; connect as ${owner}`,
+    )
+    if (refusals.length > 0) throw failed(refusals.join('. '))
+
     await checkPrivilege(session, 'create tables and triggers', 'grant it CREATE on the schema', () =>
       rehearse(session, async () => {
         await runAll(session, [`create table ${PROBE} ()`])
@@ -148,11 +154,28 @@ export const postgresMoves: MoveEngine = {
     )
   },
 
+  async checkRead(session, table) {
+    const sql = 'select quote_ident(current_user) where row_security_active(to_regclass($1))'
+    const role = await session.scalar(sql, quote(table))
+    if (!role) return
+
+    const message = `row-level security can hide rows of ${session.label}.${table} from ${role}, so they cannot be moved; connect as a role that bypasses it, or let this one do so until the rows have moved`
+    throw failed(withSql(message, `alter role ${role} bypassrls`))
+  },
+
   /** EXPLAIN checks the privilege, and that a published table has a replica identity. */
-  checkDelete: (session, table) =>
-    checkPrivilege(session, `delete the moved rows of ${table}`, 'change that first', () =>
-      runAll(session, [`explain delete from ${quote(table)}`]),
-    ),
+  async checkDelete(session, table) {
+    const sql = `select 1 where has_table_privilege(to_regclass($1), 'delete')`
+    const remedy = (await session.scalar(sql, quote(table)))
+      ? `alter table ${quote(table)} replica identity full`
+      : `grant delete on ${quote(table)} to ${await session.scalar('select quote_ident(current_user)')}`
+    await checkPrivilege(
+      session,
+      `delete the moved rows of ${table}`,
+      withSql('change that first', remedy),
+      () => session.atomically(() => runAll(session, [`explain delete from ${quote(table)}`])),
+    )
+  },
 
   async fence(session, table) {
     const sql = `select 1 from pg_trigger where tgrelid = to_regclass($1) and tgname = '${FENCE}'`
@@ -185,7 +208,11 @@ export const postgresMoves: MoveEngine = {
   indexesOf: async (session, table) => indexesOf(await textRows(session, INDEXES, quote(table))),
   dropIndexSql: (_, index) => `drop index ${quote(index)}`,
   triggers: async (session) => triggersOf(await textRows(session, TRIGGERS)),
-  dependentsOf: async (session, table) => (await textRows(session, DEPENDENTS, quote(table))).flat(),
+  dependentsOf: async (session, table) =>
+    (await textRows(session, DEPENDENTS, quote(table))).map(([description = '', dropSql = '']) => ({
+      description,
+      dropSql,
+    })),
 
   async insert(session, table, columns, rows) {
     const tuples = rows.map((row, n) => `(${row.map((_, at) => `$${n * row.length + at + 1}`).join(', ')})`)

@@ -1,6 +1,7 @@
 import { shown } from '../../../platform/base/index.ts'
 import { actualName, type Shard, type ShardedTable } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
+import type { Findings } from '../findings.ts'
 import type { TableMove } from '../table-move.ts'
 import { type ForeignKey, failed, type Trigger, textRows } from './engine.ts'
 import type { MoveSources } from './sources.ts'
@@ -12,13 +13,14 @@ interface Place {
 }
 
 /**
- * Refuses foreign keys, triggers and views that would make a move fail or change other rows. The schema builder refuses most
+ * Finds foreign keys, triggers and views that would make a move fail or change other rows. The schema builder refuses most
  * of them, so they come from raw SQL. Returns the tables to which each table refers.
  */
 export async function checkRelations(
   sources: MoveSources,
   moves: readonly TableMove[],
   isPlain: boolean,
+  problems: Findings,
 ): Promise<Map<TableMove, Set<TableMove>>> {
   const parents = new Map(moves.map((move) => [move, new Set<TableMove>()]))
   const { engine } = sources
@@ -34,28 +36,30 @@ export async function checkRelations(
         if (child && parent) parents.get(child.move)!.add(parent.move)
         const [from, to] = [child?.move.table, parent?.move.table]
         if (isPlain && source > 0 && to?.type === 'broadcast' && child?.move.loses(child.shard))
-          await checkSameParents(sources, session, key)
+          await problems.collect(() => checkSameParents(sources, session, key))
 
         if (canMove(key, child, parent)) continue
         if (isPlain && from?.type === 'sharded' && to?.type === 'sharded')
-          await checkSameKeys(sources, session, key, from, to)
+          await problems.collect(() => checkSameKeys(sources, session, key, from, to))
         else
-          throw failed(
+          problems.add(
             `the foreign key from ${name}.${key.table} to ${key.parent} would cross shards after the move; ${isPlain ? "give both tables a key, make the parent 'broadcast', or " : ''}drop it`,
+            key.dropSql,
           )
       }
 
       for (const trigger of await engine.triggers(session))
         if (wouldFire(trigger, places.get(trigger.table)))
-          throw failed(
+          problems.add(
             `moving the rows would fire the ${trigger.event} trigger ${trigger.name} on ${name}.${trigger.table}; drop it, and create it again after the rebalance`,
+            trigger.dropSql,
           )
 
       for (const [table, { move, shard }] of places) {
-        const [dependent] = move.removed.includes(shard) ? await engine.dependentsOf(session, table) : []
-        if (dependent)
-          throw failed(`${dependent} needs ${name}.${table}, which the new layout lacks; drop it`)
-        if (move.loses(shard)) await engine.checkDelete?.(session, table)
+        const dependents = move.removed.includes(shard) ? await engine.dependentsOf(session, table) : []
+        for (const { description, dropSql } of dependents)
+          problems.add(`${description} needs ${name}.${table}, which the new layout lacks; drop it`, dropSql)
+        if (move.loses(shard)) await problems.collect(async () => engine.checkDelete?.(session, table))
       }
     })
   }
@@ -63,7 +67,7 @@ export async function checkRelations(
   // Only a table that the rebalance creates gets its foreign keys after its rows. Those of a plain layout are deferred.
   for (const move of engine.alwaysChecksForeignKeys && !isPlain ? moves : [])
     if (move.prepared.length > 0 && ancestorsOf(move, parents).has(move))
-      throw failed(
+      problems.add(
         `${sources.labelOf(move.table.name, move.prepared[0]!)} exists already, and its foreign keys form a cycle; drop it, so that the rebalance creates it`,
       )
   return parents

@@ -107,14 +107,16 @@ export const sqliteMoves: MoveEngine = {
     const triggers = (await textRows(session, OBJECTS)).filter(([, , type]) => type === 'trigger')
     const eventOf = (sql: string): string =>
       wordsOf(sql).find((word) => /^(?:insert|update|delete)$/.test(word))!
-    return triggersOf(triggers.map(([table, name, , sql]) => [table!, name!, eventOf(sql!)]))
+    return triggersOf(
+      triggers.map(([table, name, , sql]) => [table!, name!, eventOf(sql!), `drop trigger ${quote(name!)}`]),
+    )
   },
 
   async dependentsOf(session, table) {
     const isNamed = (word: string): boolean => [word, word.slice(1, -1)].includes(table.toLowerCase())
     return (await textRows(session, OBJECTS))
       .filter(([, , type, sql]) => type === 'view' && wordsOf(sql!).some(isNamed))
-      .map(([, name]) => `view ${name}`)
+      .map(([, name]) => ({ description: `view ${name}`, dropSql: `drop view if exists ${quote(name!)}` }))
   },
 
   async definitionOf(session, table) {

@@ -1,11 +1,14 @@
 // Finds the parts of a schema that work on one database, and behave differently or slowly on several. `createTable` and
 // `fenbu dal adopt` refuse most of them, but an ORM or raw SQL can create them, and an application may allow for them. So a
 // rebalance names them and continues.
-import { actualName, type ColumnInfo, type Table } from '../../core/index.ts'
+import { actualName, type ColumnInfo, type Layout, type Table } from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'
+import { withSql } from '../findings.ts'
 import type { Placement } from '../layout-record.ts'
+import { readSettings, settingDifferences } from '../source-settings.ts'
 import type { ForeignKey, Index } from './engine.ts'
 import { isIndexed } from './indexes.ts'
+import { checkPrograms } from './program-checks.ts'
 import type { MoveSources } from './sources.ts'
 import { shardsIn } from './steps.ts'
 
@@ -38,6 +41,24 @@ export async function warningsAbout(
   return [...new Set(warnings)]
 }
 
+/** The warnings about the settings of all sources, and about the triggers, policies and routines of the old ones. */
+export async function sourceWarnings(
+  sources: MoveSources,
+  old: Placement,
+  layout: Layout,
+): Promise<string[]> {
+  const settings = await Promise.all(
+    sources.names.map((_, source) => sources.use(source, (session) => readSettings(session, layout))),
+  )
+  const warnings = settingDifferences(sources.flavor, settings)
+
+  for (const source of old.sources.keys()) {
+    const findings = await sources.use(source, (session) => checkPrograms(session, layout, 'rebalance'))
+    warnings.push(...findings.map(({ message, sql }) => withSql(message, sql)))
+  }
+  return [...new Set(warnings)]
+}
+
 /** `foreignKeys` are those of the whole source. The result has no columns if the actual table does not exist. */
 export async function readCatalogTable(
   sources: MoveSources,
@@ -65,7 +86,7 @@ export function isCounter(column: ColumnInfo): boolean {
   return column.hasVolatileDefault && /\bnextval\(/i.test(column.default)
 }
 
-/** Names the counters, and a shard key whose value the database may choose. */
+/** Names the counters, and the other values that the database may choose for a shard key or an updated broadcast row. */
 export function defaultWarnings({ table, columns }: CatalogTable): string[] {
   return columns.flatMap((column) => {
     const name = `${table.name}.${column.name}`
@@ -76,6 +97,9 @@ export function defaultWarnings({ table, columns }: CatalogTable): string[] {
       const origin = isCounter(column) ? 'a counter' : `the default ${column.default}`
       return `${name} is the shard key and has ${origin}, so a row whose key the database chooses is in the wrong shard; remove it from the column and the model, and choose the key in the application`
     }
+
+    if (table.type === 'broadcast' && column.changesOnUpdate)
+      return `${name} has ON UPDATE, which each copy of the broadcast table evaluates by itself; give the value in each update`
 
     if (!isCounter(column)) return []
     return table.type === 'sharded'

@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import { Command, Option } from 'commander'
 import type { ShardedOptions } from '../../../dal/index.ts'
-import type { AdoptResult, CommandOptions, RebalanceProgress } from '../../../dal/internal.ts'
+import type { AdoptOptions, AdoptResult, CommandOptions, RebalanceProgress } from '../../../dal/internal.ts'
 import { isFenbuError, shown, shownError } from '../../../platform/base/index.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../json-file.ts'
@@ -15,6 +15,7 @@ interface Flags {
   readonly config: string
   readonly json?: true
   readonly dryRun?: true
+  readonly strict?: true
   readonly abort?: true
   readonly timeoutMs: number
 }
@@ -32,7 +33,7 @@ Examples:
   fenbu dal adopt --config shards.js --dry-run         list what an existing database must change to be sharded
   fenbu dal adopt --config shards.js                   rename its tables; stop the application first
   fenbu dal verify --config shards.js                  the exit code is 1 if a row is in the wrong shard
-  fenbu dal rebalance --config shards.js --dry-run     count the rows that a new source would get
+  fenbu dal rebalance --config shards.js --dry-run     list the obstacles, and count the rows that would move
   fenbu dal rebalance --config shards.js               move them; stop the application first
   fenbu dal rebalance --config shards.js --abort       return to the old layout after an interruption`
 
@@ -65,13 +66,16 @@ export function dalCommand(): Command {
         .action(adoptDatabase),
     )
     .addCommand(
-      subcommand('verify', 'Find rows that are not in the shard of their key. It only reads.').action(
-        verifyShards,
-      ),
+      subcommand(
+        'verify',
+        'Find misplaced rows, and compare the schemas and the broadcast copies. It only reads.',
+      )
+        .option('--strict', 'also exit with 1 if schemas or broadcast copies differ')
+        .action(verifyShards),
     )
     .addCommand(
       subcommand('rebalance', 'Move rows to the shards that the configuration adds. Run it again to resume.')
-        .option('--dry-run', 'only run the checks, print the warnings and count the rows')
+        .option('--dry-run', 'only run the checks, list the problems and warnings, and count the rows')
         .addOption(
           new Option('--abort', 'undo an interrupted rebalance whose cleanup has not begun').conflicts(
             'dryRun',
@@ -84,7 +88,8 @@ export function dalCommand(): Command {
 
 async function explainQuery(code: string, { config, json }: Flags): Promise<void> {
   const { Kysely, sql, sharded, preview, route } = await loadDal()
-  const dialect = sharded((await readConfig(config)) as ShardedOptions)
+  const options = (await readConfig(config)) as ShardedOptions
+  const dialect = sharded(options)
   // A query that ends in execute() must not run.
   const driver = Object.assign(dialect.createDriver(), {
     init: () => Promise.reject(invalidQuery('it calls execute(); leave that out')),
@@ -98,6 +103,11 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
     throw isFenbuError(error) ? error : invalidQuery(shownError(error))
   }
   const plan = await preview(query)
+  // On stderr, so that programs which read the output are not affected.
+  printMessage(
+    `note: the route depends on the order of sources (${Object.keys(options.sources).join(', ')}), which must be that of the application; fenbu dal verify compares it with the recorded order`,
+  )
+
   const show = (parameters: readonly unknown[]): string => inspect(parameters, { breakLength: Infinity })
   if (json)
     return printJson(
@@ -114,25 +124,13 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
   )
 }
 
-async function adoptDatabase({ config, json, dryRun, timeoutMs }: Flags): Promise<void> {
+async function adoptDatabase(flags: Flags): Promise<void> {
+  const { config, json, dryRun } = flags
   const { adopt } = await import('../../../dal/internal.ts')
-  const problems: string[] = []
-  const warnings: string[] = []
-  const result = await adopt(await readConfig(config), {
-    dryRun: dryRun === true,
-    onProblem: (problem) => (json ? problems.push(problem) : printMessage(`problem: ${problem}`)),
-    onWarning: (warning) => (json ? warnings.push(warning) : print(`warning: ${warning}`)),
-    onProgress: progressBar(),
-    onWait: waitMessages(),
-    timeoutMs,
-  })
-    .catch((error: unknown) => {
-      if (problems.length > 0) printJson({ hasChanged: false, tables: [], problems, warnings })
-      throw error
-    })
-    .finally(() => showStatusLine(''))
+  const options = await readConfig(config)
+  const result = await withFindings(flags, (reporting) => adopt(options, reporting))
 
-  if (json) return printJson({ ...result, problems, warnings })
+  if (json) return printJson(result)
   if (!result.hasChanged) return void print('The database already has this layout.')
   print(
     ...result.tables.flatMap(adoptedLines),
@@ -150,13 +148,19 @@ function adoptedLines({ name, actualTables, renamed }: AdoptResult['tables'][num
   ]
 }
 
-async function verifyShards({ config, json }: Flags): Promise<void> {
+async function verifyShards({ config, json, strict }: Flags): Promise<void> {
   const { verify } = await import('../../../dal/internal.ts')
   const show = progressBar()
-  const tables = await verify(await readConfig(config), (done, total) =>
-    show({ phase: 'verify', done, total }),
+  const differences: string[] = []
+  const tables = await verify(
+    await readConfig(config),
+    (done, total) => show({ phase: 'verify', done, total }),
+    (difference) => {
+      differences.push(difference)
+      if (!json) print(`warning: ${difference}`)
+    },
   ).finally(() => showStatusLine(''))
-  if (json) printJson({ tables })
+  if (json) printJson({ tables, differences })
   else
     print(
       ...tables.flatMap(({ name, rows, misplacedRows, examples }) => [
@@ -169,20 +173,19 @@ async function verifyShards({ config, json }: Flags): Promise<void> {
     )
   const count = tables.reduce((sum, { misplacedRows }) => sum + misplacedRows, 0)
   if (count > 0) throw cliError('CLI_ROWS_MISPLACED', `${count} rows are not in the shard of their key`)
-  if (!json) print('Every row is in the shard of its key.')
+
+  const summary = 'the schemas or the broadcast copies differ as listed above'
+  if (strict && differences.length > 0) throw cliError('CLI_SHARDS_DIFFER', summary)
+  if (!json) print(`Every row is in the shard of its key${differences.length > 0 ? `, but ${summary}` : ''}.`)
 }
 
-async function rebalanceShards({ config, json, dryRun, timeoutMs }: Flags): Promise<void> {
+async function rebalanceShards(flags: Flags): Promise<void> {
+  const { config, json, dryRun } = flags
   const { rebalance } = await import('../../../dal/internal.ts')
-  const warnings: string[] = []
-  const result = await rebalance(await readConfig(config), {
-    onWarning: (warning) => (json ? warnings.push(warning) : print(`warning: ${warning}`)),
-    dryRun: dryRun === true,
-    onProgress: progressBar(),
-    onWait: waitMessages(),
-    timeoutMs,
-  }).finally(() => showStatusLine(''))
-  if (json) return printJson({ ...result, warnings })
+  const options = await readConfig(config)
+  const result = await withFindings(flags, (reporting) => rebalance(options, reporting))
+
+  if (json) return printJson(result)
   if (!result.hasChanged) return void print('The databases already have this layout.')
   print(
     ...result.tables.flatMap(({ name, rows, newShards }) =>
@@ -204,6 +207,31 @@ async function abortMove({ config, json, timeoutMs }: Flags): Promise<void> {
       ? 'The rebalance was undone. Start the application with the old configuration.'
       : 'No rebalance is in progress.',
   )
+}
+
+/** Runs `adopt` or `rebalance`, and prints its progress, problems and warnings. With `--json`, the result has the last two. */
+async function withFindings<Result extends object>(
+  { json, dryRun, timeoutMs }: Flags,
+  run: (options: AdoptOptions) => Promise<Result>,
+): Promise<Result & { problems: string[]; warnings: string[] }> {
+  const problems: string[] = []
+  const warnings: string[] = []
+  try {
+    const result = await run({
+      dryRun: dryRun === true,
+      onProblem: (problem) => (json ? problems.push(problem) : printMessage(`problem: ${problem}`)),
+      onWarning: (warning) => (json ? warnings.push(warning) : print(`warning: ${warning}`)),
+      onProgress: progressBar(),
+      onWait: waitMessages(),
+      timeoutMs,
+    })
+    return { ...result, problems, warnings }
+  } catch (error) {
+    if (problems.length > 0) printJson({ hasChanged: false, tables: [], problems, warnings })
+    throw error
+  } finally {
+    showStatusLine('')
+  }
 }
 
 function waitMessages(): (obstacle: string) => void {

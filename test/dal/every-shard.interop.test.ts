@@ -1,0 +1,5 @@
+import { everyShard } from './every-shard.ts'
+
+everyShard('postgres')
+everyShard('mariadb')
+everyShard('sqlite')

@@ -1,0 +1,4 @@
+import { obstacles } from './obstacles.ts'
+
+obstacles('postgres')
+obstacles('mariadb')
