@@ -1,7 +1,7 @@
 import { Kysely, sql } from 'kysely'
 import { describe, it } from 'vitest'
 import { dialect, route } from '../../src/dal/index.ts'
-import { databases, failure } from './databases.ts'
+import { databases, failure, streamed } from './databases.ts'
 import { startRelay } from './relay.ts'
 
 const OUTAGE = /^DAL_(?:CONNECTION_LOST|UNAVAILABLE)$/
@@ -69,6 +69,66 @@ export function outagesContract(engine) {
         expect(await read(db, 21)).toEqual([{ id: 21 }])
       },
     )
+
+    /** A broadcast table in two sources behind relays. Each copy has the number of its source, to show which one answers. */
+    async function twoCopies() {
+      const direct = Object.values(await made.sources())
+      const relays = await Promise.all(direct.map((url) => startRelay(made, url)))
+      const sources = { ds0: relays[0].url, ds1: relays[1].url }
+      const open = () => made.sharded({ sources, tables: { plan: 'broadcast' }, connectTimeoutMs: 600_000 })
+      const db = open()
+      await db.schema.createTable('plan').addColumn('id', 'integer').execute()
+      for (const id of [0, 1])
+        await db
+          .withPlugin(route({ source: `ds${id}` }))
+          .insertInto('plan')
+          .values({ id })
+          .execute()
+      return { db, relays, open }
+    }
+    const plans = (db) => db.selectFrom('plan').select('id')
+
+    it.for(['refuse', 'silence'])(
+      'a new process reads a broadcast table from another source until the first is back (%s)',
+      async (fault, { expect }) => {
+        const { relays, open } = await twoCopies()
+        relays[0][fault]()
+        const db = open()
+        expect(await plans(db).execute()).toEqual([{ id: 1 }])
+        expect(await streamed(plans(db))).toEqual([{ id: 1 }])
+
+        relays[0].restore()
+        await expect.poll(() => plans(db).execute()).toEqual([{ id: 0 }])
+      },
+    )
+
+    it('repeats a read of a broadcast table in another source, unless it depends on the first', async ({
+      expect,
+    }) => {
+      const { db, relays } = await twoCopies()
+      await db.connection().execute(async (held) => {
+        await sql`select 1`.execute(held)
+        await plans(db).execute()
+        const dropped = relays[0].dropped('')
+        relays[0].silence()
+        const inFlight = plans(db).execute()
+        await dropped
+        relays[0].refuse()
+        expect(await inFlight).toEqual([{ id: 1 }])
+        expect((await failure(plans(held))).code).toMatch(OUTAGE)
+      })
+
+      for (const bound of [
+        plans(db).forUpdate(),
+        plans(db).select(sql`nextval('ids')`.as('next')),
+        plans(db.withPlugin(route({ source: 'ds0' }))),
+        () => db.transaction().execute((tx) => plans(tx).execute()),
+      ])
+        expect((await failure(bound)).code).toMatch(OUTAGE)
+
+      relays[1].refuse()
+      expect((await failure(plans(db))).code).toMatch(OUTAGE)
+    })
 
     it('refuses a source that returns as another database', async ({ expect }) => {
       const { relay, direct, open } = await threeSources('ds2')

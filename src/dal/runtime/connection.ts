@@ -48,6 +48,8 @@ export function command(sql: string, action: Command): CompiledQuery {
 /** Kysely's connection. It takes real connections from the pools only when a statement needs them. */
 export class Connection implements DatabaseConnection, Lender {
   transaction: Transaction | undefined
+  /** Counts the statements that their signals have aborted. */
+  interruptions = 0
   readonly #cluster: Cluster
   readonly #router: Router
   /** Sessions that stay with this connection until it is released, by source. */
@@ -63,6 +65,11 @@ export class Connection implements DatabaseConnection, Lender {
   constructor(cluster: Cluster, router: Router) {
     this.#cluster = cluster
     this.#router = router
+  }
+
+  /** True if the next statement may depend on a transaction, or on a setting that an earlier one has made in the first source. */
+  get hasState(): boolean {
+    return this.transaction !== undefined || this.#sticky[0] !== undefined
   }
 
   async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
@@ -365,6 +372,7 @@ export class Connection implements DatabaseConnection, Lender {
 
   /** A statement on a replica runs to its end. */
   async #interrupt(scope: 'statement' | 'session'): Promise<void> {
+    this.interruptions++
     for (const [source, session] of this.#active)
       await this.#cluster.sources[source]!.control.use(async (control) => {
         // The session may have gone on to another caller's statement meanwhile.

@@ -1,10 +1,11 @@
 import type { InsertQueryNode } from 'kysely'
-import { ast, type RawRow, type Unit } from '../core/index.ts'
+import { ast, isPlainRead, type RawRow, type Unit } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
-import { type Connection, resultsOf } from '../runtime/connection.ts'
+import { type Connection, type OpenStream, resultsOf } from '../runtime/connection.ts'
 import { checkWrittenCopies } from './broadcast-guard.ts'
+import { readAnyCopy } from './broadcast-read.ts'
 import type { CatalogCache } from './catalog.ts'
 import { withActualConstraint } from './constraint-names.ts'
 import type { DdlJournal } from './ddl-journal.ts'
@@ -36,12 +37,15 @@ export class UnitRunner {
     const recordsMigration =
       migration && ast.isWrite(unit.node) && analysis.tables[0]?.name === migration.table
 
-    const result = connection.use(source, this.#planner.accessOf(planned, source), (session) => {
-      checkCurrent(planned)
-      if (!recordsMigration) return this.#run(session, planned, unit)
-      return this.#journal.completeMigration(session, migration, () => this.#run(session, planned, unit))
-    })
+    const runIn = (chosen: number): Promise<RawResult> =>
+      connection.use(chosen, this.#planner.accessOf(planned, chosen), (session) => {
+        checkCurrent(planned)
+        if (!recordsMigration) return this.#run(session, planned, unit)
+        return this.#journal.completeMigration(session, migration, () => this.#run(session, planned, unit))
+      })
+    if (this.#mayReadAnyCopy(connection, planned)) return readAnyCopy(this.#cluster, connection, runIn)
 
+    const result = runIn(source)
     const isDdl = unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql)
     return isDdl ? result.finally(() => this.#catalog.clear()) : result
   }
@@ -52,12 +56,15 @@ export class UnitRunner {
     unit: Unit,
     size: number,
   ): AsyncGenerator<RawResult> {
-    const access = this.#planner.accessOf(planned, unit.source)
-    const stream = await connection.openStream(unit.source, access, (session) => {
-      checkCurrent(planned)
-      return session.stream(this.#planner.statementOf(planned, unit), size)
-    })
-    yield* resultsOf(stream)
+    const openIn = (source: number): Promise<OpenStream> =>
+      connection.openStream(source, this.#planner.accessOf(planned, source), (session) => {
+        checkCurrent(planned)
+        return session.stream(this.#planner.statementOf(planned, unit), size)
+      })
+    const opening = this.#mayReadAnyCopy(connection, planned)
+      ? readAnyCopy(this.#cluster, connection, openIn)
+      : openIn(unit.source)
+    yield* resultsOf(await opening)
   }
 
   async write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
@@ -82,6 +89,12 @@ export class UnitRunner {
       if (units.length > 1) await checkWrittenCopies(this.#cluster, connection, name, planned.analysis.root)
       return results[0]!
     })
+  }
+
+  /** The read must be one that a replica could answer too: a lock or a function of the application may need the first source. */
+  #mayReadAnyCopy(connection: Connection, { plan, analysis }: Planned): boolean {
+    if (plan.type !== 'single' || !plan.isPortable || connection.hasState) return false
+    return this.#cluster.sources.length > 1 && isPlainRead(analysis.root)
   }
 
   #run(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
