@@ -124,6 +124,23 @@ describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('a rebalance on %s', (
     expect(await application('current', options, `${insert}\n${READ}`).read()).toEqual([...IDS, IDS.length])
   })
 
+  it('0.3.0 leaves an interrupted correction alone, and uses the layout that results from it', async () => {
+    const release = 'd5e4cd65'
+    const { before } = await layouts()
+    const unsharded = { ...before, tables: { kinds: 'broadcast' } }
+    const corrected = { ...before, tables: { kinds: 'broadcast', accounts: 'broadcast' } }
+    await application(release, unsharded, `${CREATE}\n${INSERT}`).ended
+    await interrupt(corrected, 'verify')
+
+    const refused = `await db.deleteFrom('accounts').execute().then(() => print('deleted'), (error) => print(error.code))`
+    expect(await application(release, unsharded, refused).read()).toBe('DAL_LAYOUT_MISMATCH')
+    expect((await releasedRebalance(release, corrected)).stderr).toContain('upgrade fenbu')
+
+    await rebalance(corrected)
+    expect(await application(release, unsharded, refused).read()).toBe('DAL_LAYOUT_MISMATCH')
+    expect(await application(release, corrected, READ).read()).toEqual(IDS)
+  })
+
   it.each(['aborts', 'finishes'])('%s a move that cb9c403 left stuck', async (action) => {
     const { before, after } = await layouts()
     await application(

@@ -1,6 +1,7 @@
 // Decides whether a change that an earlier run of a migration applied is still in effect, so that a rerun may skip it.
 import type * as K from 'kysely'
 import { is, type Node, nodesOf, tableName } from './ast.ts'
+import { integerChangeOf } from './integer-types.ts'
 
 export interface SchemaObject {
   /** A relation is a table, a view or an index. */
@@ -68,6 +69,8 @@ export function redefines(root: Node, sql: string, earlier: readonly string[]): 
     ['drop', 'rename'].some((verb) => history.includes(`${verb} column "${column.name}"`))
   return nodesOf(root).some((node) => {
     if (is(node, 'AlterColumnNode')) return node.dataType !== undefined
+    // On MySQL, the range of a shard key decides where an insert with a larger value goes.
+    if (integerChangeOf(node)) return true
     if (is(node, 'RenameColumnNode')) return wasRemoved(node.renameTo)
     return is(node, 'ColumnDefinitionNode') && wasRemoved(node.column)
   })

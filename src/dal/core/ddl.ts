@@ -2,6 +2,7 @@ import type * as K from 'kysely'
 import { columnOf, is, type Node, nodesOf, tableName } from './ast.ts'
 import { createdNameOf, existingNameOf } from './ddl-effect.ts'
 import { dalError } from './errors.ts'
+import { integerChangeOf } from './integer-types.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
 import { codeOf } from './raw-sql.ts'
 import {
@@ -130,7 +131,8 @@ function checkShardedDefinition(node: Node, table: ShardedTable): void {
     (is(node, 'AlterColumnNode') && node.dataType)
   const column = changesColumn ? (node as K.DropColumnNode).column : undefined
   const modified = node.kind === 'ModifyColumnNode' ? (node as K.ModifyColumnNode).column.column : undefined
-  if ((column ?? modified)?.column.name === key) throw keyChangeError(table)
+  // The shard of an integer does not depend on its type. `checkKeyDefinition` checks that the key is one already.
+  if ((column ?? modified)?.column.name === key && !integerChangeOf(node)) throw keyChangeError(table)
 
   const created = createdNameOf(node)
   if (created) throwIfAny(nameError(table, created.name))

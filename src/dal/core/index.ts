@@ -40,6 +40,7 @@ export {
 export type { EngineName, EngineRules } from './engine-rules.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
+export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
 export {
   canonicalKey,

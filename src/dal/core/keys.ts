@@ -2,6 +2,7 @@ import type { Shard } from './algorithms.ts'
 import type { Catalog, ColumnInfo } from './catalog.ts'
 import type { EngineRules } from './engine-rules.ts'
 import { dalError } from './errors.ts'
+import { integerRangeOf } from './integer-types.ts'
 import { integerText, UUID } from './key-text.ts'
 import type { ShardedTable } from './layout.ts'
 import { parseMs } from './time.ts'
@@ -10,14 +11,7 @@ import { parseMs } from './time.ts'
 const UNFOLDED = /^[ -@[-~]*$/
 const UTC_TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/
 const INT64_DIGITS = 19
-/** By the prefix of MySQL's integer type. */
-const INTEGER_BITS: Readonly<Record<string, bigint>> = {
-  tiny: 8n,
-  small: 16n,
-  medium: 24n,
-  '': 32n,
-  big: 64n,
-}
+const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
 
 /** The key column of a table. Fails if values that the database treats as equal could belong to different shards. */
 export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
@@ -26,7 +20,8 @@ export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
   if (!column) {
     const what = columns ? `has no column ${table.key}, its shard key` : 'does not exist'
     const where = table.algorithm.spec.type === 'source' ? 'in every source' : 'through the sharded dialect'
-    throw dalError('DAL_TABLE_MISSING', `${table.name} ${what}; run the migrations ${where}`)
+    const correction = columns ? ', or correct the key; fenbu dal rebalance changes a recorded one' : ''
+    throw dalError('DAL_TABLE_MISSING', `${table.name} ${what}; run the migrations ${where}${correction}`)
   }
   checkKeyKind(table, column)
   return column
@@ -111,9 +106,7 @@ export function fittedKey(key: string, { kind, type, cutsToFit }: ColumnInfo): s
   const value = BigInt(key)
   if (!cutsToFit) return BigInt.asIntN(64, value) === value ? key : undefined
 
-  const count = 1n << (INTEGER_BITS[type.slice(0, type.indexOf('int'))] ?? 64n)
-  const min = type.includes('unsigned') ? 0n : -count / 2n
-  const max = min + count - 1n
+  const { min, max } = integerRangeOf(type.replace(' zerofill', '')) ?? INT64
   if (value < min) return String(min)
   return String(value > max ? max : value)
 }

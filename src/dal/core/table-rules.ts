@@ -68,7 +68,7 @@ export function withinShardError({ name }: ShardedTable, guarantee: string, advi
 }
 
 export function keyChangeError({ name, key }: ShardedTable): Error {
-  const message = `${name}.${key} is the shard key and cannot be computed, renamed, retyped or dropped; copy the rows to a new table`
+  const message = `${name}.${key} is the shard key and cannot be computed, renamed or dropped, and its type can change only from one integer type to another, without a USING clause; copy the rows to a new table`
   return dalError('DAL_KEY_UPDATE', message)
 }
 

@@ -1,19 +1,36 @@
 import type { CreateTableNode, TableNode } from 'kysely'
-import { actualName, ast, checkKeyKind, codeOf, type Layout, type Node } from '../core/index.ts'
+import {
+  actualName,
+  ast,
+  checkKeyKind,
+  codeOf,
+  dalError,
+  type IntegerRange,
+  integerChangeOf,
+  integerRangeOf,
+  keyChangeError,
+  keyColumnIn,
+  type Layout,
+  type Node,
+  rulesOf,
+  type ShardedTable,
+} from '../core/index.ts'
+import { quoted } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 
 /**
- * Refuses a schema change that declares a shard key with a type which cannot be routed. A type that the engine cannot classify
- * in advance is checked by the first statement on the table.
+ * Refuses a schema change that declares a shard key with a type which cannot be routed, or that could change its values. A type that
+ * the engine cannot classify in advance is checked by the first statement on the table.
  */
-export async function checkKeyDefinition(
-  { engine, sources }: Cluster,
-  layout: Layout,
-  root: Node,
-): Promise<void> {
+export async function checkKeyDefinition(cluster: Cluster, layout: Layout, root: Node): Promise<void> {
+  const { engine, sources } = cluster
   const named = (root as { readonly table?: TableNode }).table
   const table = named && layout.tables.get(ast.tableName(named))
   if (table?.type !== 'sharded') return
+
+  for (const change of ast.nodesOf(root).map(integerChangeOf))
+    if (change?.column === table.key) await checkIntegerKey(cluster, table, change)
+
   const definitions = ast.nodesOf(root).filter((node) => ast.is(node, 'ColumnDefinitionNode'))
   const key = definitions.find(({ column }) => column.column.name === table.key)
   if (!key) return
@@ -36,4 +53,34 @@ export async function checkKeyDefinition(
     return engine.sharding!.declaredKind(session, column, tableOptions)
   })
   if (kind) checkKeyKind(table, { kind, type: column })
+}
+
+/** Fails unless each actual table has an integer key whose values fit into the range. Outside strict mode, MySQL would clamp the others. */
+async function checkIntegerKey(
+  { engine, sources }: Cluster,
+  table: ShardedTable,
+  { min, max }: IntegerRange,
+): Promise<void> {
+  // SQLite cannot change the type of a column, and all its integers have 64 bits.
+  if (rulesOf(engine.name).isFile) throw keyChangeError(table)
+
+  for (const shard of table.algorithm.shards)
+    await sources[shard.source]!.control.use(async (session) => {
+      const actual = actualName(table.name, shard)
+      const { kind, type } = keyColumnIn(table, await engine.sharding!.columnsOf(session, actual))
+      if (kind !== 'integer') throw keyChangeError(table)
+
+      const old = integerRangeOf(type)
+      if (old && min <= old.min && old.max <= max) return
+
+      const key = quoted(engine.name, table.key)
+      const outside = await session.scalar(
+        `select ${key} from ${quoted(engine.name, actual)} where ${key} < ${min} or ${key} > ${max} limit 1`,
+      )
+      if (outside !== undefined)
+        throw dalError(
+          'DAL_KEY_UPDATE',
+          `${session.label}.${actual} has the shard key ${outside}, but the new type of ${table.key} holds only ${min} to ${max}; choose a wider type`,
+        )
+    })
 }

@@ -1,7 +1,7 @@
 // The table `fenbu_layout` of each source: docs/internals/dal.md describes it.
 import { randomUUID } from 'node:crypto'
 import { isFenbuError } from '../../platform/base/index.ts'
-import { ast, dalError, type Layout, specOf, type TableSpec } from '../core/index.ts'
+import { ast, dalError, type Layout, type Shard, specOf, type TableSpec } from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -14,6 +14,11 @@ const { raw, value } = ast
 export const VERSION = 1
 /** The version of a plain layout. Release cb9c403 would look for tables with suffixes, and refuses this version. */
 export const PLAIN_VERSION = 2
+/**
+ * The stored version while a rebalance corrects a placement, which release 0.3.0 could neither resume nor abort. The version
+ * of the layout is then stored as `layoutVersion`. Only `readRecord` and `writeRecord` see that form.
+ */
+const CORRECTING_VERSION = 3
 /** A process reads the record of a source again before it uses that source, if its last read is older than this. */
 export const RECHECK_MS = 1_000
 
@@ -31,10 +36,15 @@ export interface LayoutRecord {
    * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. Release cb9c403 does not write that
    * field, and refuses to continue a rebalance that has it, whose fence it would leave in place.
    */
-  readonly target?: (Placement & { readonly run?: 'forward' | 'backward' }) | undefined
+  readonly target?: (Target & { readonly run?: 'forward' | 'backward' }) | undefined
 }
 
 export type Placement = Pick<LayoutRecord, 'sources' | 'tables'>
+
+export interface Target extends Placement {
+  /** Set if the rebalance corrects or removes an entry. For each corrected table, the actual tables that it had at the start. */
+  readonly origins?: Readonly<Record<string, readonly Shard[]>> | undefined
+}
 
 export function describeLayout(layout: Layout): Placement {
   const tables = [...layout.tables.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -47,10 +57,13 @@ export function describeLayout(layout: Layout): Placement {
 export async function readRecord(session: Session): Promise<LayoutRecord | undefined> {
   if (!(await tableExists(session, 'fenbu_layout'))) return undefined
   const text = await session.scalar('select layout from fenbu_layout')
-  const record = text === undefined ? undefined : (JSON.parse(text as string) as LayoutRecord)
-  if (!record || record.version === VERSION || record.version === PLAIN_VERSION) return record
+  if (text === undefined) return undefined
+
+  const { layoutVersion, ...record } = JSON.parse(text as string) as LayoutRecord & { layoutVersion?: number }
+  if (record.version === CORRECTING_VERSION && layoutVersion) return { ...record, version: layoutVersion }
+  if (record.version === VERSION || record.version === PLAIN_VERSION) return record
   throw mismatch(
-    `${session.label} has a layout of version ${record.version}, and this fenbu reads up to version ${PLAIN_VERSION}; upgrade fenbu`,
+    `${session.label} has a layout of version ${record.version}, and this fenbu reads up to version ${CORRECTING_VERSION}; upgrade fenbu`,
   )
 }
 
@@ -60,11 +73,11 @@ export async function writeRecord(
   expected: LayoutRecord | undefined,
   record: LayoutRecord,
 ): Promise<void> {
-  const text = value(JSON.stringify(record))
+  const text = value(storedText(record))
   if (expected) {
     await runUnindexed(
       session,
-      raw`update fenbu_layout set layout = ${text} where layout = ${value(JSON.stringify(expected))}`,
+      raw`update fenbu_layout set layout = ${text} where layout = ${value(storedText(expected))}`,
     )
     return
   }
@@ -72,6 +85,11 @@ export async function writeRecord(
   await run(session, raw`insert into fenbu_layout values (1, ${text})`).catch((error) => {
     if (!isFenbuError(error, 'DAL_UNIQUE_VIOLATION')) throw error
   })
+}
+
+function storedText(record: LayoutRecord): string {
+  if (!record.target?.origins) return JSON.stringify(record)
+  return JSON.stringify({ ...record, version: CORRECTING_VERSION, layoutVersion: record.version })
 }
 
 /** Compares the configured layout with the recorded one, and records it where it is new. */
@@ -249,10 +267,16 @@ export class LayoutGuard {
       const record = await control.use(readRecord)
       if (record?.tables[name]) return
 
+      const found = `${name} is newly configured as ${spec.type}, but ${this.#wanted.sources[source]} has a plain table of that name`
+      const canRebalance = source === 0 && record !== undefined
+      if (canRebalance && spec.type === 'broadcast')
+        throw mismatch(`${found}; copy it to the other sources with fenbu dal rebalance`)
+
+      const ifEmpty = canRebalance ? '. An empty table needs only fenbu dal rebalance' : ''
       const canAdopt = source === 0 && (record?.sources.length ?? 1) === 1
       const adopt = `on PostgreSQL or MySQL, run fenbu dal adopt with ${this.#wanted.sources[0]} as the only source, and add others with fenbu dal rebalance; otherwise `
       throw mismatch(
-        `${name} is newly configured as ${spec.type}, but ${this.#wanted.sources[source]} has a plain table of that name; ${canAdopt ? adopt : ''}rename it, create ${name} anew and copy the rows`,
+        `${found}; ${canAdopt ? adopt : ''}rename it, create ${name} anew and copy the rows${ifEmpty}`,
       )
     }
   }
@@ -280,7 +304,7 @@ export class LayoutGuard {
       if (!Object.hasOwn(tables, table)) this.unconfigured.add(table)
       else if (JSON.stringify(tables[table]) !== JSON.stringify(spec))
         throw mismatch(
-          `${table} is configured as ${JSON.stringify(tables[table])}, but ${name} has recorded ${JSON.stringify(spec)}; use that, or move the rows with fenbu dal rebalance`,
+          `${table} is configured as ${JSON.stringify(tables[table])}, but ${name} has recorded ${JSON.stringify(spec)}; use that, or change the layout with fenbu dal rebalance`,
         )
     }
   }

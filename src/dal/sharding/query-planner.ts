@@ -30,7 +30,7 @@ export interface Planned {
   readonly analysis: Analysis
   readonly plan: Plan
   readonly hint: Hint | undefined
-  /** True if the columns for which the plan was made have changed since. */
+  /** True if the columns for which the plan was made have changed since, or one of its tables has got a placement. */
   isOutdated(): boolean
   /** The last id that was generated for an insert. */
   readonly lastId?: unknown
@@ -147,11 +147,13 @@ export class QueryPlanner {
       catalog: this.#catalog.catalog,
       flavor: this.#options.engine.name as Flavor,
     }
+    const haveColumnsChanged = this.#catalog.observe(analysis.tables)
     return {
       query,
       analysis,
       hint,
-      isOutdated: this.#catalog.observe(analysis.tables),
+      isOutdated: () =>
+        haveColumnsChanged() || analysis.tables.some(({ name }) => this.#guard.unconfigured.has(name)),
       plan: planQuery(analysis, context, hint && { key: hint.key, source: this.sourceOf(hint) }),
     }
   }

@@ -6,22 +6,17 @@ import type { Session } from '../engines/session.ts'
 import { tryFileLock } from '../shards/file-lock.ts'
 import type { CommandOptions } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
-import {
-  describeLayout,
-  type LayoutRecord,
-  type Placement,
-  RECHECK_MS,
-  readRecord,
-  writeRecord,
-} from './layout-record.ts'
+import { type LayoutRecord, RECHECK_MS, readRecord, type Target, writeRecord } from './layout-record.ts'
 import { cleanUp } from './move/cleanup.ts'
+import { correctionProblems } from './move/correction-checks.ts'
+import { targetOf } from './move/corrections.ts'
 import { failed, rehearse } from './move/engine.ts'
 import { withDeferredKeys } from './move/plain-engines.ts'
 import { checkPlainSources } from './move/plain-sources.ts'
 import { ancestorsOf, checkRelations } from './move/relations.ts'
 import type { MoveSources, Waiting } from './move/sources.ts'
-import { checkChange, type Start, withLock } from './move/start.ts'
-import { MoveSteps, shardsIn } from './move/steps.ts'
+import { type Start, withLock } from './move/start.ts'
+import { isCorrected, MoveSteps, type OldLayout, oldLayoutOf, shardsIn } from './move/steps.ts'
 import { undoMove } from './move/undo.ts'
 import { warningsAbout } from './move/warnings.ts'
 import { tableExists } from './own-tables.ts'
@@ -66,7 +61,9 @@ export function rebalance(
   options: CommandOptions,
   { dryRun = false, onProgress = () => {}, onWarning = () => {}, ...waiting }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
-  return withLock(options, waiting, (start) => new Rebalance(start, onProgress).run(dryRun, onWarning))
+  return withLock(options, waiting, async (start) =>
+    new Rebalance(start, await targetOf(start), onProgress).run(dryRun, onWarning),
+  )
 }
 
 /** Returns to the old layout, unless the cleanup has begun. It takes the new configuration, or the old one if a new source is lost. */
@@ -91,8 +88,9 @@ class Rebalance {
   readonly #sources: MoveSources
   readonly #layout: Layout
   readonly #local: ReadonlySet<string>
-  readonly #old: LayoutRecord
-  readonly #target: Placement
+  readonly #recorded: LayoutRecord
+  readonly #old: OldLayout
+  readonly #target: Target
   readonly #entries: readonly Entry[]
   readonly #onProgress: (progress: RebalanceProgress) => void
   /** The sources to which an earlier run has written. */
@@ -105,24 +103,21 @@ class Rebalance {
 
   constructor(
     { sources, layout, local, records, entries }: Start,
+    target: Target,
     onProgress: (progress: RebalanceProgress) => void,
   ) {
     const [old] = records
     this.#sources = sources
     this.#layout = layout
     this.#local = local
-    this.#old = old
+    this.#recorded = old
+    this.#old = oldLayoutOf(old, target)
+    this.#target = target
     this.#entries = entries
     this.#onProgress = onProgress
     this.#started = new Set(
       records.flatMap((record, source) => (record?.state === 'copying' ? [source] : [])),
     )
-    // A table that is new in the configuration is recorded when the application starts.
-    const tables = Object.entries(describeLayout(layout).tables).filter(([name]) =>
-      Object.hasOwn(old.tables, name),
-    )
-    this.#target = { sources: layout.sources, tables: Object.fromEntries(tables) }
-    checkChange(old, this.#target)
   }
 
   async run(isDryRun: boolean, onWarning: (warning: string) => void): Promise<RebalanceResult> {
@@ -132,7 +127,7 @@ class Rebalance {
       Object.keys(tables).every(
         (name) => JSON.stringify(tables[name]) === JSON.stringify(this.#target.tables[name]),
       )
-    const isDone = state === 'ready' && isSame
+    const isDone = state === 'ready' && isSame && !this.#target.origins
 
     if (isDryRun || !isDone) {
       const recorded = Object.keys(tables).map((name) => this.#layout.tables.get(name)!)
@@ -190,15 +185,11 @@ class Rebalance {
 
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(
-      (name) =>
-        new TableMove(
-          this.#sources,
-          steps,
-          this.#layout,
-          this.#layout.tables.get(name)!,
-          shardsIn(this.#old, name),
-        ),
+      (name) => new TableMove(this.#sources, steps, this.#layout, this.#layout.tables.get(name)!, this.#old),
     )
+    const problems = isCleaning ? [] : await correctionProblems(this.#sources, this.#layout, moves)
+    if (problems.length > 0) throw failed(problems.join('. Also, '))
+
     for (const move of moves) await move.survey(isCleaning)
     if (!isCleaning) for (const move of moves) await move.planTables((source) => this.#started.has(source))
 
@@ -253,11 +244,13 @@ class Rebalance {
     await this.#sources.drain(old)
   }
 
-  /** The actual tables of the old layout, except those of unsharded tables. */
+  /** The actual tables of the old layout, except those of unsharded tables that stay as they are. */
   #fencedIn(source: number): string[] {
     return Object.entries(this.#old.tables).flatMap(([name, { type }]) =>
       shardsIn(this.#old, name).flatMap((shard) =>
-        type !== 'unsharded' && shard.source === source ? [actualName(name, shard)] : [],
+        (type !== 'unsharded' || isCorrected(this.#old, name)) && shard.source === source
+          ? [actualName(name, shard)]
+          : [],
       ),
     )
   }
@@ -290,7 +283,7 @@ class Rebalance {
       for (const move of this.#moves) await move.copy(step)
       return
     }
-    for (const source of [...this.#sources.names.keys()].slice(this.#old.sources.length))
+    for (const source of new Set(this.#moves.flatMap(({ added }) => added.map((shard) => shard.source))))
       await this.#sources.write(source, (session) =>
         withDeferredKeys(session, cyclic, async () => {
           for (const move of this.#moves) await move.copyInto(source, session, step)
@@ -326,8 +319,14 @@ class Rebalance {
   async #record(state: 'copying' | 'cleaning' | 'ready'): Promise<void> {
     const record: LayoutRecord =
       state === 'ready'
-        ? { ...this.#old, ...this.#target, state, target: undefined }
-        : { ...this.#old, state, target: { ...this.#target, run: 'forward' } }
+        ? {
+            ...this.#recorded,
+            sources: this.#target.sources,
+            tables: this.#target.tables,
+            state,
+            target: undefined,
+          }
+        : { ...this.#recorded, state, target: { ...this.#target, run: 'forward' } }
     const sources = [...this.#target.sources.entries()]
     for (const [source, name] of state === 'ready' ? sources.reverse() : sources)
       await this.#sources.write(source, async (session) => {

@@ -14,11 +14,20 @@ import {
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { stateOfStep } from './ddl-journal.ts'
+import { filledShards } from './move/corrections.ts'
 import { failed, isInEveryUnique, PROBE, runAll } from './move/engine.ts'
 import { duplicateIn, type Model, NewTable } from './move/new-table.ts'
 import { PLAIN_ENGINES } from './move/plain-engines.ts'
 import type { MoveSources } from './move/sources.ts'
-import { isSameShard, type MoveSteps, once, without } from './move/steps.ts'
+import {
+  isCorrected,
+  isSameShard,
+  type MoveSteps,
+  type OldLayout,
+  once,
+  shardsIn,
+  without,
+} from './move/steps.ts'
 import { tableExists } from './own-tables.ts'
 
 const BATCH_ROWS = 200
@@ -42,6 +51,8 @@ interface Transfer {
  */
 export class TableMove {
   readonly table: Table
+  /** The table gets another type, key or source. */
+  readonly isCorrected: boolean
   readonly old: readonly Shard[]
   /** The shards that only the new layout has. */
   readonly added: readonly Shard[]
@@ -59,11 +70,13 @@ export class TableMove {
   #columns: readonly ColumnInfo[] = []
   #key: ColumnInfo | undefined
 
-  constructor(sources: MoveSources, steps: MoveSteps, layout: Layout, table: Table, old: readonly Shard[]) {
+  constructor(sources: MoveSources, steps: MoveSteps, layout: Layout, table: Table, oldLayout: OldLayout) {
+    const old = shardsIn(oldLayout, table.name)
     this.#sources = sources
     this.#steps = steps
     this.#layout = layout
     this.table = table
+    this.isCorrected = isCorrected(oldLayout, table.name)
     this.old = old
     this.added = without(layout.shardsOf(table), old)
     this.removed = without(old, layout.shardsOf(table))
@@ -82,7 +95,7 @@ export class TableMove {
   /** Counts the rows that must move, and fails if one has no place. A cleanup may have dropped tables already. */
   async survey(isCleaning: boolean): Promise<void> {
     const { table } = this
-    if (table.type === 'unsharded') return
+    if (table.type === 'unsharded' && !this.isCorrected) return
 
     const present = []
     for (const shard of table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
@@ -93,7 +106,8 @@ export class TableMove {
     }
     if (this.#columns.length === 0) return
 
-    if (table.type === 'broadcast') {
+    if (table.type !== 'sharded') {
+      if (this.isCorrected && !isCleaning) await this.#checkSameCopies()
       const from = this.old[0]!
       const rows = Number(await this.#scalar(from, `select count(*) from ${this.#nameOf(from)}`))
       this.#transfers.push(...this.added.map((to) => ({ from, to, rows })))
@@ -119,7 +133,9 @@ export class TableMove {
       const columns = await this.#columnsOf(shard)
       const step = this.#steps.nameOf(name, 'create', shard)
       if (columns.length === 0 || (await this.#use(shard, (session) => stateOfStep(session, step)))) {
-        const { obstacle } = model.definition
+        // The column would get the suffix of the shard too.
+        const isAmbiguous = like.suffix === '' && shard.suffix !== '' && model.columns.includes(name)
+        const obstacle = isAmbiguous ? 'has a column with the name of its table' : model.definition.obstacle
         if (obstacle)
           throw failed(
             `${this.#labelOf(like)} ${obstacle}, which a rebalance does not reproduce; create ${this.#labelOf(shard)} like it, without rows`,
@@ -128,7 +144,9 @@ export class TableMove {
         continue
       }
 
-      if (!hasCopies(shard.source)) await this.#checkEmpty(shard)
+      // In an old source, the application can write to this table until the fence, and an abort would delete those rows.
+      const isFilled = this.isCorrected ? await this.#isCopied(shard) : hasCopies(shard.source)
+      if (!isFilled) await this.#checkEmpty(shard)
       this.#checkColumns(shard, columns)
       this.prepared.push(shard)
     }
@@ -248,6 +266,38 @@ export class TableMove {
       // These were deleted together with the rows to which they refer.
       if (left > 0) step(left)
     }
+  }
+
+  /** A correction treats the old copies of a table as one, and may drop some. So each must equal the one that stays, or be empty. */
+  async #checkSameCopies(): Promise<void> {
+    const [kept] = without(this.old, this.removed)
+    if (!kept || this.old.length === 1) return
+
+    const checksumOf = async (shard: Shard): Promise<string> => {
+      const checksum = new Checksum()
+      this.#checkColumns(shard, await this.#columnsOf(shard))
+      await this.#scan(shard, this.#selectAll(shard), async (chunk) => {
+        for (const row of chunk) checksum.add(row)
+      })
+      return String(checksum)
+    }
+
+    const expected = await checksumOf(kept)
+    for (const shard of await filledShards(this.#sources, this.table.name, without(this.old, [kept])))
+      if ((await checksumOf(shard)) !== expected)
+        throw failed(
+          `${this.#labelOf(shard)} has other rows than ${this.#labelOf(kept)}; put all rows into ${this.#labelOf(kept)}, and delete those of ${this.#labelOf(shard)}`,
+        )
+  }
+
+  /** True if an earlier run has copied rows into this new shard. */
+  async #isCopied(to: Shard): Promise<boolean> {
+    for (const from of this.old)
+      if (
+        await this.#use(to, (session) => stateOfStep(session, this.#steps.nameOf(this.table.name, from, to)))
+      )
+        return true
+    return false
   }
 
   async #copyOnce(session: Session, transfer: Transfer, step: Step): Promise<void> {

@@ -99,13 +99,17 @@ export class NewTable {
   #renamed(sql: string): string {
     const { table, shard, definition, columns, bound } = this.#model
     if (shard.suffix === this.shard.suffix) return sql
-    const [from, to] = [`_${shard.suffix}`, `_${this.shard.suffix}`]
+    // One of them is empty if the table becomes sharded, or stops being so.
+    const from = actualName('', shard)
+    const to = actualName('', this.shard)
+    const tables = from && to ? bound : [table]
     const rename = (token: string): string => {
       const name = /^["`[]/.test(token)
         ? token.slice(1, -1).replaceAll(token[0]!.repeat(2), token[0]!)
         : token
-      const isTable = bound.some((each) => each + from === name)
+      const isTable = tables.some((each) => each + from === name)
       if (!isTable && (!definition.names.includes(name) || columns.includes(name))) return token
+      if (!from) return quoted(this.#sources.flavor, name.slice(0, NAME_LENGTH_MAX - to.length) + to)
       const renamed =
         name.startsWith(`${table}${from}_`) && !name.endsWith(from)
           ? table + to + name.slice(table.length + from.length)

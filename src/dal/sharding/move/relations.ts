@@ -87,6 +87,9 @@ function canMove(
 ): boolean {
   const [from, to] = [child?.move.table, parent?.move.table]
   if (to?.type === 'broadcast') return true
+  // The cleanup drops this copy of a former broadcast table, and its foreign keys with it.
+  if (from?.type === 'unsharded' && child!.move.added.length === 0 && from.source !== child!.shard.source)
+    return true
   if (from?.type === 'sharded' && to?.type === 'sharded' && from.algorithm === to.algorithm)
     if (child!.shard.suffix === parent!.shard.suffix && targets[columns.indexOf(from.key)] === to.key)
       return true

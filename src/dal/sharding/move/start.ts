@@ -1,4 +1,4 @@
-// The start of a rebalance and of its abort: the lock, the recorded layout, and its comparison with the configured one.
+// The start of a rebalance and of its abort: the lock, and the recorded layout of each source.
 import { shownError } from '../../../platform/base/index.ts'
 import {
   type CommandOptions,
@@ -9,7 +9,7 @@ import {
   noLayoutIn,
 } from '../command.ts'
 import { type Entry, readEntries } from '../ddl-journal.ts'
-import { type LayoutRecord, mismatch, type Placement, readRecord } from '../layout-record.ts'
+import { type LayoutRecord, mismatch, readRecord } from '../layout-record.ts'
 import { failed } from './engine.ts'
 import { MoveSources, type Waiting } from './sources.ts'
 
@@ -41,24 +41,6 @@ export async function withLock<Result>(
     throw isDriverError(error) ? failed(shownError(error), error) : error
   } finally {
     await cluster.close()
-  }
-}
-
-/** Fails unless a rebalance can lead from the recorded layout to the target. */
-export function checkChange(old: LayoutRecord, target: Placement): void {
-  const interrupted = old.target && JSON.stringify({ ...old.target, run: undefined })
-  if (interrupted && interrupted !== JSON.stringify(target))
-    throw failed(
-      `an interrupted rebalance leads to ${interrupted}; finish it with that configuration${old.state === 'copying' ? ', or run the command with --abort' : ' first'}`,
-    )
-
-  for (const [name, spec] of Object.entries(old.tables)) {
-    const withoutAlgorithm = (each: object | undefined): string =>
-      JSON.stringify({ ...each, algorithm: undefined })
-    if (withoutAlgorithm(spec) !== withoutAlgorithm(target.tables[name]))
-      throw failed(
-        `${name} is recorded as ${withoutAlgorithm(spec)}, which a rebalance cannot change; configure it like that`,
-      )
   }
 }
 

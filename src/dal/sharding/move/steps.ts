@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { algorithmOf, type Shard } from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'
 import { createSteps, markDone, stateOfStep } from '../ddl-journal.ts'
-import type { Placement } from '../layout-record.ts'
+import type { LayoutRecord, Placement, Target } from '../layout-record.ts'
 
 /** The stages of a new table. A shard stands for the copy of the rows from that old shard. */
 type Stage = 'create' | Shard | 'complete' | 'foreignKeys'
@@ -33,7 +33,29 @@ export async function once(session: Session, step: string, action: () => Promise
   return true
 }
 
-export function shardsIn({ sources, tables }: Placement, table: string): readonly Shard[] {
+/** The layout from which a rebalance starts. A corrected table has its new entry already, and `origins` has its actual tables. */
+export type OldLayout = LayoutRecord & Pick<Target, 'origins'>
+
+export function oldLayoutOf(record: LayoutRecord, { tables, origins }: Target): OldLayout {
+  if (!origins) return record
+  const entries = Object.entries(tables).map(([name, spec]) => [
+    name,
+    Object.hasOwn(origins, name) ? spec : record.tables[name],
+  ])
+  return { ...record, tables: Object.fromEntries(entries), origins }
+}
+
+export function isCorrected({ origins = {} }: Pick<Target, 'origins'>, table: string): boolean {
+  return Object.hasOwn(origins, table)
+}
+
+/** The actual tables that a table has before the rebalance. */
+export function shardsIn(old: Placement & Pick<OldLayout, 'origins'>, table: string): readonly Shard[] {
+  return isCorrected(old, table) ? old.origins![table]! : shardsOfEntry(old, table)
+}
+
+/** The actual tables that the entry of a table describes. */
+export function shardsOfEntry({ sources, tables }: Placement, table: string): readonly Shard[] {
   const spec = tables[table]!
   if (spec.type === 'sharded') return algorithmOf(spec.algorithm, sources.length).shards
   return sources.flatMap((_, source) =>

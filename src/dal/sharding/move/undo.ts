@@ -7,7 +7,7 @@ import { run, tableExists } from '../own-tables.ts'
 import { runAll, textRows } from './engine.ts'
 import { dropCreatedIndexes, prepareLookup } from './indexes.ts'
 import type { MoveSources } from './sources.ts'
-import { MoveSteps, shardsIn, without } from './steps.ts'
+import { MoveSteps, oldLayoutOf, shardsIn, shardsOfEntry, without } from './steps.ts'
 
 /**
  * Returns the sources whose record is `copying` to the old layout. Each is undone according to its own record, and the first
@@ -47,12 +47,13 @@ async function discardCopies(
   const target = record.target!
   const created: string[] = []
   const filled: string[] = []
-  const steps = new MoveSteps(record, target)
+  const oldLayout = oldLayoutOf(record, target)
+  const steps = new MoveSteps(oldLayout, target)
   const replayed = []
 
-  for (const table of Object.keys(record.tables)) {
-    const old = shardsIn(record, table)
-    for (const shard of without(shardsIn(target, table), old)) {
+  for (const table of Object.keys(oldLayout.tables)) {
+    const old = shardsIn(oldLayout, table)
+    for (const shard of without(shardsOfEntry(target, table), old)) {
       if (shard.source !== source) continue
       const changes = entries.flatMap(({ seq, change }) =>
         change.table === table ? [stepOf(seq, shard)] : [],

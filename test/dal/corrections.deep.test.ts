@@ -1,0 +1,4 @@
+import { corrections } from './corrections.ts'
+
+corrections('sqlite')
+corrections('mysql')
