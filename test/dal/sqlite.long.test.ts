@@ -77,4 +77,19 @@ describe('shards of format 1', () => {
     const { ds2: _, ...sources } = aborted.sources
     await expectIntact({ ...aborted, sources })
   })
+
+  it.each([
+    ['resume', rebalance, { kinds: 'broadcast' }],
+    ['abort', abortRebalance, {}],
+  ])('%s the interrupted correction move-3', async (_, command, entries) => {
+    const { sources, tables } = await restored('move-3', 2)
+    const options = { sources, tables: { ...tables, ...entries } }
+    await command(options)
+    await expectIntact(options)
+
+    const kindsIn = (db) => db.selectFrom('kinds').selectAll().execute()
+    expect(await kindsIn(made.sharded(options))).toEqual([{ id: 1 }])
+    const copy = await kindsIn(made.plain(sources.ds1)).catch((error) => error.message)
+    expect(copy).toEqual(entries.kinds ? [{ id: 1 }] : expect.stringContaining('no such table'))
+  })
 })

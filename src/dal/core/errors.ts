@@ -171,7 +171,7 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   DAL_LAYOUT_MISMATCH: {
     outcome: 'not-executed',
     meaning: 'The configured sources or tables differ from the layout that the databases have recorded.',
-    remedy: 'Use the recorded configuration, or move the data with `fenbu dal rebalance`.',
+    remedy: 'Use the recorded configuration, or change the layout with `fenbu dal rebalance`.',
   },
   DAL_REBALANCING: {
     outcome: 'not-executed',
