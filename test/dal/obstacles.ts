@@ -115,7 +115,11 @@ export function obstacles(engine) {
       const { exitCode, problems, warnings } = await dryRun('rebalance', { sources, tables })
       expect(exitCode).toBe(1)
       expect(problems.toSorted()).toEqual(
-        matching(/delete trigger forget/, /foreign key from .*films to notes/, /foreign key from ds0.notes/),
+        matching(
+          /in ds0, the foreign key from films to notes/,
+          /delete trigger forget/,
+          /foreign key from ds0.notes/,
+        ),
       )
       expect(warnings.sort()).toEqual(matching(/forget on users_0 uses notes/, /stamp on films uses now/))
 

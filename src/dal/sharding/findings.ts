@@ -18,6 +18,10 @@ export class Findings {
     this.#remedies.set(message, sql ? statements.add(sql) : statements)
   }
 
+  hasSql(sql: string | undefined): boolean {
+    return sql !== undefined && [...this.#remedies.values()].some((statements) => statements.has(sql))
+  }
+
   /** Runs a check that refuses with `DAL_REBALANCE_FAILED`, and adds its refusal. Returns true if the check has passed. */
   async collect(check: () => Promise<unknown>): Promise<boolean> {
     try {

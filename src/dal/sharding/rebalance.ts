@@ -7,15 +7,10 @@ import { tryFileLock } from '../shards/file-lock.ts'
 import { type CommandOptions, isDriverError } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
 import { Findings } from './findings.ts'
-import {
-  describeLayout,
-  type LayoutRecord,
-  type Placement,
-  RECHECK_MS,
-  readRecord,
-  writeRecord,
-} from './layout-record.ts'
+import { type LayoutRecord, RECHECK_MS, readRecord, type Target, writeRecord } from './layout-record.ts'
 import { cleanUp } from './move/cleanup.ts'
+import { checkCorrections } from './move/correction-checks.ts'
+import { targetOf } from './move/corrections.ts'
 import { failed, rehearse } from './move/engine.ts'
 import type { NewTable } from './move/new-table.ts'
 import { withDeferredKeys } from './move/plain-engines.ts'
@@ -23,8 +18,8 @@ import { checkPlainSources } from './move/plain-sources.ts'
 import { checkPrerequisites, tryPrerequisites } from './move/prerequisites.ts'
 import { ancestorsOf, checkRelations } from './move/relations.ts'
 import type { MoveSources, Waiting } from './move/sources.ts'
-import { checkChange, type Start, withLock } from './move/start.ts'
-import { MoveSteps, shardsIn } from './move/steps.ts'
+import { type Start, withLock } from './move/start.ts'
+import { isCorrected, MoveSteps, type OldLayout, oldLayoutOf, shardsIn } from './move/steps.ts'
 import { undoMove } from './move/undo.ts'
 import { sourceWarnings, warningsAbout } from './move/warnings.ts'
 import { tableExists } from './own-tables.ts'
@@ -77,8 +72,8 @@ export function rebalance(
     ...waiting
   }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
-  return withLock(options, waiting, (start) =>
-    new Rebalance(start, onProgress, onProblem).run(dryRun, onWarning),
+  return withLock(options, waiting, async (start) =>
+    new Rebalance(start, await targetOf(start), onProgress, onProblem).run(dryRun, onWarning),
   )
 }
 
@@ -104,8 +99,9 @@ class Rebalance {
   readonly #sources: MoveSources
   readonly #layout: Layout
   readonly #local: ReadonlySet<string>
-  readonly #old: LayoutRecord
-  readonly #target: Placement
+  readonly #recorded: LayoutRecord
+  readonly #old: OldLayout
+  readonly #target: Target
   readonly #entries: readonly Entry[]
   readonly #onProgress: (progress: RebalanceProgress) => void
   readonly #onProblem: RebalanceOptions['onProblem']
@@ -120,6 +116,7 @@ class Rebalance {
 
   constructor(
     { sources, layout, local, records, entries }: Start,
+    target: Target,
     onProgress: (progress: RebalanceProgress) => void,
     onProblem: RebalanceOptions['onProblem'],
   ) {
@@ -127,19 +124,15 @@ class Rebalance {
     this.#sources = sources
     this.#layout = layout
     this.#local = local
-    this.#old = old
+    this.#recorded = old
+    this.#old = oldLayoutOf(old, target)
+    this.#target = target
     this.#entries = entries
     this.#onProgress = onProgress
     this.#onProblem = onProblem
     this.#started = new Set(
       records.flatMap((record, source) => (record?.state === 'copying' ? [source] : [])),
     )
-    // A table that is new in the configuration is recorded when the application starts.
-    const tables = Object.entries(describeLayout(layout).tables).filter(([name]) =>
-      Object.hasOwn(old.tables, name),
-    )
-    this.#target = { sources: layout.sources, tables: Object.fromEntries(tables) }
-    checkChange(old, this.#target)
   }
 
   async run(isDryRun: boolean, onWarning: (warning: string) => void): Promise<RebalanceResult> {
@@ -149,7 +142,7 @@ class Rebalance {
       Object.keys(tables).every(
         (name) => JSON.stringify(tables[name]) === JSON.stringify(this.#target.tables[name]),
       )
-    const isDone = state === 'ready' && isSame
+    const isDone = state === 'ready' && isSame && !this.#target.origins
 
     if (isDryRun || !isDone) {
       const recorded = Object.keys(tables).map((name) => this.#layout.tables.get(name)!)
@@ -216,16 +209,12 @@ class Rebalance {
 
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(
-      (name) =>
-        new TableMove(
-          this.#sources,
-          steps,
-          this.#layout,
-          this.#layout.tables.get(name)!,
-          shardsIn(this.#old, name),
-        ),
+      (name) => new TableMove(this.#sources, steps, this.#layout, this.#layout.tables.get(name)!, this.#old),
     )
-    for (const move of moves)
+    const refused = isCleaning
+      ? []
+      : await checkCorrections(this.#sources, this.#layout, moves, this.#problems)
+    for (const move of moves.filter((each) => !refused.includes(each)))
       await this.#check(async () => {
         await move.survey(isCleaning).catch((error) => this.#explainUnreadable(move, error))
         if (!isCleaning) await move.planTables((source) => this.#started.has(source), this.#problems)
@@ -331,11 +320,13 @@ class Rebalance {
     await this.#sources.drain(old)
   }
 
-  /** The actual tables of the old layout, except those of unsharded tables. */
+  /** The actual tables of the old layout, except those of unsharded tables that stay as they are. */
   #fencedIn(source: number): string[] {
     return Object.entries(this.#old.tables).flatMap(([name, { type }]) =>
       shardsIn(this.#old, name).flatMap((shard) =>
-        type !== 'unsharded' && shard.source === source ? [actualName(name, shard)] : [],
+        (type !== 'unsharded' || isCorrected(this.#old, name)) && shard.source === source
+          ? [actualName(name, shard)]
+          : [],
       ),
     )
   }
@@ -368,7 +359,7 @@ class Rebalance {
       for (const move of this.#moves) await move.copy(step)
       return
     }
-    for (const source of [...this.#sources.names.keys()].slice(this.#old.sources.length))
+    for (const source of new Set(this.#moves.flatMap(({ added }) => added.map((shard) => shard.source))))
       await this.#sources.write(source, (session) =>
         withDeferredKeys(session, cyclic, async () => {
           for (const move of this.#moves) await move.copyInto(source, session, step)
@@ -404,8 +395,14 @@ class Rebalance {
   async #record(state: 'copying' | 'cleaning' | 'ready'): Promise<void> {
     const record: LayoutRecord =
       state === 'ready'
-        ? { ...this.#old, ...this.#target, state, target: undefined }
-        : { ...this.#old, state, target: { ...this.#target, run: 'forward' } }
+        ? {
+            ...this.#recorded,
+            sources: this.#target.sources,
+            tables: this.#target.tables,
+            state,
+            target: undefined,
+          }
+        : { ...this.#recorded, state, target: { ...this.#target, run: 'forward' } }
     const sources = [...this.#target.sources.entries()]
     for (const [source, name] of state === 'ready' ? sources.reverse() : sources)
       await this.#sources.write(source, async (session) => {

@@ -38,7 +38,10 @@ export async function checkRelations(
         if (isPlain && source > 0 && to?.type === 'broadcast' && child?.move.loses(child.shard))
           await problems.collect(() => checkSameParents(sources, session, key))
 
-        if (canMove(key, child, parent)) continue
+        // `checkCorrections` may have reported the key already.
+        const isReported =
+          !isPlain && (child?.move.isCorrected || parent?.move.isCorrected) && problems.hasSql(key.dropSql)
+        if (isReported || canMove(key, child, parent)) continue
         if (isPlain && from?.type === 'sharded' && to?.type === 'sharded')
           await problems.collect(() => checkSameKeys(sources, session, key, from, to))
         else
@@ -91,6 +94,9 @@ function canMove(
 ): boolean {
   const [from, to] = [child?.move.table, parent?.move.table]
   if (to?.type === 'broadcast') return true
+  // The cleanup drops this copy of a former broadcast table, and its foreign keys with it.
+  if (from?.type === 'unsharded' && child!.move.added.length === 0 && from.source !== child!.shard.source)
+    return true
   if (from?.type === 'sharded' && to?.type === 'sharded' && from.algorithm === to.algorithm)
     if (child!.shard.suffix === parent!.shard.suffix && targets[columns.indexOf(from.key)] === to.key)
       return true
