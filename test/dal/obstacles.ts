@@ -2,9 +2,12 @@
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { drizzle as onMySql } from 'drizzle-orm/mysql2'
+import { drizzle as onPostgres } from 'drizzle-orm/node-postgres'
 import { sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { adopt, rebalance } from '../../src/dal/internal.ts'
+import { shards } from '../../src/dal/shards/index.ts'
 import { emittedWarnings } from '../mq/emitted-warnings.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { databases } from './databases.ts'
@@ -25,6 +28,7 @@ export async function report(made, options, ...words) {
 export function obstacles(engine) {
   describe(`the dry runs on ${engine}`, () => {
     const made = databases(engine, { ownMySql: true })
+    const onOtherServer = databases(engine)
     const isPostgres = engine === 'postgres'
     const tables = { users: { key: 'id' }, films: 'broadcast' }
     const USERS = ['create table users (id integer primary key)', 'insert into users values (1), (7), (3)']
@@ -147,6 +151,21 @@ export function obstacles(engine) {
       await solve(sources.ds1, warnings)
       await start()
       expect(warned).toEqual([{ type: 'FenbuShardSettings', problem: warnings[0] }])
+    })
+
+    it('shards() warns at its start too', async () => {
+      const sources = { ds0: await made.url(), ds1: await onOtherServer.url() }
+      for (const url of Object.values(sources)) await runSql(made, url, USERS[0])
+      const change = isPostgres
+        ? `alter database ${new URL(sources.ds0).pathname.slice(1)} set timezone`
+        : 'set global time_zone'
+      await runSql(made, sources.ds0, `${change} = '-03:15'`)
+      const warned = emittedWarnings()
+
+      const client = (url) => (isPostgres ? onPostgres(url) : onMySql(url))
+      const db = await shards({ sources, tables: { users: tables.users }, client, createTables: true })
+      await db.close()
+      expect(warned.map(({ problem }) => problem)).toEqual(matching(/time_?zone is "-03:15" in ds0/i))
     })
 
     if (!isPostgres) return

@@ -38,7 +38,7 @@ export function foreignKeyError(
     )
 
   const mapsKey = targets[columns.indexOf(child.key)] === parent.key
-  return mapsKey ? undefined : refusal(`let it map ${child.key} to ${parent.key}`)
+  return mapsKey ? undefined : refusal(`let it map ${child.key} to ${parent.key}, or drop it`)
 }
 
 /** A primary key or unique index must include the shard key. */

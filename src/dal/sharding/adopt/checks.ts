@@ -18,6 +18,7 @@ import {
   viewError,
 } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
+import { isDriverError } from '../command.ts'
 import { Findings } from '../findings.ts'
 import type { Definition, ForeignKey } from '../move/engine.ts'
 import { PLAIN_ENGINES } from '../move/plain-engines.ts'
@@ -143,7 +144,7 @@ export class AdoptionChecks {
     if (isReadable) await this.#checkRows(table, definition)
     if (definition.obstacle)
       this.#note(
-        `${name} ${definition.obstacle}, which a rebalance does not reproduce; replace it by a plain table, and give that the foreign keys, triggers, policies and grants`,
+        `${name} ${definition.obstacle}, which a rebalance does not reproduce; replace it by a plain table, and give that the foreign keys, triggers, policies and grants, and any indexes of single partitions`,
         await engine.unpartitionSql?.(this.#session, name),
       )
   }
@@ -170,7 +171,11 @@ export class AdoptionChecks {
 
     for (const { condition, reason } of refusedRows) {
       const rows = `from ${this.#quote(name)} where ${condition}`
-      if (await session.scalar(`select 1 ${rows} limit 1`))
+      // A check whose function raises an error refuses the row too.
+      const isRefused = await session
+        .atomically(() => session.scalar(`select 1 ${rows} limit 1`))
+        .catch((error) => isDriverError(error) || Promise.reject(error))
+      if (isRefused)
         this.warnings.add(
           `a rebalance cannot copy a row of ${name} that ${reason}; change the rows of "select * ${rows}"`,
         )

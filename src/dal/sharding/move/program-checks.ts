@@ -83,7 +83,7 @@ function findingsOf(program: Program, around: Surroundings): ProgramFinding[] {
   const { kind, name, table, dropSql: sql } = program
   const own = table ? logicalTableOf(around.layout, table) : undefined
   const subject = `the ${kind} ${name}${table && ` on ${table}`}`
-  const called = own && own.type !== 'unsharded' ? routinesCalledBy(program, around) : []
+  const called = routinesCalledBy(program, around)
 
   const findings: ProgramFinding[] = []
   for (const each of [program, ...called]) {
@@ -100,7 +100,8 @@ function findingsOf(program: Program, around: Surroundings): ProgramFinding[] {
   }
 
   // The catalog tells a rebalance which functions a rule or a policy needs. An ORM's migrations create all routines.
-  for (const routine of kind === 'trigger' && !around.layout.isPlain ? called : []) {
+  const isCopied = kind === 'trigger' && own?.type !== 'unsharded' && !around.layout.isPlain
+  for (const routine of isCopied ? called : []) {
     const message = `${subject} calls the routine ${routine.name}, which a rebalance does not copy; make sure that each new source has it`
     findings.push({ message, isCertain: false })
   }

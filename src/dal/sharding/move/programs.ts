@@ -36,13 +36,13 @@ const PROGRAMS: Readonly<Record<Flavor, readonly string[]>> = {
   mysql: [
     `'trigger', trigger_name, event_object_table, action_statement, concat(action_timing, event_manipulation),
       concat('drop trigger if exists ', ${backticked('trigger_name')}) from information_schema.triggers where trigger_schema`,
-    `'routine', routine_name, null, routine_definition, '', concat('drop ', lower(routine_type), ' ', ${backticked('routine_name')})
+    `'routine', routine_name, null, routine_definition, '', concat('drop ', lower(routine_type), ' if exists ', ${backticked('routine_name')})
       from information_schema.routines where routine_schema`,
-    `'event', event_name, null, event_definition, '', concat('drop event ', ${backticked('event_name')})
+    `'event', event_name, null, event_definition, '', concat('drop event if exists ', ${backticked('event_name')})
       from information_schema.events where event_schema`,
   ].map((select) => `select ${select} = database()`),
   sqlite: [
-    `select type, name, tbl_name, substr(sql, instr(lower(sql), 'begin')) as code, '' as activation, printf('drop trigger "%w"', name) as remedy
+    `select type, name, tbl_name, substr(sql, instr(lower(sql), 'begin')) as code, '' as activation, printf('drop trigger if exists "%w"', name) as remedy
     from sqlite_schema where type = 'trigger'`,
   ],
 }
