@@ -2,13 +2,13 @@
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { drizzle as onMySql } from 'drizzle-orm/mysql2'
-import { drizzle as onPostgres } from 'drizzle-orm/node-postgres'
 import { sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { adopt, rebalance } from '../../src/dal/internal.ts'
 import { shards } from '../../src/dal/shards/index.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { emittedWarnings } from '../mq/emitted-warnings.ts'
+import { load } from '../platform/orm/clients.mjs'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { databases } from './databases.ts'
 import { runSql } from './rebalance.ts'
@@ -162,7 +162,9 @@ export function obstacles(engine) {
       await runSql(made, sources.ds0, `${change} = '-03:15'`)
       const warned = emittedWarnings()
 
-      const client = (url) => (isPostgres ? onPostgres(url) : onMySql(url))
+      await thirdPartyPackage('drizzle-orm')
+      const { drizzle } = load(isPostgres ? 'drizzle-orm/node-postgres' : 'drizzle-orm/mysql2')
+      const client = (url) => drizzle(url)
       const db = await shards({ sources, tables: { users: tables.users }, client, createTables: true })
       await db.close()
       expect(warned.map(({ problem }) => problem)).toEqual(matching(/time_?zone is "-03:15" in ds0/i))
