@@ -40,6 +40,7 @@ export {
 export type { EngineName, EngineRules } from './engine-rules.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
+export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
 export {
   canonicalKey,
@@ -59,6 +60,7 @@ export type { RawRow, RawValue, ValueType } from './merge/raw-values.ts'
 export type { DefaultCollation } from './merge/sort-keys.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
 export { type Plan, planQuery, type Unit } from './plan.ts'
+export { noRawDdl, partWithoutTable, planRawDdl, type TablePart } from './raw-ddl.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
 export { rulesOf } from './rules-by-engine.ts'
 export { Analysis, namesOf } from './scopes.ts'
